@@ -74,7 +74,7 @@ def clients(table: Table, quick: bool) -> None:
         (LIST, GO_JSON, 8.0),
         (LIST, GO_PROTOBUF, 1.5),
         (WATCH, GO_JSON, 14.0),
-        (WATCH, GO_PROTOBUF, 1.1),
+        (WATCH, GO_PROTOBUF, 1.5),
     ):
         table.goal(f"{column}, relative to {theirs}", table.ratio(OURS, theirs, column), at_least=limit)
     for column in (LIST_PEAK, WATCH_PEAK):
@@ -101,6 +101,7 @@ def settings(table: Table, quick: bool) -> None:
     with Server(pods, pods) as server:
         runs: dict[str, Run] = {
             OURS: partial(ours.throughput, server),
+            f"{OURS}, compress=False": partial(ours.throughput, server, "--compress=0"),
             f"{OURS}, index by a Python function": partial(ours.throughput, server, "--index=function"),
             f"{OURS}, handlers read labels and status": partial(ours.throughput, server, "--read=1"),
             GO_PROTOBUF: partial(protobuf.throughput, server),
@@ -108,6 +109,9 @@ def settings(table: Table, quick: bool) -> None:
             f"{GO_PROTOBUF}, managedFields dropped": partial(protobuf.throughput, server, "--strip"),
             GO_DYNAMIC: partial(PEERS_BY_NAME[GO_DYNAMIC].throughput, server),
         }
+        if server.tls_url:
+            for name in (OURS, GO_PROTOBUF):
+                runs[f"{name}, TLS"] = partial(PEERS_BY_NAME[name].throughput, server, f"--tls={server.tls_url}")
         table.measure(
             f"Settings: {pods:,} pods, {pods:,} events",
             runs,
@@ -168,17 +172,18 @@ def handlers(table: Table, quick: bool) -> None:
 def idle(table: Table, quick: bool) -> None:
     """Informers without events, except for a bookmark now and then."""
     seconds, share = (0.5 if quick else 10.0), "CPU % of a core"
-    with Server(100, 0, bookmark=7.5) as server:
+    count = 20 if quick else 500
+    with Server(1, 0, bookmark=7.5) as server:
 
         def run(peer: Peer, unit: str) -> Figures:
-            found = peer.run(server, "--informers=50", f"--idle={seconds:g}{unit}")
+            found = peer.run(server, f"--informers={count}", f"--idle={seconds:g}{unit}")
             return {share: 100 * found["cpu"] / found["wall"], "MB": found["peak"] / 2**20}
 
         table.measure(
-            f"50 idle informers for {seconds:g} s",
+            f"{count} idle informers for {seconds:g} s",
             {OURS: partial(run, ours, ""), GO_PROTOBUF: partial(run, protobuf, "s")},
             about="The server sends a bookmark every 7.5 s, eight times as often as an API server.",
-            changed="Changed since 2026-11-30: the informers used to be measured for 15 s, in 2 rounds.",
+            changed="Changed since 2026-12-17: there used to be 50 informers with 100 pods each, not with one.",
         )
     table.goal(share, table.spread(OURS, share), at_most=1.0)
 

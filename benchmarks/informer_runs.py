@@ -12,6 +12,7 @@ import json
 import os
 import subprocess
 import sys
+import tempfile
 import urllib.request
 from collections.abc import Callable
 from contextlib import suppress
@@ -21,6 +22,7 @@ from types import TracebackType
 from typing import Any, Self
 
 import peer_programs
+import pod_templates
 from peer_programs import PEERS
 from tables import Figures, NotAvailableError
 
@@ -38,27 +40,42 @@ class Server:
 
     :param watch_list: support lists that are streamed by a watch
     :param bookmark: seconds between the bookmarks of a quiet watch
-    :param go: use the Go server if it can be built
+    :param go: use the Go server if it can be built; only that one has TLS, selectors and the following options
+    :param template: the pod that all pods are made of
+    :param rate: events per second; 0 sends them as fast as they are read
+    :param one_piece: ignore the limit of a list
     """
 
     def __init__(
-        self, pods: int, events: int, *, watch_list: bool = False, bookmark: float = 60.0, go: bool = True
+        self,
+        pods: int,
+        events: int,
+        *,
+        watch_list: bool = False,
+        bookmark: float = 60.0,
+        go: bool = True,
+        template: pod_templates.Template | None = None,
+        rate: int = 0,
+        one_piece: bool = False,
     ) -> None:
         self.pods, self.events = pods, events
         options = [f"--pods={pods}", f"--events={events}", f"--bookmark={bookmark:g}s"]
-        options += ["--watch-list"] * watch_list
+        options += ["--watch-list"] * watch_list + ["--one-piece"] * one_piece + [f"--rate={rate}"] * bool(rate)
         command = [sys.executable, str(PEERS / "python" / "server.py")]
         if go:
             with suppress(NotAvailableError):
                 command = [str(peer_programs.go_program("server"))]
-        self._process = subprocess.Popen(
-            [*command, f"--template={PEERS / 'pod.json'}", *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE
-        )
-        assert self._process.stdout is not None
-        line = self._process.stdout.readline()
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(json.dumps(template or pod_templates.similar()), file=file, flush=True)
+            self._process = subprocess.Popen(
+                [*command, f"--template={file.name}", *options], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+            )
+            assert self._process.stdout is not None
+            line = self._process.stdout.readline()
         if not line:
             raise RuntimeError(f"the server did not start: {self._process.wait()}")
         self.url: str = json.loads(line)["url"]
+        self.tls_url: str = json.loads(line).get("tls", "")
 
     def set_gate(self, *, opened: bool) -> None:
         """Let the events go, or hold them back."""
@@ -115,14 +132,26 @@ class Peer:
 
     def latency(self, server: Server, count: int) -> Figures:
         """Measure `count` events that the server sends one at a time. Raises as `run` does."""
-        delays = sorted(self.run(server, f"--latency={count}", "--interval=5ms")["delays"])
+        delays = self.run(server, f"--latency={count}", "--interval=5ms")["delays"]
         if len(delays) != count:
             raise RuntimeError(f"{len(delays)} of {count} events arrived")
-        return {MEDIAN: 1e3 * delays[count // 2], P99: 1e3 * delays[count * 99 // 100]}
+        return delay_figures(delays)
 
 
-def _pysedna(script: str, *options: str) -> Peer:
-    return Peer(lambda: [sys.executable, str(PEERS / "python" / script), *options])
+def delay_figures(seconds: list[float]) -> Figures:
+    """Return the median and the 99th percentile."""
+    delays = sorted(seconds)
+    return {MEDIAN: 1e3 * delays[len(delays) // 2], P99: 1e3 * delays[len(delays) * 99 // 100]}
+
+
+def own_program(script: str, *options: str, python: str = "") -> Peer:
+    """A program that needs only pysedna. It runs on this interpreter, or on the version `python`."""
+
+    def command() -> list[str]:
+        interpreter = peer_programs.python_for_pysedna(python) if python else sys.executable
+        return [str(interpreter), str(PEERS / "python" / script), *options]
+
+    return Peer(command)
 
 
 def _python(script: str) -> Peer:
@@ -139,7 +168,7 @@ REFERENCES = ("http.client, bytes only", "http.client and orjson")
 """Not clients, but what any client over http.client has to add to."""
 
 PEERS_BY_NAME = {
-    OURS: _pysedna("ours.py"),
+    OURS: own_program("ours.py"),
     GO_JSON: _go("--mode=json"),
     GO_PROTOBUF: _go("--mode=protobuf"),
     GO_DYNAMIC: _go("--mode=dynamic"),
@@ -147,6 +176,6 @@ PEERS_BY_NAME = {
     LIGHTKUBE: _python("with_lightkube.py"),
     ASYNCIO: _python("with_kubernetes_asyncio.py"),
     "kopf": _python("with_kopf.py"),
-    REFERENCES[0]: _pysedna("plain.py"),
-    REFERENCES[1]: _pysedna("plain.py", "--parse=1"),
+    REFERENCES[0]: own_program("plain.py"),
+    REFERENCES[1]: own_program("plain.py", "--parse=1"),
 }

@@ -7,10 +7,12 @@ named after the versions or sources it was made from, so it is made once and ser
 
 from __future__ import annotations
 
+import configparser
 import functools
 import hashlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 from collections.abc import Callable
@@ -22,6 +24,7 @@ from tables import NotAvailableError
 from pysedna.testing.build import GoMissingError, find_go
 from pysedna.testing.control_plane.settings import Settings
 
+ROOT = Path(__file__).parent.parent
 PEERS = Path(__file__).parent / "peers"
 GO_MODULE = PEERS / "clientgo"
 REQUIREMENTS = PEERS / "python" / "requirements.txt"
@@ -80,11 +83,30 @@ def python_with_peers() -> Path:
     """
     version = f"{sys.version_info.major}.{sys.version_info.minor}"
     folder = cache() / f"python-{version}-{_digest(REQUIREMENTS)}"
+    return _environment(sys.executable, folder, "the Python clients", "--no-deps", f"--requirement={REQUIREMENTS}")
+
+
+@_once
+def python_for_pysedna(version: str) -> Path:
+    """Return an interpreter of a version such as "3.14t" with the dependencies of pysedna, which it installs once.
+
+    :raises NotAvailableError: that Python is not on the PATH, or the packages cannot be installed
+    """
+    base = shutil.which(f"python{version}")
+    if base is None:
+        raise NotAvailableError(f"python{version} is not on the PATH")
+    setup, constraints = configparser.ConfigParser(interpolation=None), ROOT / "constraints.txt"
+    setup.read(ROOT / "setup.cfg")
+    packages = setup["options"]["install_requires"].strip().splitlines()
+    folder = cache() / f"pysedna-{version}-{_digest(constraints)}"
+    return _environment(base, folder, "the dependencies", f"--constraint={constraints}", *packages)
+
+
+def _environment(base: str, folder: Path, what: str, *arguments: str) -> Path:
     python, finished = folder / "bin" / "python", folder / "finished"
-    if not finished.exists():
-        _run("cannot create a virtual environment", [sys.executable, "-m", "venv", "--clear", str(folder)])
-        install = [str(python), "-m", "pip", "install", "--quiet", "--retries=1", "--no-deps"]
-        _run("cannot install the Python clients", [*install, "--requirement", str(REQUIREMENTS)])
+    if not (finished.exists() and python.exists()):
+        _run("cannot create a virtual environment", [base, "-m", "venv", "--clear", str(folder)])
+        _run(f"cannot install {what}", [str(python), "-m", "pip", "install", "--quiet", "--retries=1", *arguments])
         finished.touch()
     return python
 

@@ -18,8 +18,8 @@ import script
 
 ROOT = Path(__file__).parent.parent
 FIGURES = ROOT / "build" / "benchmarks"
-SCRIPTS = ("informers", "watchers", "workqueue", "qrm")
-TIMEOUT = 900.0
+SCRIPTS = ("informers", "large", "watchers", "workqueue", "qrm")
+TIMEOUT = 1800.0
 """Seconds that one script may take. It is far more than any needs on a quiet machine."""
 
 

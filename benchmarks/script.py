@@ -17,7 +17,7 @@ import click
 import page
 import peer_programs
 from machine import Load
-from tables import Table
+from tables import NotAvailableError, Table
 
 from pysedna.testing.build import kubernetes_version
 
@@ -29,9 +29,16 @@ ROUNDS = 3
 
 
 def command(
-    title: str, tables: Mapping[str, Measure], *, publish: Callable[[Sequence[Table]], None] | None = None
+    title: str,
+    tables: Mapping[str, Measure],
+    *,
+    publish: Callable[[Sequence[Table]], None] | None = None,
+    needs: Callable[[], object] = lambda: None,
 ) -> click.Command:
-    """Make a script's command, which measures and prints `tables`. `publish` gets them unless it was a smoke run."""
+    """Make a script's command, which measures and prints `tables`. `publish` gets them unless it was a smoke run.
+
+    `needs` raises NotAvailableError if this machine cannot measure any of them.
+    """
 
     @click.command(help=f"{title}: measure the TABLES, by default all: {', '.join(tables)}.")
     @click.argument("names", nargs=-1, metavar="[TABLES]...", type=click.Choice(list(tables)))
@@ -45,7 +52,10 @@ def command(
             table = Table(name, 1 if quick else rounds, title=name)
             load = Load()
             try:
+                needs()
                 tables[name](table, quick)
+            except NotAvailableError as error:
+                table.missing = {"all": str(error)}
             except Exception as error:  # noqa: BLE001 - the other tables are still worth measuring
                 traceback.print_exc()
                 table.missing, table.failed = {"all": f"{type(error).__name__}: {error}"}, True

@@ -183,6 +183,12 @@ def peak_memory() -> int:
     return peak << 10
 
 
+def resident_memory() -> int:
+    """The resident set now, in bytes."""
+    with open("/proc/self/statm", encoding="ascii") as sizes:
+        return int(sizes.read().split()[1]) * resource.getpagesize()
+
+
 def say(found: object) -> None:
     """Print the result."""
     json.dump(found, sys.stdout)

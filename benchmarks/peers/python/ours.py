@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import tempfile
 import threading
 import time
 from dataclasses import asdict
@@ -21,15 +23,33 @@ def node_of(pod: Object) -> tuple[str, ...]:
 INDEXES = {"field": field_index("spec.nodeName"), "function": node_of}
 
 
-def throughput(server: str, pods: int, events: int, *, handlers: int, index: str, read: bool) -> None:
+def connect(url: str, *, compress: bool) -> Client:
+    """Return a client that accepts the server's self-signed certificate."""
+    kubeconfig = {
+        "current-context": "bench",
+        "contexts": [{"name": "bench", "context": {"cluster": "bench"}}],
+        "clusters": [{"name": "bench", "cluster": {"server": url, "insecure-skip-tls-verify": True}}],
+    }
+    with tempfile.NamedTemporaryFile("w") as file:
+        print(json.dumps(kubeconfig), file=file, flush=True)
+        return Client.from_kubeconfig(file.name, compress=compress)
+
+
+def compute() -> None:
+    """Keep the interpreter busy, like a reconcile that never waits."""
+    while True:
+        pass
+
+
+def throughput(client: Client, measured: Meter, *, handlers: int, index: str, read: bool) -> None:
     """From the start to the last handler call, for the list and for the events; `read`: see `look_at`."""
-    measured = Meter(server, pods, events)
+    pods, events = measured.pods, measured.events
     queues: list[WorkQueue[ObjectKey]] = [WorkQueue() for _ in range(handlers)]  # one per controller
-    with Client.from_url(server) as client, SharedInformerFactory(client) as factory:
-        informer = factory.informer("v1", "Pod", indexers={"node": INDEXES[index]})
-        counters = [_handle(informer, queue, pods, events, read=read) for queue in queues]
-        measured.begin()
-        factory.start()
+    factory = SharedInformerFactory(client)
+    informer = factory.informer("v1", "Pod", indexers={"node": INDEXES[index]})
+    counters = [_handle(informer, queue, pods, events, read=read) for queue in queues]
+    measured.begin()
+    with client, factory:
         for counter in counters:
             counter.wait_listed()
         measured.listed()
@@ -129,20 +149,19 @@ def idle(server: str, *, informers: int, seconds: float) -> None:
 
 def main() -> None:
     """Do what the arguments say."""
-    told = meter.arguments(handlers=1, index="field", read=0, latency=0, interval="5ms", idle=0.0, informers=1)
+    told = meter.arguments(
+        handlers=1, index="field", read=0, latency=0, interval="5ms", idle=0.0, informers=1, tls="", compress=1, busy=0
+    )
     if told.latency:
         latency(told.server, told.pods, count=told.latency, interval=told.interval)
     elif told.idle:
         idle(told.server, informers=told.informers, seconds=told.idle)
     else:
-        throughput(
-            told.server,
-            told.pods,
-            told.events,
-            handlers=told.handlers,
-            index=told.index,
-            read=bool(told.read),
-        )
+        client = connect(told.tls or told.server, compress=bool(told.compress))
+        if told.busy:
+            threading.Thread(target=compute, name="compute", daemon=True).start()
+        measured = Meter(told.server, told.pods, told.events)
+        throughput(client, measured, handlers=told.handlers, index=told.index, read=bool(told.read))
 
 
 if __name__ == "__main__":

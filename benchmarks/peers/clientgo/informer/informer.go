@@ -29,6 +29,9 @@ type source interface {
 // newInformer makes an informer of pods with its index, as a program that cares for speed would.
 func newInformer(o options) (source, cache.SharedIndexInformer, error) {
 	config := &rest.Config{Host: o.server, QPS: -1} // no rate limit: the default of 5 requests/s would dominate
+	if o.tls != "" {
+		config.Host, config.Insecure = o.tls, true
+	}
 	var factory source
 	var informer cache.SharedIndexInformer
 	switch o.mode {

@@ -19,6 +19,7 @@ import (
 
 type options struct {
 	server   string
+	tls      string
 	mode     string
 	pods     int
 	events   int
@@ -33,6 +34,7 @@ type options struct {
 func main() {
 	var o options
 	flag.StringVar(&o.server, "server", "", "where the server is")
+	flag.StringVar(&o.tls, "tls", "", "list and watch at this HTTPS address of the server")
 	flag.StringVar(&o.mode, "mode", "json", "json, protobuf (typed) or dynamic")
 	flag.IntVar(&o.pods, "pods", 0, "how many pods the server lists")
 	flag.IntVar(&o.events, "events", 0, "how many events it sends")

@@ -18,33 +18,32 @@ import (
 
 func main() {
 	template := flag.String("template", "", "the pod that all pods are made of")
-	pods := flag.Int("pods", 20000, "how many pods are listed")
-	events := flag.Int("events", 20000, "how many MODIFIED events follow once the gate is open")
-	watchList := flag.Bool("watch-list", false, "stream the list to those who ask for it (sendInitialEvents)")
-	bookmark := flag.Duration("bookmark", time.Minute, "how often a quiet watch is sent a bookmark")
+	s := &server{gate: make(chan struct{}), watchers: map[*watcher]bool{}}
+	s.cond.L = &s.mu
+	flag.IntVar(&s.pods, "pods", 20000, "how many pods are listed")
+	flag.IntVar(&s.events, "events", 20000, "how many MODIFIED events follow once the gate is open")
+	flag.IntVar(&s.rate, "rate", 0, "events per second; 0 sends them as fast as they are read")
+	flag.BoolVar(&s.watchList, "watch-list", false, "stream the list to those who ask for it (sendInitialEvents)")
+	flag.BoolVar(&s.onePiece, "one-piece", false, "ignore the limit of a list")
+	flag.DurationVar(&s.bookmark, "bookmark", time.Minute, "how often a quiet watch is sent a bookmark")
 	flag.Parse()
-	if err := run(*template, *pods, *events, *watchList, *bookmark); err != nil {
+	if err := s.run(*template); err != nil {
 		fmt.Fprintln(os.Stderr, "server:", err)
 		os.Exit(1)
 	}
 }
 
-func run(template string, pods, events int, watchList bool, bookmark time.Duration) error {
+func (s *server) run(template string) error {
 	text, err := os.ReadFile(template)
 	if err != nil {
 		return err
 	}
-	if pods < 1 || events < 0 {
-		return fmt.Errorf("there must be pods, not %d, and %d events cannot be sent", pods, events)
+	if s.pods < 1 || s.events < 0 {
+		return fmt.Errorf("expected at least 1 pod and 0 events, got %d and %d", s.pods, s.events)
 	}
-	s := &server{
-		pods: pods, events: events, watchList: watchList, bookmark: bookmark,
-		gate: make(chan struct{}), watchers: map[*watcher]bool{},
-	}
-	s.cond.L = &s.mu
 	ready := map[string]any{}
 	for _, each := range []format{jsonFormat{}, protobufFormat{}} {
-		made, err := prepare(each, string(text), pods, events, watchList)
+		made, err := prepare(each, string(text), s.pods, s.events, s.watchList)
 		if err != nil {
 			return err
 		}
@@ -55,11 +54,17 @@ func run(template string, pods, events int, watchList bool, bookmark time.Durati
 	if err != nil {
 		return err
 	}
+	secure, err := listenTLS()
+	if err != nil {
+		return err
+	}
+	ready["tls"] = "https://" + secure.Addr().String()
 	ready["url"] = "http://" + listener.Addr().String()
 	if err := json.NewEncoder(os.Stdout).Encode(ready); err != nil {
 		return err
 	}
 	go s.accept(listener)
+	go s.accept(secure)
 	_, err = io.Copy(io.Discard, os.Stdin)
 	return err
 }

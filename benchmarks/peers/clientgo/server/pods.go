@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,7 +22,15 @@ const (
 	changedTime = "2026-05-04T09:30:00Z"
 )
 
-// values are what is written into the template for pod number n. pods.py says the same.
+const nodes = 250
+
+// Each occurrence of random in a template is replaced by as many random letters and digits.
+const (
+	random   = "{random}"
+	alphabet = "abcdefghijklmnopqrstuvwxyz0123456789"
+)
+
+// values are what is written into the template for pod number n. ../../python/server.py says the same.
 func values(n, version int) map[string]string {
 	return map[string]string{
 		"{name}":      fmt.Sprintf("app-%02d-5d8f7c9b64-%06d", n%97, n),
@@ -29,7 +38,7 @@ func values(n, version int) map[string]string {
 		"{namespace}": fmt.Sprintf("team-%02d", n%20),
 		"{uid}":       fmt.Sprintf("00000000-0000-4000-8000-%012x", n),
 		"{owner_uid}": fmt.Sprintf("00000000-0000-4000-9000-%012x", n%97),
-		"{node}":      fmt.Sprintf("node-%03d", n%250),
+		"{node}":      fmt.Sprintf("node-%03d", n%nodes),
 		"{ip}":        fmt.Sprintf("10.%d.%d.%d", 100+n/22500%150, 100+n/150%150, 100+n%150),
 		"{version}":   fmt.Sprintf("%08d", version),
 		"{sent}":      stamp(0),
@@ -41,7 +50,7 @@ func stamp(nanoseconds int64) string { return fmt.Sprintf("%020d", nanoseconds) 
 
 // examplePod is the template with a filler of the right length where a value goes.
 func examplePod(template, changed string) (*corev1.Pod, map[string]string, error) {
-	fillers := map[string]string{}
+	fillers := map[string]string{random: random}
 	pairs := []string{"{changed}", changed}
 	for place, value := range values(0, firstVersion) {
 		fillers[place] = (place + strings.Repeat("~", len(value)))[:len(value)]
@@ -81,6 +90,11 @@ func newPattern(encoded []byte, fillers map[string]string) pattern {
 
 // write fills into, which holds a copy of the pattern, with the values of one pod.
 func (p pattern) write(into []byte, filled map[string]string) {
+	for _, at := range p.places[random] {
+		for i := range len(random) {
+			into[at+i] = alphabet[rand.N(len(alphabet))]
+		}
+	}
 	for place, value := range filled {
 		for _, at := range p.places[place] {
 			copy(into[at:], value)

@@ -25,7 +25,9 @@ type server struct {
 	encodings []*encoding
 	pods      int
 	events    int
+	rate      int
 	watchList bool
+	onePiece  bool
 	bookmark  time.Duration
 
 	mu       sync.Mutex
@@ -119,10 +121,13 @@ func (s *server) negotiate(header http.Header) *encoding {
 
 func (s *server) list(conn net.Conn, header http.Header, query url.Values) error {
 	e := s.negotiate(header)
+	if query.Get("fieldSelector") != "" {
+		return send(conn, http.StatusBadRequest, status(http.StatusBadRequest, "BadRequest", "only watches have selectors"))
+	}
 	from, _ := strconv.Atoi(query.Get("continue"))
 	to := s.pods
 	meta := metav1.ListMeta{ResourceVersion: strconv.Itoa(listVersion)}
-	if limit, _ := strconv.Atoi(query.Get("limit")); limit > 0 && from+limit < s.pods {
+	if limit, _ := strconv.Atoi(query.Get("limit")); limit > 0 && !s.onePiece && from+limit < s.pods {
 		to = from + limit
 		left := int64(s.pods - to)
 		meta.Continue, meta.RemainingItemCount = strconv.Itoa(to), &left

@@ -14,6 +14,7 @@ import (
 // watcher is one open watch.
 type watcher struct {
 	encoding *encoding
+	query    url.Values
 	conn     net.Conn
 	mu       sync.Mutex // held for each write: events on demand come from another goroutine
 	gone     chan struct{}
@@ -26,6 +27,14 @@ func (w *watcher) write(data []byte) error {
 	return err
 }
 
+// send writes those chunks from i up to j that the watch selects.
+func (w *watcher) send(c chunks, i, j int) error {
+	if node, ok := selectedNode(w.query); ok {
+		return w.write(c.onNode(node, i, j))
+	}
+	return w.write(c.run(i, j))
+}
+
 func (s *server) watch(conn net.Conn, reader *bufio.Reader, header http.Header, query url.Values) error {
 	e := s.negotiate(header)
 	streamed := isTrue(query.Get("sendInitialEvents"))
@@ -34,7 +43,7 @@ func (s *server) watch(conn net.Conn, reader *bufio.Reader, header http.Header, 
 		return send(conn, http.StatusUnprocessableEntity, status(http.StatusUnprocessableEntity, "Invalid", message))
 	}
 	version, _ := strconv.Atoi(query.Get("resourceVersion"))
-	w := &watcher{encoding: e, conn: conn, gone: make(chan struct{})}
+	w := &watcher{encoding: e, query: query, conn: conn, gone: make(chan struct{})}
 	go func() { // a client says nothing more during a watch: what ends this read is its going away
 		_, _ = io.Copy(io.Discard, reader)
 		close(w.gone)
@@ -49,11 +58,11 @@ func (s *server) watch(conn net.Conn, reader *bufio.Reader, header http.Header, 
 		}
 		version = listVersion
 	}
-	return s.follow(w, version, query)
+	return s.follow(w, version)
 }
 
 func (s *server) streamList(w *watcher) error {
-	if err := w.write(w.encoding.initial.block); err != nil {
+	if err := w.send(w.encoding.initial, 0, s.pods); err != nil {
 		return err
 	}
 	end, err := w.encoding.bookmark(listVersion, true)
@@ -64,8 +73,8 @@ func (s *server) streamList(w *watcher) error {
 }
 
 // follow sends what comes after that version once the gate is open, and bookmarks as long as the watch lasts.
-func (s *server) follow(w *watcher, version int, query url.Values) error {
-	end := time.NewTimer(lasting(query))
+func (s *server) follow(w *watcher, version int) error {
+	end := time.NewTimer(lasting(w.query))
 	defer end.Stop()
 	select {
 	case <-w.gone:
@@ -76,7 +85,7 @@ func (s *server) follow(w *watcher, version int, query url.Values) error {
 	case <-s.opened():
 	}
 	seen := min(max(version-listVersion, 0), s.events)
-	if err := w.write(w.encoding.changed.run(seen, s.events)); err != nil {
+	if err := s.sendEvents(w, seen); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -110,6 +119,22 @@ func (s *server) follow(w *watcher, version int, query url.Values) error {
 			}
 		}
 	}
+}
+
+// sendEvents sends the events after the first seen ones. With a rate, event i is due i/rate seconds from now, however
+// slowly the client reads.
+func (s *server) sendEvents(w *watcher, seen int) error {
+	if s.rate == 0 {
+		return w.send(w.encoding.changed, seen, s.events)
+	}
+	began := time.Now()
+	for i := seen; i < s.events; i++ {
+		time.Sleep(time.Until(began.Add(time.Duration(i) * time.Second / time.Duration(s.rate))))
+		if err := w.send(w.encoding.changed, i, i+1); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func lasting(query url.Values) time.Duration {
