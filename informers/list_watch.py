@@ -15,6 +15,7 @@ from typing import Protocol, Self
 import msgspec
 
 from informers.key import ObjectKey
+from informers.objects.compression import Compress
 from informers.objects.object import Object
 
 __all__ = ["ListWatch", "ObjectList", "Outage", "StreamedLists", "WatchEvent", "WatchStream"]
@@ -135,6 +136,8 @@ class ListWatch(Protocol):
     streamed_lists: StreamedLists | None = None
     outage: Outage | None = None
     """Readers whose sources share these two objects share what they learn about the server."""
+    compress: Compress | None = None
+    """Informers call it with the objects that they receive. Without it, their caches are not compressed."""
 
     @abstractmethod
     def list(

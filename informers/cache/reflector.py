@@ -37,8 +37,8 @@ class Reflector:
     `resync` > 0 calls `sink.resync()` periodically, with 10% jitter. `protocol` configures how to list and watch.
     `request_timeout` limits one page of a list, or opening a watch (over HTTP, a page may take longer while it makes
     progress). `on_change` is called on the requesting thread after each failure, list and bookmark; all changes up to
-    `resource_version` are in the sink by then. `on_page` receives each part of a list before the sink receives the
-    whole list.
+    `resource_version` are in the sink by then. `on_arrival` receives the objects of each page and of each batch of
+    events, before the sink does.
     """
 
     def __init__(
@@ -53,7 +53,7 @@ class Reflector:
         random: Callable[[], float] | None = None,
         name: str = "",
         on_change: Callable[[], None] | None = None,
-        on_page: Callable[[Sequence[Object]], None] | None = None,
+        on_arrival: Callable[[Sequence[Object]], None] | None = None,
     ) -> None:
         if resync < 0:
             raise ValueError(f"resync must not be negative: {resync}")
@@ -69,7 +69,7 @@ class Reflector:
         self._may_stream = config.watch_list
         self.name = name or source.description or type(source).__name__
         self._on_change = on_change
-        self._on_page = on_page
+        self._on_arrival = on_arrival
         self._collected: dict[ObjectKey, Object] = {}
         self._kept: set[ObjectKey] = set()
         # Guards the state shared by both threads and `stop`; everything else belongs to the requesting thread.
@@ -268,8 +268,8 @@ class Reflector:
         verdict = self._core.page(self._clock.now(), answer.resource_version, answer.continue_ or None)
         if verdict is Verdict.STALE:
             return
-        if self._on_page is not None:
-            self._on_page(answer.items)
+        if self._on_arrival is not None:
+            self._on_arrival(answer.items)
         for obj in answer.items:
             self._collected[obj.key] = obj
         self._keep_unreadable(answer.unreadable)
@@ -331,6 +331,8 @@ class Reflector:
         """Read events until the stream ends. Return False if the list at its start was unusable."""
         extend: Callable[[Sequence[Delta]], None] | None = getattr(self._sink, "extend", None)
         while not self._stopped and (events := stream.read_batch()):
+            if self._on_arrival is not None:
+                self._on_arrival([event.object for event in events if event.type != "BOOKMARK"])
             if extend is not None:
                 usable = self._events(events, stream, extend)
             else:
@@ -358,8 +360,6 @@ class Reflector:
         verdict = self._core.changes(now, len(changes), version, added=added)
         self._counters.events(now, len(changes))
         if verdict is Verdict.COLLECT:
-            if self._on_page is not None:
-                self._on_page([change.object for change in changes])  # type: ignore[misc]  # no tombstones
             for change in changes:
                 self._collect(EVENT_TYPES[change.type], change.object)  # type: ignore[arg-type]
             return

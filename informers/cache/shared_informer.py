@@ -11,8 +11,8 @@ import logging
 import random as random_module
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
-from informers.cache.compression import Compression
 from informers.cache.delta_fifo import DeltaFIFO, Deltas, Transform
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.handlers import (
@@ -39,7 +39,7 @@ from informers.errors import FIFOClosed, InformerStopped, SyncError, SyncTimeout
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch
 from informers.objects.object import Object
-from informers.objects.resource_version import is_number, is_older
+from informers.objects.resource_version import has_reached
 from workqueue.clock import Clock, Deadline, MonotonicClock
 
 __all__ = ["SharedInformer"]
@@ -87,14 +87,14 @@ class SharedInformer:
         self._indexer = Indexer(
             {NAMESPACE_INDEX: namespace_index, **(indexers or {})}, on_index_error=self._index_failed
         )
+        self._compress = next(iter(sources.values())).compress or (lambda objects: None)
         self._fifo = DeltaFIFO(
             self._indexer,
-            transform=transform,
+            transform=None if transform is None else partial(self._transformed, transform),
             on_poison=self._poisoned,
             namespaces=by_namespace or (),
             clock=self._clock,
         )
-        self._compression = Compression(self._indexer)
         self._sinks = {namespace: QueueSink(self._fifo, namespace) for namespace in sources}
         self._reflectors = {
             namespace: Reflector(
@@ -104,8 +104,8 @@ class SharedInformer:
                 request_timeout=request_timeout,
                 clock=self._clock,
                 random=self._random,
-                on_change=lambda namespace=namespace: self._source_changed(namespace),  # type: ignore[misc]
-                on_page=self._compression.arrived if transform is None else None,
+                on_change=partial(self._source_changed, namespace),
+                on_arrival=self._arrived,
             )
             for namespace, each in sources.items()
         }
@@ -292,11 +292,11 @@ class SharedInformer:
 
         def seen() -> bool:
             cached = self._indexer.get(key)
-            if cached is not None and cached.uid == uid and _reached(cached.resource_version, version):
+            if cached is not None and cached.uid == uid and has_reached(cached.resource_version, version):
                 return True
             # Read the version first: everything up to it was queued before the queue is found empty.
             passed = sink.version
-            return _reached(passed, version) and not len(self._fifo)
+            return has_reached(passed, version) and not len(self._fifo)
 
         self._wait(seen, timeout, f"{key} at version {version}")
 
@@ -399,6 +399,17 @@ class SharedInformer:
 
     # ---- called from the reflectors' threads
 
+    def _arrived(self, objects: Sequence[Object]) -> None:
+        if objects and objects[0].source.field is None and (paths := self._indexer.field_paths()):
+            objects[0].source.remember(paths[0])
+        self._compress(objects)
+
+    def _transformed(self, transform: Transform, obj: Object) -> Object:
+        result = transform(obj)
+        if isinstance(result, Object):  # the queue reports anything else
+            self._compress((result,))
+        return result
+
     def _source_changed(self, namespace: str | None) -> None:
         # Everything up to the reflector's version has been queued by now.
         self._sinks[namespace].version = self._reflectors[namespace].resource_version
@@ -422,9 +433,8 @@ class SharedInformer:
         while True:
             try:
                 self._fifo.pop_batch(self._process, timeout=self._until_due())
-                self._compression.step(quiet=False)
             except Timeout:
-                self._compression.step(quiet=True)
+                pass  # a resync is due
             except FIFOClosed:
                 return
             except BaseException:  # noqa: BLE001 - the last resort: this thread must not stop silently
@@ -440,7 +450,6 @@ class SharedInformer:
             changes, dropped = apply_batch(batch, self._indexer.get, is_initial=is_initial, events=events)
             self._time_travel += dropped
             self._indexer.apply(changes)
-            self._compression.changed(changes)
             if events:
                 handed = Batch(events)
                 for registration in self._registrations:
@@ -465,10 +474,7 @@ class SharedInformer:
     def _until_due(self) -> float | None:
         with self._lock:
             moments = [each.next_resync for each in self._registrations if each.next_resync is not None]
-        delays = [max(0.0, min(moments) - self._clock.now())] if moments else []
-        if (delay := self._compression.delay()) is not None:
-            delays.append(delay)
-        return min(delays) if delays else None
+        return max(0.0, min(moments) - self._clock.now()) if moments else None
 
     def _resync_due(self) -> None:
         now = self._clock.now()
@@ -486,9 +492,3 @@ def _checked_resync(resync: float) -> float:
     if resync < 0:
         raise ValueError(f"resync must not be negative: {resync}")
     return max(resync, _MIN_RESYNC) if resync else 0.0
-
-
-def _reached(version: str, target: str) -> bool:
-    if version == target:
-        return True
-    return is_number(version) and is_number(target) and not is_older(version, target)

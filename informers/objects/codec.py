@@ -38,7 +38,7 @@ class Codec:
 
     @classmethod
     def create(cls, examples: Sequence[bytes]) -> Codec | None:
-        """Create a codec for objects like these; two dozen are enough. Return None without zstd, or if they are too few
+        """Create a codec for objects like these; sixteen are enough. Return None without zstd, or if they are too few
         or too small for a dictionary.
         """
         if zstd is None:

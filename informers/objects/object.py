@@ -22,18 +22,18 @@ from msgspec.structs import force_setattr
 from informers.errors import MalformedObjectError
 from informers.key import ObjectKey
 from informers.objects.client_models import model_builder
-from informers.objects.codec import is_json
+from informers.objects.codec import Codec, is_json
 from informers.objects.source import MemberCache, ObjectSource, decode_members
 from informers.objects.views import MappingView, plain, view
 
-__all__ = ["Object", "OwnerReference", "compress", "remembered", "uncompressed_size"]
+__all__ = ["Object", "OwnerReference", "compress", "memory_size", "remembered"]
 
 S = TypeVar("S")
 
 # What msgspec raises for invalid JSON, a value of the wrong type, invalid UTF-8, and JSON that is nested too deeply.
 BROKEN = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 
-_EXAMPLES = 32
+_OVERHEAD = 500  # bytes that an object takes besides its JSON
 _EMPTY: Mapping[str, Any] = MappingView({})
 _decode_any = msgspec.json.Decoder().decode
 _encode = msgspec.json.Encoder(enc_hook=plain).encode
@@ -403,20 +403,17 @@ def remembered(obj: Object, path: tuple[str, ...]) -> tuple[str, ...] | None:
     return obj._remembered if field is not None and field.path == path else None
 
 
-def compress(objects: Sequence[Object]) -> None:
+def compress(objects: Sequence[Object], codec: Codec) -> None:
     """Compress objects in place, where that makes them smaller. Other threads may read them meanwhile.
 
-    Objects whose source has no codec, because there are too few of them to learn from, stay as they are.
+    `codec` is for those whose source has none yet.
     """
-    if objects and objects[0].source.codec is None:
-        source = objects[0].source
-        source.learn([obj.raw for obj in objects[:: len(objects) // _EXAMPLES + 1] if obj.source is source])
     for obj in objects:
-        data, codec = obj._data, obj.source.codec
-        if codec is not None and is_json(data):
-            force_setattr(obj, "_data", codec.compress(data))
+        data, source = obj._data, obj.source
+        if is_json(data):
+            force_setattr(obj, "_data", (source.codec or source.adopt(codec)).compress(data))
 
 
-def uncompressed_size(obj: Object) -> int:
-    """Return the length of the JSON that could be compressed, 0 if it is."""
-    return len(obj._data) if is_json(obj._data) else 0
+def memory_size(objects: Sequence[Object]) -> int:
+    """Return roughly how many bytes the objects take."""
+    return sum([len(obj._data) for obj in objects]) + _OVERHEAD * len(objects)

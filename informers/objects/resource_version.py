@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-__all__ = ["is_number", "is_older"]
+__all__ = ["has_reached", "is_number", "is_older"]
 
 
 def is_older(version: str, than: str) -> bool:
@@ -19,3 +19,8 @@ def _order(version: str) -> tuple[int, str]:
     # Compared as text, because int() rejects numbers with thousands of digits, which a server could send.
     digits = version.lstrip("0")
     return len(digits), digits
+
+
+def has_reached(version: str, target: str) -> bool:
+    """Whether `version` is `target`, or is known to be newer."""
+    return version == target or (is_number(version) and is_number(target) and not is_older(version, target))

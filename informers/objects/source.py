@@ -24,14 +24,11 @@ class MemberCache:
 
     Entries are found by the identity of an object's data, JSON or compressed, and keep it alive, so that an identity
     cannot be reused while its entry exists. Objects larger than the limit are not cached.
-
-    `compress` says whether the objects that use this cache may be compressed.
     """
 
-    __slots__ = ("_entries", "_lock", "compress")
+    __slots__ = ("_entries", "_lock")
 
-    def __init__(self, max_bytes: int = 4 << 20, *, compress: bool = True) -> None:
-        self.compress = compress
+    def __init__(self, max_bytes: int = 4 << 20) -> None:
         self._entries: LRUCache[int, _Entry] = LRUCache(max_bytes, getsizeof=_entry_size)
         self._lock = threading.Lock()
 
@@ -88,8 +85,9 @@ class ObjectSource:
             if self.field is None:
                 self.field = PartField(path)
 
-    def learn(self, examples: Sequence[bytes]) -> None:
-        """Create the codec, unless there is one or compressing is off. `examples`: see `Codec.create`."""
+    def adopt(self, codec: Codec) -> Codec:
+        """Set the codec, unless there is one. Return the one that is set."""
         with self._lock:
-            if self.codec is None and self.cache.compress:
-                self.codec = Codec.create(examples)
+            if self.codec is None:
+                self.codec = codec
+            return self.codec

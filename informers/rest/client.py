@@ -14,6 +14,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Self, TypedDict, Unpack
 from urllib.parse import quote
 
+from informers.objects.compression import Compression
 from informers.objects.source import MemberCache
 from informers.rest.http_backend import HttpBackend
 from informers.rest.request import Backend, ResourceInfo
@@ -75,7 +76,8 @@ class Client:
         self._backend = backend
         self._timeout = timeout
         self._managed_fields = managed_fields
-        self._cache = MemberCache(compress=compress)
+        self._cache = MemberCache()
+        self._compression = Compression() if compress else None
 
     @classmethod
     def from_kubeconfig(
@@ -199,6 +201,7 @@ class Client:
             plural=plural,
             timeout=self._timeout,
             cache=self._cache,
+            compression=self._compression,
             managed_fields=self._managed_fields,
         )
 

@@ -17,6 +17,7 @@ import msgspec
 from informers.errors import KindNotFoundError, MalformedResponseError
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ObjectList, WatchStream
+from informers.objects.compression import Compression
 from informers.objects.object import Object
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.objects.source import MemberCache
@@ -82,6 +83,7 @@ class Resource:
         plural: str = "",
         timeout: float | None = 30.0,
         cache: MemberCache | None = None,
+        compression: Compression | None = None,
         managed_fields: bool = False,
     ) -> None:
         self.api_version = api_version
@@ -89,6 +91,7 @@ class Resource:
         self._wanted = {"kind": kind} if kind else {"plural": plural}
         self._timeout = timeout
         self._cache = MemberCache() if cache is None else cache
+        self._compression = compression
         self._managed_fields = managed_fields
         self._info: ResourceInfo | None = None
         self._decoder: ObjectDecoder | None = None
@@ -255,6 +258,7 @@ class Resource:
             partial(resource.watch, **selected, metadata_only=metadata_only),
             description=self._name + describe_scope(namespace, labels, fields),
             streamed_lists=self._backend.streamed_lists(self.description),
+            compress=self._compression.for_kind((self._name, metadata_only)) if self._compression else None,
             outage=self._backend.outage,
             under=self._backend.under,
         )

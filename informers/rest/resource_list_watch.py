@@ -7,6 +7,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 
 from informers.list_watch import ListWatch, ObjectList, Outage, StreamedLists, WatchStream
+from informers.objects.compression import Compress
 from informers.transport.connection import Cancellation
 
 __all__ = ["ResourceListWatch", "describe_scope"]
@@ -36,11 +37,13 @@ class ResourceListWatch(ListWatch):
         description: str,
         streamed_lists: StreamedLists,
         outage: Outage,
+        compress: Compress | None,
         under: Callable[[Cancellation], AbstractContextManager[None]],
     ) -> None:
         self.description = description
         self.streamed_lists = streamed_lists
         self.outage = outage
+        self.compress = compress
         self._read = read
         self._open_watch = open_watch
         self._under = under

@@ -3,20 +3,21 @@
 from __future__ import annotations
 
 import copy
+import gc
 import pickle
 import random
 import threading
+import weakref
 
 import msgspec
 import pytest
 
-from informers import Client, Indexer, Object, SharedInformer, field_index
-from informers.cache.compression import Compression
+from informers import Client, Object, SharedInformer, field_index
 from informers.objects import codec
-from informers.objects.object import compress, uncompressed_size
-from informers.objects.source import MemberCache, ObjectSource
+from informers.objects import object as object_module
+from informers.objects.compression import Compression
+from informers.objects.source import ObjectSource
 from informers.testing import FakeClient
-from workqueue.testing import FakeClock
 
 
 class Spec(msgspec.Struct):
@@ -36,11 +37,15 @@ def make(number: int, source: ObjectSource, **members) -> Object:
 
 
 def is_compressed(obj: Object) -> bool:
-    return not uncompressed_size(obj)
+    return not codec.is_json(obj._data)
 
 
-def pods(count: int, **options) -> list[Object]:
-    source = ObjectSource("v1", "Pod", MemberCache(**options))
+def compress(objects: list[Object]) -> None:
+    object_module.compress(objects, codec.Codec.create([obj.raw for obj in pods(32)]))
+
+
+def pods(count: int) -> list[Object]:
+    source = ObjectSource("v1", "Pod")
     return [make(number, source) for number in range(count)]
 
 
@@ -113,76 +118,92 @@ def test_objects_that_give_no_dictionary_are_no_error(raws):
     assert made is None or made.json(made.compress(b'{"b":[1,2]}')) == b'{"b":[1,2]}'
 
 
-def test_without_zstd_or_with_compression_off_objects_stay_as_they_are(monkeypatch):
-    objects = pods(100, compress=False)
-    compress(objects)
-    assert not any(map(is_compressed, objects))
-    monkeypatch.setattr(codec, "zstd", None)
+def test_objects_of_one_source_keep_its_first_dictionary():
     objects = pods(100)
-    compress(objects)
-    assert not any(map(is_compressed, objects))
-    assert Client.from_url("http://127.0.0.1:1", compress=False)._cache.compress is False
+    before = [obj.raw for obj in objects]
+    compress(objects[:50])
+    object_module.compress(objects, codec.Codec.create([obj.raw for obj in large(16)]))
+    assert [obj.raw for obj in objects] == before
 
 
 # ---- when
 
 
 def large(count: int) -> list[Object]:
-    """Pods of 10 KB."""
+    """Pods of 100 KB: 41 of them fit into the 4 MB that stay uncompressed."""
     source = ObjectSource("v1", "Pod")
-    return [make(number, source, status={"message": "x" * 10_000}) for number in range(count)]
+    return [make(number, source, status={"message": "x" * 100_000}) for number in range(count)]
 
 
-def test_a_list_is_compressed_from_the_second_page_on():
-    objects = large(300)
-    compression = Compression(Indexer({"node": field_index("spec.nodeName")}))
-    compression.arrived([])
-    compression.arrived(objects[:200])
-    compression.arrived(objects[200:])
-    assert [is_compressed(obj) for obj in objects] == [False] * 200 + [True] * 100
-    assert objects[0].source.field.path == ("spec", "nodeName")
-
-
-def test_changes_are_compressed_when_it_is_quiet():
-    objects, indexer = large(500), Indexer()
-    compression = Compression(indexer)
-    changes = [(obj.key, obj) for obj in objects]
-    indexer.apply(changes)
-    compression.changed(changes[:50])
-    compression.step(quiet=True)  # the resync of a handler was due
-    assert compression.delay() is None  # too little
-    compression.changed(changes[50:])
-    compression.step(quiet=False)
+def test_without_zstd_objects_stay_as_they_are(monkeypatch):
+    monkeypatch.setattr(codec, "zstd", None)
+    objects = large(100)
+    Compression().for_kind("Pod")(objects)
     assert not any(map(is_compressed, objects))
-    indexer.apply([(objects[0].key, None)])
-    delays = []
-    while (delay := compression.delay()) is not None:
-        delays.append(delay)
-        compression.step(quiet=True)
-    assert delays == [1.0, 0.0, 0.0]
-    assert [is_compressed(obj) for obj in objects] == [False] + [True] * 499
 
 
-def test_the_oldest_changes_are_compressed_when_it_is_never_quiet():
-    objects, indexer = large(1500), Indexer()
-    compression = Compression(indexer)
+def test_compression_can_be_turned_off():
+    with Client.from_url("http://127.0.0.1:1", compress=False) as client:
+        assert client.resource("v1", "Pod").list_watch().compress is None
+
+
+def test_only_the_newest_objects_stay_uncompressed():
+    objects, add = large(100), Compression().for_kind("Pod")
     for obj in objects:
-        indexer.add(obj)
-        compression.changed([(obj.key, obj)])
-        compression.step(quiet=False)
-    waiting = [obj for obj in objects if not is_compressed(obj)]
-    assert waiting == objects[-len(waiting) :]
-    assert sum(map(uncompressed_size, waiting)) <= 8 << 20
+        add([obj])
+    assert [is_compressed(obj) for obj in objects] == [True] * 59 + [False] * 41
 
 
-def test_an_informer_compresses_its_cache():
-    client, clock = FakeClient(*large(150)), FakeClock()
-    informer = SharedInformer(client.resource("v1", "Pod").list_watch(), clock=clock)
+def test_a_kind_that_grows_slowly_beside_a_busy_one_is_compressed_too():
+    compression, rare, frequent = Compression(), large(16), large(42)
+    add_rare, add_frequent = compression.for_kind("Node"), compression.for_kind("Pod")
+    for obj in rare:
+        assert not any(map(is_compressed, rare))
+        add_rare([obj])
+        add_frequent([msgspec.structs.replace(each) for each in frequent])
+    assert all(map(is_compressed, rare))
+
+
+def test_the_informers_of_a_client_share_the_limit_and_the_dictionary_of_a_kind():
+    client, caches = FakeClient(), [large(10) for _ in range(10)]
+    for objects in caches:
+        client.resource("v1", "Pod").list_watch().compress(objects)
+    assert [all(map(is_compressed, objects)) for objects in caches] == [True] * 6 + [False] * 4
+    assert len({objects[0].source.codec for objects in caches[:6]}) == 1
+    metadata = large(50)
+    client.resource("v1", "Pod").list_watch(metadata_only=True).compress(metadata)
+    assert metadata[0].source.codec not in (None, caches[0][0].source.codec)
+
+
+def test_an_object_does_not_keep_other_new_objects_alive():
+    client = FakeClient(*pods(2))
+    source = client.resource("v1", "Pod").list_watch()
+    objects = source.list().items
+    source.compress(objects)
+    compression = weakref.ref(client._compression)
+    del client, source
+    gc.collect()
+    assert compression() is None
+
+
+TRANSFORMS = {
+    "no transform": None,
+    "the same source": lambda obj: Object.from_bytes(obj.raw, source=obj.source),
+    "another source": lambda obj: Object.from_bytes(obj.raw),
+}
+
+
+@pytest.mark.parametrize("transform", TRANSFORMS.values(), ids=TRANSFORMS)
+def test_an_informer_compresses_what_it_lists_and_what_it_watches(transform):
+    resource = FakeClient(*large(100)).resource("v1", "Pod")
+    informer = SharedInformer(resource.list_watch(), transform=transform)
     try:
         informer.start()
         informer.wait_for_sync()
-        while not all(map(is_compressed, informer.lister.list())):
-            clock.advance(0.5)
-        assert {obj.labels["app"] for obj in informer.lister.list()} == {f"pod-{number}" for number in range(150)}
+        assert sum(map(is_compressed, informer.lister.list())) >= 59
+        for key in informer.indexer.keys():  # noqa: SIM118 - not a dict
+            informer.wait_for(resource.patch(key, {"metadata": {"labels": {"changed": key.name}}}))
+        assert sum(map(is_compressed, informer.lister.list())) >= 59
+        assert all(obj.labels["changed"] == obj.name for obj in informer.lister.list())
     finally:
         assert informer.stop(10)

@@ -1,8 +1,6 @@
-"""Informers without work queues: what their caches cost while they fill, and when they have been idle for a while."""
+"""Informers without work queues: what their caches cost while they fill, and afterwards."""
 
 from __future__ import annotations
-
-import time
 
 import meter
 from meter import Counter, Meter
@@ -10,7 +8,6 @@ from meter import Counter, Meter
 from informers import Client, Object, SharedInformer, SharedInformerFactory, field_index
 
 NODES = 250
-REST = 2.0  # seconds; informers compress what is left after one
 
 
 class Nowhere:
@@ -55,7 +52,6 @@ def main() -> None:
             for counter in counters:
                 counter.wait_done()
             measured.done()
-            time.sleep(REST)
             rest = meter.resident_memory()
     stored = sum(stored_size(pod) for informer in informers for pod in informer.lister.list())
     measured.report(before=before, rest=rest, stored=stored)
