@@ -42,26 +42,30 @@ class _Writes:
     """The writes of one run that have been sent and not answered; a context manager around each of them."""
 
     def __init__(self) -> None:
-        self._changed = threading.Condition()
+        self._lock = threading.Lock()
+        self._answered: threading.Event | None = None  # rarely needed, and slow to create
         self._sent = 0
         self._closed = False
 
     def __enter__(self) -> None:
-        with self._changed:
+        with self._lock:
             if self._closed:
                 raise Cancelled("the reconcile has ended")
             self._sent += 1
 
     def __exit__(self, *error: object) -> None:
-        with self._changed:
+        with self._lock:
             self._sent -= 1
-            self._changed.notify_all()
+            if self._answered is not None and not self._sent:
+                self._answered.set()
 
     def close(self) -> None:
-        with self._changed:
+        with self._lock:
             self._closed = True
-            while self._sent:
-                self._changed.wait()
+            if not self._sent:
+                return
+            self._answered = self._answered or threading.Event()
+        self._answered.wait()
 
 
 class BoundClient:

@@ -27,11 +27,12 @@ class RunLog(logging.LoggerAdapter[logging.Logger]):
 
     def __init__(self, logger: logging.Logger, controller: str, key: ObjectKey, reconcile_id: str) -> None:
         super().__init__(logger, {"controller": controller, "key": str(key), "reconcile_id": reconcile_id})
-        self._prefix = f"{controller} {key}: ".replace("%", "%%")
+        self._controller, self._key = controller, key
 
     def process(self, msg: Any, kwargs: MutableMapping[str, Any]) -> tuple[str, MutableMapping[str, Any]]:
         """See `logging.LoggerAdapter`."""
-        return super().process(f"{self._prefix}{msg}", kwargs)
+        prefix = f"{self._controller} {self._key}: ".replace("%", "%%")
+        return super().process(f"{prefix}{msg}", kwargs)
 
 
 class Context:

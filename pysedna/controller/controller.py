@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger(__name__)
 _CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last writes, and when it tries again
+_ABANDONED = Decision(Verdict.ABANDONED)
 _REQUESTS = 32  # requests of async reconciles that can be under way, besides one per worker
 
 
@@ -95,10 +96,9 @@ class Controller:
         self._client = client
         self._clock = clock
         self._gate = gate
-        self._metrics = metrics
         self._workers = workers
         self._timeout = timeout
-        self._pace = Pace(min_interval)
+        self._pace = Pace(min_interval) if min_interval else None
         self._own_writes = OwnWrites((watch.kind, informer) for watch, informer in sources)
         self._lock = threading.Lock()
         self._active = self._runs = self._failures = 0
@@ -107,7 +107,9 @@ class Controller:
         self._tracebacks = TracebackLog()
         self._fatal: BaseException | None = None
         self._event_loop: EventLoop | None = None
-        metrics.register(name, workers)
+        # IDs count up from a random one. Reading random bytes for each run would hand the interpreter to other threads.
+        self._id_prefix = str(uuid.uuid4())[:-12]
+        self._metrics = metrics.register(name, workers, lambda: self._active)
 
     @property
     def kind(self) -> tuple[str, str]:
@@ -195,13 +197,14 @@ class Controller:
     def _run_once(self, key: ObjectKey, stop: threading.Event) -> None:
         if not self._may_start(key):
             return
-        context = self._context(key, stop)
         with self._lock:
             self._active += 1
-        self._metrics.started(self.name)
-        context.log.debug("reconcile started")
+            number = self._runs + self._active
+        context = self._context(key, stop, f"{self._id_prefix}{number:012x}")
+        if debug := _log.isEnabledFor(logging.DEBUG):
+            context.log.debug("reconcile started")
         began = self._clock.now()
-        decision = Decision(Verdict.ABANDONED)
+        decision = _ABANDONED
         try:
             outcome = self._call(key, context)
             decision = decide(outcome)
@@ -209,7 +212,7 @@ class Controller:
             context.client.close()
             took = self._clock.now() - began
             overrun = decision.overrun or (self._timeout is not None and took > self._timeout)
-            self._metrics.finished(self.name, decision, took, overrun=overrun)
+            self._metrics.finished(decision, took, overrun=overrun)
             with self._lock:
                 self._active -= 1
                 self._runs += 1
@@ -218,7 +221,8 @@ class Controller:
             context.log.warning("reconcile took %.3f s, more than its timeout of %s s", took, self._timeout)
         if isinstance(outcome, Exception):
             self._report(context, outcome, decision)
-        context.log.debug("reconcile took %.3f s: %s", took, decision)
+        if debug:
+            context.log.debug("reconcile took %.3f s: %s", took, decision)
         self._carry_out(key, decision)
 
     def _may_start(self, key: ObjectKey) -> bool:
@@ -232,14 +236,15 @@ class Controller:
         except Timeout:
             self.queue.add_after(key, _CACHE_SECONDS)
             return False
+        if self._pace is None:
+            return True
         with self._lock:
             left = self._pace.start(key, self._clock.now())
         if left > 0:
             self.queue.add_after(key, left)
         return left <= 0
 
-    def _context(self, key: ObjectKey, stop: threading.Event) -> Context:
-        reconcile_id = str(uuid.uuid4())
+    def _context(self, key: ObjectKey, stop: threading.Event, reconcile_id: str) -> Context:
         return Context(
             client=self._client,
             stop=stop,
@@ -255,7 +260,7 @@ class Controller:
     def _call(self, key: ObjectKey, context: Context) -> Result | Exception | None:
         try:
             result: object = self._reconcile(key, context)
-            if inspect.isawaitable(result):
+            if result is not None and inspect.isawaitable(result):
                 result = self._wait_for(result, context)
         except Exception as error:  # noqa: BLE001 - any failure of a reconcile is an outcome: counted, logged, retried
             return error

@@ -6,12 +6,15 @@ one process.
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from dataclasses import dataclass
+
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, ProcessCollector
 from prometheus_client.exposition import choose_encoder
 
 from pysedna.controller.result import Decision, Verdict
 
-__all__ = ["CollectorRegistry", "ControllerMetrics", "EventMetrics", "exposition", "new_registry"]
+__all__ = ["CollectorRegistry", "ControllerMetrics", "EventMetrics", "RunMetrics", "exposition", "new_registry"]
 
 _SECONDS = (
     *(0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.6, 0.7, 0.8, 0.9, 1.0),
@@ -66,36 +69,46 @@ class ControllerMetrics:
             f"{_PREFIX}_active_workers", "Number of workers that are reconciling", label, registry=registry
         )
 
-    def register(self, controller: str, workers: int) -> None:
-        """Export the controller's metrics with the value 0 before its first reconcile."""
+    def register(self, controller: str, workers: int, active: Callable[[], int]) -> RunMetrics:
+        """Export the metrics of a controller, starting at 0. `active` returns how many workers are reconciling."""
         self._workers.labels(controller).set(workers)
-        self._active.labels(controller).set(0)
-        for counter in (self._errors, self._terminal, self._panics, self._timeouts):
-            counter.labels(controller)
-        self._seconds.labels(controller)
-        for verdict in Verdict:
-            if verdict is not Verdict.ABANDONED:
-                self._total.labels(controller, verdict.value)
+        self._active.labels(controller).set_function(active)
+        counted = [verdict for verdict in Verdict if verdict is not Verdict.ABANDONED]
+        return RunMetrics(
+            total={verdict: self._total.labels(controller, verdict.value) for verdict in counted},
+            errors=self._errors.labels(controller),
+            terminal=self._terminal.labels(controller),
+            panics=self._panics.labels(controller),
+            timeouts=self._timeouts.labels(controller),
+            seconds=self._seconds.labels(controller),
+        )
 
-    def started(self, controller: str) -> None:
-        """Count a reconcile that starts."""
-        self._active.labels(controller).inc()
 
-    def finished(self, controller: str, decision: Decision, seconds: float, *, overrun: bool) -> None:
+@dataclass(frozen=True, slots=True)
+class RunMetrics:
+    """The metrics of one controller. Looking them up by their labels would take longer than counting."""
+
+    total: dict[Verdict, Counter]
+    errors: Counter
+    terminal: Counter
+    panics: Counter
+    timeouts: Counter
+    seconds: Histogram
+
+    def finished(self, decision: Decision, seconds: float, *, overrun: bool) -> None:
         """Count a reconcile that ended. `overrun`: it exceeded its timeout."""
-        self._active.labels(controller).dec()
-        self._seconds.labels(controller).observe(seconds)
+        self.seconds.observe(seconds)
         if overrun:
-            self._timeouts.labels(controller).inc()
+            self.timeouts.inc()
         if decision.verdict is Verdict.ABANDONED:
             return
-        self._total.labels(controller, decision.verdict.value).inc()
+        self.total[decision.verdict].inc()
         if decision.verdict is Verdict.ERROR:
-            self._errors.labels(controller).inc()
+            self.errors.inc()
         if decision.terminal:
-            self._terminal.labels(controller).inc()
+            self.terminal.inc()
         if decision.panic:
-            self._panics.labels(controller).inc()
+            self.panics.inc()
 
 
 class EventMetrics:

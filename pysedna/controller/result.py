@@ -83,6 +83,9 @@ class Decision:
         return self.verdict.value
 
 
+_SUCCESS = Decision(Verdict.SUCCESS, forget=True)
+
+
 def decide(outcome: Result | Exception | None) -> Decision:
     """Decide what happens to a key after its reconcile returned or raised `outcome`.
 
@@ -95,7 +98,7 @@ def decide(outcome: Result | Exception | None) -> Decision:
     if isinstance(outcome, Exception):
         return _after_error(outcome)
     if outcome is None or outcome.requeue_after is None:
-        return Decision(Verdict.SUCCESS, forget=True)
+        return _SUCCESS
     verdict = Verdict.REQUEUE_AFTER if outcome.requeue_after > 0 else Verdict.REQUEUE
     return Decision(verdict, Requeue.AFTER, outcome.requeue_after, outcome.priority, forget=True)
 

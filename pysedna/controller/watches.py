@@ -46,8 +46,11 @@ def own_key(obj: Object) -> tuple[ObjectKey]:
 
 def requests(watch: Watch, event: Event) -> list[ObjectKey]:
     """Return the keys to reconcile after `event`, in order and without duplicates."""
-    if not all(predicate(event) for predicate in watch.predicates):
-        return []
+    for predicate in watch.predicates:
+        if not predicate(event):
+            return []
+    if watch.map is own_key:  # the usual case: both states have the same key
+        return [event.object.key]
     objects = [obj for obj in (event.old, event.new) if obj is not None]
     return list(dict.fromkeys(key for obj in objects for key in watch.map(obj)))
 

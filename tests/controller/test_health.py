@@ -115,7 +115,7 @@ def test_without_a_host_it_serves_ipv6_and_ipv4(
 @pytest.fixture
 def server() -> Iterator[HealthServer]:
     registry = CollectorRegistry()
-    ControllerMetrics(registry).register("jobs", 2)
+    ControllerMetrics(registry).register("jobs", 2, lambda: 0)
     server = HealthServer("127.0.0.1:0", groups(caches=broken), registry)
     server.start()
     yield server
