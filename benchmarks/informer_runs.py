@@ -164,7 +164,7 @@ def _go(*options: str) -> Peer:
 
 OURS, GO_JSON, GO_PROTOBUF, GO_DYNAMIC = "pysedna", "client-go, JSON", "client-go, protobuf", "client-go, dynamic"
 OFFICIAL, LIGHTKUBE, ASYNCIO = "kubernetes (official client)", "lightkube", "kubernetes_asyncio"
-REFERENCES = ("http.client, bytes only", "http.client and orjson")
+REFERENCES = ("http.client, bytes only", "http.client and msgspec")
 """Not clients, but what any client over http.client has to add to."""
 
 PEERS_BY_NAME = {

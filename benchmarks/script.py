@@ -85,7 +85,7 @@ def _versions(table: Table) -> dict[str, str]:
     rows = " ".join(table.rounds)
     known = peer_programs.versions() | {"kube-apiserver": kubernetes_version().removeprefix("v")}
     named = {name: version for name, version in known.items() if re.search(rf"\b{re.escape(name)}\b", rows)}
-    return named | {name: metadata.version(name) for name in ("pysedna", "msgspec", "orjson")}
+    return named | {name: metadata.version(name) for name in ("pysedna", "msgspec")}
 
 
 def load(file: Path) -> dict[str, Any]:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import orjson
+import msgspec
 
 from informers.apply.fields import Fields, applied_fields, compare, difference
 from informers.apply.schema import Json, Shape
+from informers.objects import documents
 
 KUBECTL = "kubectl"
 """The manager whose server-side apply takes over the fields of client-side apply and keeps its annotation current."""
@@ -15,7 +16,7 @@ ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 def unchanged_fields(shape: Shape, live: Json) -> Fields:
     """Return the fields that client-side apply has set and nobody has changed since."""
     annotation = ((live.get("metadata") or {}).get("annotations") or {}).get(ANNOTATION)
-    last = orjson.loads(annotation) if annotation else {}
+    last = documents.read(annotation) if annotation else {}
     if last.get("apiVersion") != live["apiVersion"]:
         return {}
     changed, removed = compare(shape, last, live)
@@ -31,5 +32,5 @@ def annotated(obj: Json, config: Json) -> Json:
     if "annotations" in given:
         given["annotations"] = {name: each for name, each in given["annotations"].items() if name != ANNOTATION}
     last["metadata"] = given
-    text = orjson.dumps(last, option=orjson.OPT_SORT_KEYS).decode() + "\n"
+    text = msgspec.json.encode(last, order="sorted").decode() + "\n"
     return {**obj, "metadata": {**metadata, "annotations": {**metadata["annotations"], ANNOTATION: text}}}

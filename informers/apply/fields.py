@@ -11,7 +11,7 @@ import json
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-import orjson
+import msgspec
 
 from informers.apply.schema import FREE, Json, Shape
 
@@ -38,7 +38,7 @@ class ShapeError(ValueError):
 def checked(tree: Any) -> Fields:
     """Return the set in a `fieldsV1` from a client. Raises ValueError if it is none."""
     if not isinstance(tree, dict):
-        raise ValueError(f"fieldsV1: expected an object, got {orjson.dumps(tree).decode()}")
+        raise ValueError(f"fieldsV1: expected an object, got {msgspec.json.encode(tree).decode()}")
     found = {element: FIELD if element == "." else checked(below) for element, below in tree.items()}
     return FIELD if found == _ITSELF else found
 
@@ -134,7 +134,7 @@ def element_of(shape: Shape, item: Any, path: Path = ()) -> str:
 
 
 def _go_json(value: Any) -> str:
-    encoded = orjson.dumps(value, option=orjson.OPT_SORT_KEYS).decode()
+    encoded = msgspec.json.encode(value, order="sorted").decode()
     for character in "<>&":
         if character in encoded:
             encoded = encoded.replace(character, f"\\u{ord(character):04x}")
@@ -157,7 +157,7 @@ def _applied(shape: Shape, value: Any, path: Path, *, itself: bool) -> Fields | 
     """
     form = shape.form(value)
     if not shape.allows(form):
-        raise ShapeError(path, f"expected {shape.form(None)}, got {orjson.dumps(value).decode()}")
+        raise ShapeError(path, f"expected {shape.form(None)}, got {msgspec.json.encode(value).decode()}")
     if shape.is_whole(form):
         return FIELD
     if not value:

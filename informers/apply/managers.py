@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-import orjson
+import msgspec
 
 from informers.apply.fields import Fields, checked, union
 from informers.apply.schema import Json
@@ -41,7 +41,7 @@ class ManagedFields(list[Json]):
 
     def __deepcopy__(self, memo: dict[int, Any]) -> list[Json]:
         """Return an ordinary list that shares nothing, not even with itself, because copies are made to be changed."""
-        copied: list[Json] = orjson.loads(orjson.dumps(self))
+        copied: list[Json] = msgspec.json.decode(msgspec.json.encode(self))
         return copied
 
 

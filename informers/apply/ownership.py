@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from functools import reduce
 from typing import NamedTuple
 
-import orjson
+import msgspec
 
 from informers.apply import client_side
 from informers.apply.fields import (
@@ -58,7 +58,7 @@ class Conflict(NamedTuple):
         owner = self.owner
         subresource = f' with subresource "{owner.subresource}"' if owner.subresource else ""
         version = f" using {owner.version}" if owner.operation == "Update" else ""
-        return f"conflict with {orjson.dumps(owner.manager).decode()}{subresource}{version}"
+        return f"conflict with {msgspec.json.encode(owner.manager).decode()}{subresource}{version}"
 
 
 class ConflictsError(Exception):

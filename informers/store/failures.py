@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-import orjson
+import msgspec
 
 from informers.errors import (
     AlreadyExistsError,
@@ -47,7 +47,7 @@ class FieldProblem:
 
 def quoted(value: object) -> str:
     """Format a value like Go's field errors."""
-    return orjson.dumps(value, option=orjson.OPT_SORT_KEYS).decode()
+    return msgspec.json.encode(value, order="sorted").decode()
 
 
 def _details(resource: ResourceType, name: str, kind: str) -> dict[str, Any]:

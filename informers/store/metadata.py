@@ -5,7 +5,7 @@
 
 from typing import Any
 
-import orjson
+import msgspec
 
 from informers.errors import ApiError, BadRequestError
 from informers.key import ObjectKey
@@ -102,7 +102,7 @@ def same(old: Any, new: Any) -> bool:
     """Whether two values are equal. Python treats True and 1 as equal, so equal values are also compared as JSON."""
     if old != new:
         return False
-    return orjson.dumps(old, option=orjson.OPT_SORT_KEYS) == orjson.dumps(new, option=orjson.OPT_SORT_KEYS)
+    return msgspec.json.encode(old, order="sorted") == msgspec.json.encode(new, order="sorted")
 
 
 def unchanged(old: Json, new: Json) -> bool:

@@ -5,9 +5,10 @@ import binascii
 from dataclasses import dataclass
 from functools import lru_cache
 
-import orjson
+import msgspec
 
 from informers.errors import BadRequestError, SelectorError
+from informers.objects import documents
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.store.types import Json, ResourceType, Stored
 
@@ -69,13 +70,13 @@ class Listing:
 
 def encode_continue(version: int, start: str) -> str:
     token: Json = {"v": "meta.k8s.io/v1", "rv": version, "start": start}
-    return base64.urlsafe_b64encode(orjson.dumps(token)).decode().rstrip("=")
+    return base64.urlsafe_b64encode(msgspec.json.encode(token)).decode().rstrip("=")
 
 
 def decode_continue(token: str) -> tuple[int, str]:
     """Return the version and first path of a continue token; version -1 means the latest. Raises `BadRequestError`."""
     try:
-        decoded = orjson.loads(base64.urlsafe_b64decode(token + "=" * (-len(token) % 4)))
+        decoded = documents.read(base64.urlsafe_b64decode(token + "=" * (-len(token) % 4)))
         version, start = decoded["rv"], decoded["start"]
     except (binascii.Error, ValueError, KeyError, TypeError) as error:
         raise BadRequestError(f"invalid continue token: continue key is not valid: {error}") from error

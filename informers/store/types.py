@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-import orjson
+import msgspec
 
 from informers.apply.schema import Shape
 from informers.key import ObjectKey
@@ -91,7 +91,7 @@ class Stored:
     @property
     def raw(self) -> bytes:
         """The object as JSON."""
-        return self.rendered("", lambda stored: orjson.dumps(stored.object))
+        return self.rendered("", lambda stored: msgspec.json.encode(stored.object))
 
     def rendered(self, name: str, render: Callable[["Stored"], bytes]) -> bytes:
         """Return the rendering `name`, created by `render` on the first call."""

@@ -13,7 +13,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any
 
-import orjson
+import msgspec
 
 from informers.errors import ConfigError, InformersError
 from informers.transport.config import Endpoint, Server, bearer, make_endpoint, read_file
@@ -138,14 +138,14 @@ def _take_pem(section: dict[str, Any], name: str, folder: str) -> bytes | None:
 def _parse(content: bytes) -> Any:
     """Parse a file, which may be empty. JSON is YAML too, and much faster to read."""
     try:
-        parsed = orjson.loads(content)
-    except orjson.JSONDecodeError:
+        parsed = msgspec.json.decode(content)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         from ruamel.yaml import YAML
         from ruamel.yaml.error import YAMLError
 
         try:
             parsed = YAML(typ="safe").load(BytesIO(content)) or {}  # given bytes, its errors would quote the file
-        except YAMLError as error:
+        except (YAMLError, RecursionError) as error:
             raise ConfigError(f"not a kubeconfig ({error})") from None
     for name in ("clusters", "contexts", "users"):
         if not isinstance(parsed.get(name) or [], list):

@@ -137,10 +137,10 @@ def set_up_logging(level: str, *, format: str = LOG_FORMAT, datefmt: str | None 
     """Log to stderr, at `level` and above, in this format or as one JSON object per line."""
     logging.basicConfig(level=level.upper(), format=format, datefmt=datefmt, stream=sys.stderr)
     if as_json:
-        from pythonjsonlogger.orjson import OrjsonFormatter
+        from pythonjsonlogger.msgspec import MsgspecFormatter
 
         names = {"levelname": "level", "name": "logger", "exc_info": "traceback"}
-        formatter = OrjsonFormatter("%(levelname)s %(name)s %(message)s", rename_fields=names, timestamp="time")
+        formatter = MsgspecFormatter("%(levelname)s %(name)s %(message)s", rename_fields=names, timestamp="time")
         for handler in logging.getLogger().handlers:
             handler.setFormatter(formatter)
     if level == "debug":  # urllib3 writes several lines per request, which would bury our own messages

@@ -118,3 +118,15 @@ except ZeroDivisionError:
     )
     assert "ZeroDivisionError" in record["traceback"]
     assert record["time"].startswith("20")
+
+
+def test_a_json_log_writes_values_of_unknown_types_as_text() -> None:
+    code = """
+import logging, pathlib
+from pysedna.cli.common import set_up_logging
+set_up_logging("info", as_json=True)
+class Name(str): ...
+logging.info("x", extra={"values": [pathlib.Path("/a"), Name("b"), ValueError("c")]})
+"""
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert json.loads(result.stderr)["values"] == ["/a", "b", "ValueError: c"]

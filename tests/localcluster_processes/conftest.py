@@ -96,7 +96,7 @@ def ordinary_python() -> list[str]:
         variables = ["env", f"PYTHONPATH={ROOT}:{packages}", "HOME=/", "PYTHONDONTWRITEBYTECODE=1"]
         command = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", *variables, python]
         try:
-            subprocess.run([*command, "-c", "import aiohttp, orjson"], cwd="/", check=True, capture_output=True)
+            subprocess.run([*command, "-c", "import aiohttp, msgspec"], cwd="/", check=True, capture_output=True)
         except (OSError, subprocess.CalledProcessError):
             continue
         return command

@@ -1,4 +1,4 @@
-"""No informer at all: the bytes read by http.client (the floor); with `--parse 1` parsed by orjson, and kept by key.
+"""No informer at all: the bytes read by http.client (the floor); with `--parse 1` parsed by msgspec, and kept by key.
 
 The floor keeps a page or an event until it has read the next one. It is what no client over http.client can beat.
 """
@@ -23,9 +23,9 @@ class Parsed:
     """Keeps whole objects, as dicts."""
 
     def __init__(self) -> None:
-        import orjson
+        import msgspec
 
-        self._loads = orjson.loads
+        self._loads = msgspec.json.decode
         self.objects: dict[tuple[str, str], Any] = {}
 
     def page(self, body: bytes) -> None:

@@ -13,7 +13,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-import orjson
+import msgspec
 
 __all__ = ["Field", "fields", "is_atomic", "type_of"]
 
@@ -69,7 +69,7 @@ def is_atomic(type: str) -> bool:
 
 @cache
 def _table() -> dict[str, Any]:
-    table: dict[str, Any] = orjson.loads((Path(__file__).parent / "types.json").read_bytes())
+    table: dict[str, Any] = msgspec.json.decode((Path(__file__).parent / "types.json").read_bytes())
     return table
 
 

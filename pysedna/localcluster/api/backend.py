@@ -9,10 +9,9 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 
-import orjson
-
 from informers.errors import BadRequestError, ForbiddenError
 from informers.key import ObjectKey
+from informers.objects import documents
 from informers.objects.timestamps import rfc3339
 from informers.store import (
     Event,
@@ -304,8 +303,8 @@ def metadata_of(body: Json) -> Json:
 def read_json(body: bytes, kind: str) -> Json:
     """Parse a request body that must be a JSON object. Raises 400."""
     try:
-        decoded = orjson.loads(body)
-    except orjson.JSONDecodeError as error:
+        decoded = documents.read(body)
+    except ValueError as error:
         text = f"the object provided is unrecognized (must be of type {kind}): json parse error: {error}"
         raise BadRequestError(text) from error
     if not isinstance(decoded, dict):

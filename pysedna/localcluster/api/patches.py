@@ -8,10 +8,11 @@ from typing import Any
 
 import jsonpatch
 import jsonpointer
-import orjson
+import msgspec
 
 from informers.apply.schema import Shape
 from informers.errors import BadRequestError, InvalidError, UnsupportedMediaTypeError
+from informers.objects import documents
 from informers.store import Json
 from informers.store.merge_patch import merge_patch
 from informers.store.strategic_merge import strategic_merge
@@ -56,16 +57,17 @@ def apply(media_type: str, patch: Any, target: Json, shape: Shape) -> Json:
 def read(media_type: str, body: bytes) -> Any:
     """Decode a patch. Raises 400 if it is malformed."""
     try:
-        return orjson.loads(body)
-    except orjson.JSONDecodeError as error:
+        return documents.read(body)
+    except ValueError as error:
         if media_type != APPLY:
             raise BadRequestError(f"error decoding patch: {error}") from error
     from ruamel.yaml import YAML  # few clients send YAML
     from ruamel.yaml.error import YAMLError
 
     try:
-        return YAML(typ="safe", pure=True).load(body)
-    except YAMLError as error:
+        loaded = documents.normalized(YAML(typ="safe", pure=True).load(body))
+        return documents.read(msgspec.json.encode(loaded))  # YAML has more types, such as dates and numeric keys
+    except (YAMLError, RecursionError, TypeError, ValueError) as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error
 
 
@@ -80,12 +82,15 @@ def json_patched(patch: Any, target: Json) -> Json:
         copied = 0
         for operation in patch:
             if operation.get("op") == "copy":
-                copied += len(orjson.dumps(jsonpointer.resolve_pointer(result, operation["from"])))
+                copied += len(msgspec.json.encode(jsonpointer.resolve_pointer(result, operation["from"])))
                 if copied > _MAX_COPIED:
                     raise InvalidError(f"the copy operations of a JSON patch may add at most {_MAX_COPIED} bytes")
             result = jsonpatch.apply_patch(result, [operation], in_place=True)
+        result = documents.normalized(result)  # each operation can add levels
     except (jsonpatch.JsonPatchException, jsonpointer.JsonPointerException, KeyError, TypeError) as error:
         raise InvalidError(str(error)) from error
+    except (RecursionError, ValueError) as error:
+        raise BadRequestError(f"error applying patch: {error}") from error
     if not isinstance(result, dict):
         raise BadRequestError("error decoding patch: the result is not an object")
     return result

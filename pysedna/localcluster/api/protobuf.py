@@ -12,8 +12,7 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Any
 
-import orjson
-
+from informers.objects import documents
 from informers.objects.timestamps import format_micro_time, rfc3339
 from informers.store import Json
 from informers.store.builtin.types import Field, fields, type_of
@@ -177,7 +176,7 @@ def _float(value: Value) -> float:
 def _json(value: Value) -> Any:
     """A message with JSON in field 1."""
     text = _bytes(_last(_message(value), 1))
-    return orjson.loads(text) if text else None
+    return documents.read(text) if text else None
 
 
 def _moment(value: Value) -> tuple[int, int] | None:

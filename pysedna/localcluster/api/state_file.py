@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
-import orjson
+import msgspec
 
 from informers.store import Event, Json
 from pysedna.localcluster.errors import StateFileError
@@ -43,7 +43,7 @@ class StateFile:
     def objects(self) -> Iterator[tuple[str, Json]]:
         """All stored objects, each with its qualified resource."""
         for resource, body in self._database.execute("SELECT resource, body FROM objects ORDER BY resource, path"):
-            yield resource, orjson.loads(body)
+            yield resource, msgspec.json.decode(body)
 
     def append(self, event: Event) -> None:
         """Store one write. Raises `StateFileError`."""
@@ -114,8 +114,8 @@ class StateFile:
             raise StateFileError(path, "is damaged: it contains no resource version")
         for resource, name, body in database.execute("SELECT resource, path, body FROM objects"):
             try:
-                version = int(orjson.loads(body)["metadata"]["resourceVersion"])
-            except (ValueError, KeyError, TypeError) as error:
+                version = int(msgspec.json.decode(body)["metadata"]["resourceVersion"])
+            except (msgspec.DecodeError, RecursionError, ValueError, KeyError, TypeError) as error:
                 raise StateFileError(path, f"is damaged: {resource} {name} is not a valid object ({error})") from error
             if version > row[0]:
                 text = f"is damaged: {resource} {name} has version {version}, but the newest version is {row[0]}"

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-import orjson
+import msgspec
 from aiohttp import web
 
 from informers.errors import ApiError, BadRequestError, MethodNotAllowedError, UnsupportedMediaTypeError
@@ -157,7 +157,7 @@ class Handlers:
             raise _not_allowed()
         if kind.review:
             review = reviews.answered(self._backend.decode(kind, None, decoded, None, options))
-            return _answer(orjson.dumps(review), status=201)
+            return _answer(msgspec.json.encode(review), status=201)
         stored = await self._writes.create(kind, target.namespace, decoded, options)
         return _answer(view.one(stored), status=201)
 
@@ -243,7 +243,7 @@ class Handlers:
     def _rendered(self, target: Target, view: View, stored: Stored) -> bytes:
         if target.subresource != "scale":
             return view.one(stored)
-        return orjson.dumps(scale.of(target.kind, stored.object))
+        return msgspec.json.encode(scale.of(target.kind, stored.object))
 
 
 def _view(request: web.Request, kind: Kind) -> View:
@@ -256,7 +256,7 @@ def _answer(body: bytes, *, status: int = 200) -> web.Response:
 
 def _success(*, status: int = 200, **members: object) -> web.Response:
     body = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", **members}
-    return _answer(orjson.dumps(body), status=status)
+    return _answer(msgspec.json.encode(body), status=status)
 
 
 def _not_allowed() -> MethodNotAllowedError:

@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import orjson
+import msgspec
 from aiohttp import WSMsgType, web
 
 from informers.errors import BadRequestError
@@ -43,7 +43,7 @@ async def execute(request: web.Request, launch: Path) -> web.StreamResponse:
     else:
         code = await _run_with_pipes(socket, shim, command, has_input=request.query.get("stdin") == "true")
     with suppress(ConnectionError):
-        await socket.send_bytes(bytes([_ERROR]) + orjson.dumps(exit_status(code)))
+        await socket.send_bytes(bytes([_ERROR]) + msgspec.json.encode(exit_status(code)))
     await socket.close()
     return socket
 

@@ -6,7 +6,7 @@ Objects and their metadata are serialised once for all clients. Tables contain a
 from dataclasses import dataclass
 from typing import Literal
 
-import orjson
+import msgspec
 
 from informers.errors import BadRequestError, NotAcceptableError
 from informers.store import Json, Listing, Stored
@@ -63,7 +63,7 @@ class View:
         kind, version = self.kind.list_kind, self.kind.api_version
         if self.form == "metadata":
             kind, version = "PartialObjectMetadataList", "meta.k8s.io/v1"
-        head = orjson.dumps({"kind": kind, "apiVersion": version, "metadata": metadata})
+        head = msgspec.json.encode({"kind": kind, "apiVersion": version, "metadata": metadata})
         return head[:-1] + b',"items":[' + b",".join(map(self._item, listing.items)) + b"]}"
 
     def line(self, type: str, stored: Stored, *, first: bool) -> bytes:
@@ -85,19 +85,19 @@ class View:
 
     def _rendered(self, stored: Stored) -> bytes:
         if self.form == "metadata":
-            return stored.rendered("metadata", lambda each: orjson.dumps(tables.partial(each.object)))
+            return stored.rendered("metadata", lambda each: msgspec.json.encode(tables.partial(each.object)))
         version = self.kind.api_version
         if stored.object["apiVersion"] == version:
             return stored.raw
-        return stored.rendered(version, lambda each: orjson.dumps({**each.object, "apiVersion": version}))
+        return stored.rendered(version, lambda each: msgspec.json.encode({**each.object, "apiVersion": version}))
 
     def _table(self, items: list[Stored], metadata: Json, *, with_headings: bool = True) -> bytes:
         version = self.kind.api_version
         objects = [{**stored.object, "apiVersion": version} for stored in items]
         table = tables.table(self.kind, objects, metadata, rows_hold=self.rows_hold, with_headings=with_headings)
-        return orjson.dumps(table)
+        return msgspec.json.encode(table)
 
 
 def error_line(status: Json) -> bytes:
     """The ERROR event with which a watch ends."""
-    return orjson.dumps({"type": "ERROR", "object": status}) + b"\n"
+    return msgspec.json.encode({"type": "ERROR", "object": status}) + b"\n"

@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import Any, TypeVar
 
-import orjson
+import msgspec
 from aiohttp import web
 
 from informers.errors import ApiError, ForbiddenError, InternalError
@@ -166,7 +166,7 @@ class ApiServer:
             host = self.address.removeprefix("http://")
             document = discovery.document(self.backend.kinds, path, host)
             if document is not None:
-                return web.Response(body=orjson.dumps(document), content_type="application/json")
+                return web.Response(body=msgspec.json.encode(document), content_type="application/json")
             if path == "/openapi/v2":
                 body, content = openapi.v2(request.headers.get("Accept", ""))
                 return web.Response(body=body, headers={"Content-Type": content})
@@ -191,5 +191,5 @@ def _failure(error: ApiError) -> web.Response:
         headers["Retry-After"] = str(max(1, round(error.retry_after)))
     status: dict[str, Any] = error.to_status()
     return web.Response(
-        body=orjson.dumps(status), status=error.status, content_type="application/json", headers=headers
+        body=msgspec.json.encode(status), status=error.status, content_type="application/json", headers=headers
     )

@@ -132,7 +132,18 @@ def test_a_broken_kubeconfig_is_refused_with_its_name(tmp_path, content):
         Client.from_kubeconfig(path)
 
 
-@pytest.mark.parametrize("content", [b"hello", b"[]", b"5", b"\xff\xfe\x00", b"clusters: 5\ncurrent-context: x"])
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"hello",
+        b"[]",
+        b"5",
+        b"\xff\xfe\x00",
+        b"clusters: 5\ncurrent-context: x",
+        b'{"a": "\xff"}',
+        pytest.param(b'{"users":' * 200_000, id="deep"),
+    ],
+)
 def test_a_file_that_is_no_kubeconfig_is_told_so(tmp_path, content):
     path = tmp_path / "letter"
     path.write_bytes(content)

@@ -1,0 +1,57 @@
+"""Reads untrusted JSON into plain data that a store can process and serve.
+
+msgspec accepts integers of any size, and nesting as deep as the stack allows, which depends on the Python version.
+"""
+
+import math
+from typing import Any
+
+import msgspec
+
+MAX_DEPTH = 200
+"""Levels of objects and arrays. The code that merges and validates objects is recursive."""
+_MANAGED_FIELDS_DEPTH = 5
+"""`metadata.managedFields` repeats the structure of an object this many levels further down."""
+_TOO_DEEP = f"exceeded max depth of {MAX_DEPTH}"
+
+
+def read(text: bytes | memoryview | str) -> Any:
+    """Decode and normalize JSON. Raises ValueError for any input that is malformed or exceeds a limit."""
+    try:
+        return normalized(msgspec.json.decode(text))
+    except msgspec.DecodeError as error:  # not a ValueError in every supported version
+        raise ValueError(str(error)) from error
+    except RecursionError:
+        raise ValueError(_TOO_DEEP) from None
+
+
+def normalized(document: Any) -> Any:
+    """Return a copy in which integers beyond 64 bits are floats, as in Kubernetes.
+
+    Raises ValueError if the document is nested too deeply, or contains a number that is not a finite float.
+    """
+    if isinstance(document, dict):
+        return {
+            name: _normalized(member, MAX_DEPTH - 1 + (_MANAGED_FIELDS_DEPTH if name == "metadata" else 0))
+            for name, member in document.items()
+        }
+    return _normalized(document, MAX_DEPTH)
+
+
+def _normalized(value: Any, levels: int) -> Any:
+    if isinstance(value, str):
+        return value
+    if isinstance(value, (dict, list)):
+        if not levels:
+            raise ValueError(_TOO_DEEP)
+        if isinstance(value, dict):
+            return {name: _normalized(member, levels - 1) for name, member in value.items()}
+        return [_normalized(item, levels - 1) for item in value]
+    if isinstance(value, int) and not -(2**63) <= value < 2**63:
+        try:
+            return float(value)
+        except OverflowError:
+            raise ValueError(f"number out of range: an integer of {value.bit_length()} bits") from None
+    if isinstance(value, float) and not math.isfinite(value):
+        raise ValueError(f"expected a finite number, got {value}")
+    return value
