@@ -191,7 +191,8 @@ class AsyncWorkQueue(QueueShell[T]):
         finally:
             if not me.is_collected():
                 with self._lock:
-                    self._drained.remove(me)
+                    if me in self._drained:  # it was not woken by the queue
+                        self._drained.remove(me)
 
     def _wake_getter(self) -> None:
         while self._available:
@@ -210,3 +211,4 @@ class AsyncWorkQueue(QueueShell[T]):
     def _wake_drainers(self) -> None:
         for sleeper in self._drained:
             sleeper.wake()
+        self._drained.clear()
