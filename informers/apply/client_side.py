@@ -16,8 +16,11 @@ ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 def unchanged_fields(shape: Shape, live: Json) -> Fields:
     """Return the fields that client-side apply has set and nobody has changed since."""
     annotation = ((live.get("metadata") or {}).get("annotations") or {}).get(ANNOTATION)
-    last = documents.read(annotation) if annotation else {}
-    if last.get("apiVersion") != live["apiVersion"]:
+    try:
+        last = documents.read(annotation) if annotation else {}
+    except ValueError:  # any client can write the annotation
+        return {}
+    if not isinstance(last, dict) or last.get("apiVersion") != live["apiVersion"]:
         return {}
     changed, removed = compare(shape, last, live)
     return difference(difference(applied_fields(shape, last), changed), removed)

@@ -238,6 +238,15 @@ def test_kubectl_takes_over_the_fields_of_client_side_apply() -> None:
     assert shared.apply("kubectl", size="2").spec == {"size": "2", "replicas": 1}
 
 
+@pytest.mark.parametrize("last", ["{", "[]", "[" * 200_000], ids=["truncated", "list", "deep"])
+def test_kubectl_takes_over_nothing_if_the_last_applied_configuration_is_malformed(last: str) -> None:
+    shared = Shared().update("kubectl-client-side-apply", size="1")
+    assert shared.object is not None
+    shared.object["metadata"]["annotations"] = {"kubectl.kubernetes.io/last-applied-configuration": last}
+    with pytest.raises(ConflictsError, match="size"):
+        shared.apply("kubectl", size="2")
+
+
 def test_only_ten_updaters_are_remembered() -> None:
     shared = Shared()
     for number in range(15):
