@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from abc import ABCMeta
 from collections.abc import Iterator, KeysView, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any, TypeVar, get_origin
 
 import msgspec
 from msgspec.structs import force_setattr
@@ -240,7 +240,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
                 return model
             return msgspec.json.decode(self._prefixed(), type=type)
         except (*BROKEN, ValueError) as error:
-            name = getattr(type, "__name__", type)
+            name = type if get_origin(type) else getattr(type, "__name__", type)
             raise MalformedObjectError(f"{self!r} as {name}: {error}") from error
 
     def _prefixed(self) -> bytes:
