@@ -28,7 +28,7 @@ def test_a_member_of_any_name_costs_neither_its_object_nor_those_beside_it(name)
 
 
 @pytest.mark.parametrize(
-    "nested", ['{"a":' * 100_000 + "1" + "}" * 100_000, "[" * 100_000 + "]" * 100_000], ids=["objects", "arrays"]
+    "nested", ['{"a":' * 500_000 + "1" + "}" * 500_000, "[" * 500_000 + "]" * 500_000], ids=["objects", "arrays"]
 )
 def test_bytes_nested_too_deeply_are_refused_as_malformed(nested):
     for text in (nested, '{"metadata":{"name":"a"},"spec":' + nested + "}"):

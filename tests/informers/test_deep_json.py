@@ -13,7 +13,7 @@ from informers import MalformedResponseError, ObjectKey
 from informers.rest.decoder import Malformed, ObjectDecoder
 from informers.rest.deep_json import elements, members
 
-ABYSS = b"[" * 100_000 + b"]" * 100_000
+ABYSS = b"[" * 500_000 + b"]" * 500_000  # Python 3.14 uses the whole stack, which holds over 100,000 levels
 META = b'{"namespace":"ns","name":"deep","uid":"u","resourceVersion":"7"}'
 DEEP = b'{"metadata":' + META + b',"spec":' + ABYSS + b"}"
 
@@ -65,7 +65,9 @@ def test_so_is_one_whose_metadata_is():
 
 
 @pytest.mark.parametrize(
-    "body", [ABYSS, b'{"items":' + ABYSS[:-1], b'{"x":' + ABYSS + b"}", b'{"items":[],"metadata":' + ABYSS + b"}"]
+    "body",
+    [ABYSS, b'{"items":' + ABYSS[:-1], b'{"x":' + ABYSS + b"}", b'{"items":[],"metadata":' + ABYSS + b"}"],
+    ids=len,
 )
 def test_what_is_no_list_around_the_abyss_is_malformed(body):
     with pytest.raises(MalformedResponseError):
@@ -78,7 +80,7 @@ def test_an_event_that_is_nested_too_deeply_is_named():
     assert (event.key, event.event_type) == (ObjectKey("ns", "deep"), "MODIFIED")
 
 
-@pytest.mark.parametrize("event", [b'{"object":' + DEEP + b"}", b'{"type":"ADDED","x":' + ABYSS + b"}", ABYSS])
+@pytest.mark.parametrize("event", [b'{"object":' + DEEP + b"}", b'{"type":"ADDED","x":' + ABYSS + b"}", ABYSS], ids=len)
 def test_an_event_that_is_none_around_the_abyss_is_malformed(event):
     assert isinstance(ObjectDecoder("v1", "Pod").event(event), Malformed)
 
