@@ -18,7 +18,7 @@ def command(files: tuple[IO[str], ...]) -> None:
     try:
         from pysedna.cli.manifests import problems
     except ModuleNotFoundError as error:
-        raise Failure(f"{error}; install it with: pip install 'pysedna[localcluster]'") from error
+        raise Failure(f"validate needs {error.name}; install it with: pip install 'pysedna[localcluster]'") from error
 
     count = 0
     for file in files:
