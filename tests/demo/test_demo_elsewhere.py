@@ -15,6 +15,7 @@ import pytest
 from informers import Client, NotFoundError
 from pysedna.api import crds
 from pysedna.localcluster import LocalCluster
+from pysedna.localcluster.processes.shim.pidfd import pidfd_open
 from pysedna.testing import Cluster
 
 DEFINITION = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
@@ -99,7 +100,7 @@ def test_no_manager_outlives_a_demo_that_is_killed(with_nodes: LocalCluster) -> 
     with start("--kubeconfig", with_nodes.kubeconfig) as demo:
         assert demo.stdout is not None
         assert any("1. Apply" in line for line in demo.stdout)
-        left = [os.pidfd_open(pid) for pid in managers(with_nodes)]
+        left = [pidfd_open(pid) for pid in managers(with_nodes)]
         assert len(left) == 2
         demo.kill()
         for descriptor in left:

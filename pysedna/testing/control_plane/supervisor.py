@@ -21,6 +21,7 @@ import subprocess
 import sys
 
 _PR_SET_PDEATHSIG = 1
+_PIDFD_OPEN = 434
 
 
 def main(parent: int, folder: str, command: list[str]) -> int:
@@ -47,12 +48,12 @@ def _nonblocking(descriptor: int) -> int:
 
 def _watch_parent(parent: int) -> int:
     """Return a descriptor that becomes readable when `parent` exits. Exit if it already has."""
-    try:
-        descriptor = os.pidfd_open(parent)
-    except ProcessLookupError:
-        sys.exit(1)
+    # Some builds of Python, such as that of conda-forge, lack os.pidfd_open.
+    descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(_PIDFD_OPEN, parent, 0)
     if os.getppid() != parent:  # it has exited, and another process may have its id
         sys.exit(1)
+    if descriptor < 0:
+        sys.exit(f"cannot watch process {parent}: {os.strerror(ctypes.get_errno())}")
     return descriptor
 
 

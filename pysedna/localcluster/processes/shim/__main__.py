@@ -25,11 +25,13 @@ if TYPE_CHECKING:
     from pysedna.localcluster.processes.shim.addresses import Addresses
     from pysedna.localcluster.processes.shim.descendants import adopt, kill_all, memory_used
     from pysedna.localcluster.processes.shim.log import Log
+    from pysedna.localcluster.processes.shim.pidfd import pidfd_open, pidfd_send_signal
 else:  # This folder is on the path. Importing the package would import the whole cluster.
     import surroundings
     from addresses import Addresses
     from descendants import adopt, kill_all, memory_used
     from log import Log
+    from pidfd import pidfd_open, pidfd_send_signal
 
 _LOOK_SECONDS = 0.5  # between two looks at the memory
 
@@ -53,7 +55,7 @@ def main() -> None:
 def _supervise(container: surroundings.Started, log: Log, addresses: Addresses, limit: int | None) -> tuple[int, bool]:
     """Copy the output and obey the node. Returns the exit code, and whether the container used too much memory."""
     deadline, greedy, look = None, False, time.monotonic()
-    exited = os.pidfd_open(container.pid)
+    exited = pidfd_open(container.pid)
     poll = select.poll()
     for descriptor in (0, container.output, exited, container.questions):
         if descriptor is not None:
@@ -74,13 +76,13 @@ def _supervise(container: surroundings.Started, log: Log, addresses: Addresses, 
         if 0 in ready:
             words = _read_line().split()
             if words:
-                signal.pidfd_send_signal(exited, signal.SIGTERM)
+                pidfd_send_signal(exited, signal.SIGTERM)
                 deadline = time.monotonic() + float(words[1])
             else:
                 poll.unregister(0)
                 deadline = 0.0
         if deadline is not None and time.monotonic() >= deadline:
-            signal.pidfd_send_signal(exited, signal.SIGKILL)
+            pidfd_send_signal(exited, signal.SIGKILL)
             deadline = None
 
 
@@ -102,7 +104,7 @@ def execute(file: str, terminal: str, *command: str) -> int:
     with open(file) as stream:
         launch = json.load(stream)
     try:
-        container = os.pidfd_open(launch["shim"])
+        container = pidfd_open(launch["shim"])
     except ProcessLookupError:
         sys.exit("the container has ended")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
@@ -110,7 +112,7 @@ def execute(file: str, terminal: str, *command: str) -> int:
     try:
         pid, questions = surroundings.start_beside(launch, command, terminal=terminal == "tty")
         addresses = Addresses(questions, launch["address"], launch["ports"])
-        exited = os.pidfd_open(pid)
+        exited = pidfd_open(pid)
         waiting = [exited, container, *([] if questions is None else [questions])]
         while not {exited, container}.intersection(ready := select.select(waiting, [], [])[0]):
             if not addresses.answer():

@@ -17,6 +17,12 @@ import os
 import struct
 from contextlib import suppress
 
+TYPE_CHECKING = False
+if TYPE_CHECKING or __package__:
+    from pysedna.localcluster.processes.shim.pidfd import pidfd_open
+else:  # in the shim, this folder is on the path
+    from pidfd import pidfd_open
+
 # By machine: the numbers of bind, connect and seccomp, and the kernel's name for the architecture.
 _SYSTEM_CALLS = {"x86_64": (49, 42, 317, 0xC000003E), "aarch64": (200, 203, 277, 0xC00000B7)}
 _PIDFD_GETFD = 438
@@ -101,7 +107,7 @@ def _is_ipv6_only(thread: int, descriptor: int) -> bool:
     """Whether a socket of another process cannot have an IPv4 address."""
     with open(f"/proc/{thread}/status") as file:
         process = next(int(line.split()[1]) for line in file if line.startswith("Tgid:"))
-    handle = os.pidfd_open(process)
+    handle = pidfd_open(process)
     copy = ctypes.CDLL(None).syscall(_PIDFD_GETFD, handle, descriptor, 0)
     os.close(handle)
     if copy < 0:
