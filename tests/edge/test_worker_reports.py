@@ -61,7 +61,8 @@ def post(url: str, content: bytes) -> int:
         with urlopen(f"{url}/sedna/workers/edgeworker-helmets/info", content) as response:
             return int(response.status)
     except HTTPError as error:
-        return error.code
+        with error:
+            return error.code
 
 
 def test_a_server_for_every_client_takes_reports_of_workers(start_edge: Any) -> None:

@@ -8,7 +8,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -155,8 +154,11 @@ def ready(manager: Manager) -> bool:
     deadline = time.monotonic() + 300
     while time.monotonic() < deadline:
         if manager.http_address is not None:
-            with suppress(HTTPError), urlopen(f"http://{manager.http_address}/readyz/admission", timeout=300):
-                return True
+            try:
+                with urlopen(f"http://{manager.http_address}/readyz/admission", timeout=300):
+                    return True
+            except HTTPError as error:
+                error.close()
         time.sleep(0.02)
     return False
 
