@@ -3,8 +3,9 @@
 #   make test VENV=/tmp/venv PYTEST_ARGS="-k lease"
 
 VENV ?= .venv
-PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
-	$$p -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 11))' >/dev/null 2>&1 && echo $$p && break; done)
+# Free-threaded builds are skipped, because the embedded cluster cannot be installed there.
+PYTHON ?= $(shell for p in python3.14 python3.13 python3.12 python3.11 python3; do \
+	$$p -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 11) or "t" in sys.abiflags)' >/dev/null 2>&1 && echo $$p && break; done)
 PYTEST_ARGS ?=
 DEMO_ARGS ?=
 BENCH_ARGS ?=
