@@ -12,17 +12,24 @@ MAX_DEPTH = 200
 """Levels of objects and arrays. The code that merges and validates objects is recursive."""
 _MANAGED_FIELDS_DEPTH = 5
 """`metadata.managedFields` repeats the structure of an object this many levels further down."""
+_DIGITS_TO_ZERO = bytes.maketrans(b"123456789", b"000000000")
 _TOO_DEEP = f"exceeded max depth of {MAX_DEPTH}"
 
 
 def read(text: bytes | memoryview | str) -> Any:
     """Decode and normalize JSON. Raises ValueError for any input that is malformed or exceeds a limit."""
     try:
-        return normalized(msgspec.json.decode(text))
+        document = msgspec.json.decode(text)
+        return document if isinstance(text, bytes) and _within_limits(text) else normalized(document)
     except msgspec.DecodeError as error:  # not a ValueError in every supported version
         raise ValueError(str(error)) from error
     except RecursionError:
         raise ValueError(_TOO_DEEP) from None
+
+
+def _within_limits(text: bytes) -> bool:
+    """Whether the JSON has too few brackets and digits to exceed a limit. Much faster than visiting its values."""
+    return text.count(b"{") + text.count(b"[") < MAX_DEPTH and b"0" * 19 not in text.translate(_DIGITS_TO_ZERO)
 
 
 def normalized(document: Any) -> Any:
