@@ -16,7 +16,7 @@ import msgspec
 from informers.errors import MalformedObjectError, UnknownIndex
 from informers.key import ObjectKey, as_key
 from informers.objects.field import Field
-from informers.objects.object import Object, remembered
+from informers.objects.object import Object, remembered, share_key
 
 __all__ = [
     "FieldIndex",
@@ -64,32 +64,16 @@ class _Index:
         self.entries: dict[str, dict[ObjectKey, None]] = {}
         self.values: dict[ObjectKey, tuple[str, ...]] = {}
 
-    def put(self, key: ObjectKey, values: tuple[str, ...]) -> None:
-        before = self.values.get(key, ())
-        if values == before:
-            return
-        for value in before:
-            if value not in values:
-                self._remove(key, value)
-        for value in values:
-            self._insert(key, value)
-        if values:
-            self.values[key] = values
-        else:
-            self.values.pop(key, None)
-
-    def drop(self, key: ObjectKey) -> None:
-        for value in self.values.pop(key, ()):
-            self._remove(key, value)
-
-    def apply(self, changes: Sequence[Change], column: Columns, turns: Sequence[Change]) -> None:
-        """Apply changes. `column` has the values for each change, `turns` the changes that add or remove a key."""
-        put = self.put
-        for (key, obj), values in zip(changes, column, strict=True):
-            if obj is None:
-                self.drop(key)
-            else:
-                put(key, values)
+    def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
+        """Apply changes. For each of them, `column` has the values and `olds` the object that was stored before."""
+        for (key, _), values in zip(changes, column, strict=True):
+            before = self.values.get(key, ())
+            if values != before:
+                self._move(key, before, values)
+                if values:
+                    self.values[key] = values
+                else:
+                    del self.values[key]
 
     def found(self, obj: Object) -> tuple[str, ...]:
         """Return the values of an object. Raises what the function raises, and TypeError if they are not strings."""
@@ -102,17 +86,17 @@ class _Index:
                 raise TypeError(f"index function {self.name!r} returned {value!r}, expected a string")
         return found if len(found) < 2 else tuple(dict.fromkeys(found))
 
-    def _insert(self, key: ObjectKey, value: str) -> None:
-        keys = self.entries.get(value)
-        if keys is None:
-            keys = self.entries[value] = {}
-        keys[key] = None
-
-    def _remove(self, key: ObjectKey, value: str) -> None:
-        keys = self.entries[value]
-        keys.pop(key, None)
-        if not keys:
-            del self.entries[value]  # keeping an empty entry for every value ever seen would leak memory
+    def _move(self, key: ObjectKey, before: tuple[str, ...], values: tuple[str, ...]) -> None:
+        entries = self.entries
+        for value in set(before).difference(values) if before else ():
+            del entries[value][key]
+            if not entries[value]:
+                del entries[value]  # keeping an empty entry for every value ever seen would leak memory
+        for value in values:
+            keys = entries.get(value)
+            if keys is None:
+                keys = entries[value] = {}
+            keys[key] = None
 
 
 class _NamespaceIndex(_Index):
@@ -122,21 +106,32 @@ class _NamespaceIndex(_Index):
 
     __slots__ = ()
 
-    def apply(self, changes: Sequence[Change], column: Columns, turns: Sequence[Change]) -> None:
-        for key, obj in turns:
-            if obj is None:
-                self._remove(key, key.namespace)
-            else:
-                self._insert(key, key.namespace)
+    def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
+        for (key, obj), old in zip(changes, olds, strict=True):
+            if old is None:
+                if obj is not None:
+                    self._move(key, (), (key.namespace,))
+            elif obj is None:
+                self._move(key, (key.namespace,), ())
 
 
 class _TextIndex(_Index):
-    """An index whose function is known to return a tuple of distinct strings, so its results are not checked."""
+    """The index for a `FieldIndex`. It stores the values of only those objects that do not remember them."""
 
     __slots__ = ()
+    fn: FieldIndex
 
     def found(self, obj: Object) -> tuple[str, ...]:
-        return self.fn(obj)  # type: ignore[return-value]
+        return remembered(obj, self.fn.path) or self.fn(obj)
+
+    def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
+        path = self.fn.path
+        for (key, obj), values, old in zip(changes, column, olds, strict=True):
+            before = () if old is None else remembered(old, path) or self.values.pop(key, ())
+            if values and obj is not None and remembered(obj, path) is None:
+                self.values[key] = values
+            if values != before:
+                self._move(key, before, values)
 
 
 def _index(name: str, fn: IndexFunction) -> _Index:
@@ -192,18 +187,17 @@ class Indexer:
             indices = [*self._indices.values()]
             columns = [self._column(index, changes) for index in indices]
             items = self._items
-            turns: list[Change] = []
-            for change in changes:
-                key, obj = change
+            olds: list[Object | None] = []
+            for key, obj in changes:
                 if obj is None:
-                    if items.pop(key, None) is not None:
-                        turns.append(change)
+                    old = items.pop(key, None)
                 else:
-                    if key not in items:
-                        turns.append(change)
+                    if (old := items.get(key)) is not None:
+                        share_key(obj, old)
                     items[key] = obj
+                olds.append(old)
             for index, column in zip(indices, columns, strict=True):
-                index.apply(changes, column, turns)
+                index.apply(changes, column, olds)
 
     def replace(self, objs: Iterable[Object], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()) -> None:
         """Replace the whole content in one atomic step. If a key occurs twice, the last object wins. Keys in `keep`
@@ -286,7 +280,7 @@ class Indexer:
     def _filled(self, name: str, fn: IndexFunction, items: Mapping[ObjectKey, Object]) -> _Index:
         index = _index(name, fn)
         changes = [*items.items()]
-        index.apply(changes, self._column(index, changes), changes)
+        index.apply(changes, self._column(index, changes), [None] * len(changes))
         return index
 
     def _column(self, index: _Index, changes: Sequence[Change]) -> Columns:

@@ -26,7 +26,7 @@ from informers.objects.codec import Codec, is_json
 from informers.objects.source import MemberCache, ObjectSource, decode_members
 from informers.objects.views import MappingView, plain, view
 
-__all__ = ["Object", "OwnerReference", "compress", "memory_size", "remembered"]
+__all__ = ["Object", "OwnerReference", "compress", "memory_size", "remembered", "share_key"]
 
 S = TypeVar("S")
 
@@ -401,6 +401,12 @@ def remembered(obj: Object, path: tuple[str, ...]) -> tuple[str, ...] | None:
     """Return the strings in the field at `path`, or None if the object does not remember that field."""
     field = obj.source.field
     return obj._remembered if field is not None and field.path == path else None
+
+
+def share_key(obj: Object, old: Object) -> None:
+    """Let an object use the key of the one that it replaces. Dicts keep the first key, so there would be two copies."""
+    if obj.key == old.key:
+        force_setattr(obj, "key", old.key)
 
 
 def compress(objects: Sequence[Object], codec: Codec) -> None:
