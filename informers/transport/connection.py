@@ -230,19 +230,19 @@ class _Response(http.client.HTTPResponse):
         if amt is not None or not self.chunked or self.fp is None:
             return super().read(amt)
         chunks = Dechunker(views=True)
-        parts: list[memoryview] = []
+        body = io.BytesIO()  # grows in place; joining parts would need the memory twice
         while not chunks.finished:
             data = self.fp.read1(_PIECE)
             try:
-                parts += chunks.feed(data)
+                body.writelines(chunks.feed(data))
             except ValueError:
                 data = b""
             if not data:
                 self.close()
-                raise http.client.IncompleteRead(b"".join(parts))
+                raise http.client.IncompleteRead(body.getvalue())
         self._skip_trailers(chunks.rest)
         self.close()  # returns the connection to the pool, as after any complete body
-        return b"".join(parts)
+        return body.getvalue()
 
     def _skip_trailers(self, read: bytes) -> None:
         """Read up to the start of the next response; `read` is the part of the trailers that was read already."""
