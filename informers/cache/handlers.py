@@ -266,17 +266,14 @@ class Registration:
                 self._in_hand = len(events)
             deliver, failed = self._handler.deliver, self._count_failure
             for event in events:
-                if self._has_ended():
-                    return
+                if self._ended:
+                    return  # type: ignore[unreachable]  # another thread sets it
                 if event is SYNCED:
                     self._set_synced()
                 else:
                     self._delivered += 1
                     deliver(event, failed)  # type: ignore[arg-type]  # everything except SYNCED is an event
                 self._in_hand -= 1
-
-    def _has_ended(self) -> bool:
-        return bool(self._ended)
 
     def _count_failure(self, event: Event, error: BaseException) -> None:
         key = event.object.key

@@ -356,7 +356,7 @@ class Reflector:
     def _hand_over(self, changes: Sequence[Delta], extend: Callable[[Sequence[Delta]], None]) -> None:
         now = self._clock.now()
         version: str = changes[-1].object.resource_version  # type: ignore[union-attr]
-        added = any(change.type is DeltaType.ADDED for change in changes)
+        added = DeltaType.ADDED in [change.type for change in changes]
         verdict = self._core.changes(now, len(changes), version, added=added)
         self._counters.events(now, len(changes))
         if verdict is Verdict.COLLECT:

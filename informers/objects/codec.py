@@ -65,4 +65,4 @@ class Codec:
 
 def is_json(data: bytes) -> bool:
     """Whether `data` is a JSON object and not compressed: a zstd frame does not begin with a brace."""
-    return data.startswith(b"{")
+    return data[:1] == b"{"

@@ -179,13 +179,16 @@ class ObjectDecoder:
     def events(self, lines: Sequence[bytes]) -> list[WatchEvent] | None:
         """Decode many lines at once. Return None if one of them needs `event`."""
         decode, make = self._shape.event, self._make
+        events: list[WatchEvent] = []
         try:
-            events = [decode(line) for line in lines]
-            if not all(event.type in _CHANGES and event.object.metadata.name for event in events):
-                return None
-            return [WatchEvent(event.type, make(event.object)) for event in events]
+            for line in lines:
+                event = decode(line)
+                if event.type not in _CHANGES or not event.object.metadata.name:
+                    return None
+                events.append(WatchEvent(event.type, make(event.object)))
         except BROKEN:
             return None
+        return events
 
     def _uneven_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
         """Decode an event whose object has unknown members or is invalid."""

@@ -44,22 +44,26 @@ class Dechunker:
             if end < 0:
                 self._head += data[at:]
                 break
-            self._start_chunk(self._head + data[at:end] if self._head else data[at:end])
-            self._head = b""
+            head = data[at:end]
+            if self._head:
+                head, self._head = self._head + head, b""
+            try:
+                length = int(head, 16)
+            except ValueError:
+                length = int(head.partition(b";")[0], 16)  # extensions follow the size
             at = end + 1
-            if 0 < self._left <= size - at:  # the whole chunk has arrived, which is the usual case
-                end = at + self._left
-                found.append(payload[at : end - 2])
-                self._left = 0
-                at = end
+            if 0 < length <= size - at - 2:  # the whole chunk has arrived, which is the usual case
+                found.append(payload[at : at + length])
+                at += length + 2
+            else:
+                self._start_chunk(length)
         if self.finished:
             self.rest = data[at:]
         if len(self._head) > 1024:
             raise ValueError("the chunk size is missing")
         return found
 
-    def _start_chunk(self, head: bytes) -> None:
-        size = int(head.partition(b";")[0] if b";" in head else head, 16)
+    def _start_chunk(self, size: int) -> None:
         if size < 0:
             raise ValueError("the chunk size is negative")
         if size:
