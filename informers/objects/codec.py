@@ -11,6 +11,8 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
+from informers.objects.direct_zstd import DirectZstd
+
 __all__ = ["Codec", "is_json"]
 
 zstd: Any = None
@@ -29,12 +31,13 @@ _LEVEL = 1  # higher levels take longer and save nothing
 class Codec:
     """Compresses JSON objects with a dictionary. Thread-safe."""
 
-    __slots__ = ("_compress", "_dictionary")
+    __slots__ = ("_compress", "_dictionary", "_direct")
 
     def __init__(self, dictionary: Any) -> None:
         compressor = zstd.ZstdCompressor(_LEVEL, zstd_dict=dictionary)
         self._compress = compressor.compress
         self._dictionary = dictionary
+        self._direct = DirectZstd.create(dictionary.dict_content, _LEVEL)
 
     @classmethod
     def create(cls, examples: Sequence[bytes]) -> Codec | None:
@@ -52,14 +55,18 @@ class Codec:
 
     def compress(self, json: bytes) -> bytes:
         """Return the JSON compressed, or unchanged if that does not make it smaller."""
-        compressed: bytes = self._compress(json, zstd.ZstdCompressor.FLUSH_FRAME)
+        compressed = self._direct.compress(json) if self._direct else None
+        if compressed is None:
+            compressed = self._compress(json, zstd.ZstdCompressor.FLUSH_FRAME)
         return compressed if len(compressed) < len(json) else json
 
     def json(self, data: bytes) -> bytes:
         """Return the JSON for which `compress` returned `data`."""
         if is_json(data):
             return data
-        json: bytes = zstd.ZstdDecompressor(self._dictionary).decompress(data)
+        json = self._direct.decompress(data) if self._direct else None
+        if json is None:
+            json = zstd.ZstdDecompressor(self._dictionary).decompress(data)
         return json
 
 
