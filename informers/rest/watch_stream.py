@@ -103,6 +103,7 @@ class HttpWatchStream(WatchStream):
         self._reading = False
         self._closed = False
         self._finished = False
+        exchange.drain = True  # a batch of events costs much less than each of them alone
         if seconds is not None:
             exchange.deadline = time.monotonic() + seconds + _GRACE
 

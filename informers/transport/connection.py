@@ -41,12 +41,14 @@ class Exchange:
 
     `connected`: the connection is established, including TLS. `sent`: part of the request may have been
     sent. `answered`: the response headers were read. With a `pace` (bytes per second), each byte of the response
-    extends the deadline, so a response that arrives faster than that never times out.
+    extends the deadline, so a response that arrives faster than that never times out. With `drain`, a read over TLS
+    returns all records that have arrived, not only the first.
     """
 
     def __init__(self, deadline: float | None) -> None:
         self.deadline = deadline
         self.pace: float | None = None
+        self.drain = False
         self.connected = False
         self.sent = False
         self.answered = False
@@ -277,18 +279,37 @@ class _TimedRaw(io.RawIOBase):
         self._raw = sock.makefile("rb", buffering=0)
         self._exchange = exchange
         self._limit: float | None = -1.0  # the last timeout set on the socket
+        self._failure: OSError | None = None
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int | None:
+        if self._failure is not None:
+            raise self._failure
         left, limit = self._exchange.remaining(), self._limit
         # Setting the timeout is a system call. Skipping it lets a read take up to 1% (at most 0.1 s) too long.
         if left is None or limit is None or not left <= limit <= left + min(0.1, left / 100):
             self._sock.settimeout(left)
             self._limit = left
         count: int | None = self._raw.readinto(buffer)
+        if count and self._exchange.drain and isinstance(self._sock, ssl.SSLSocket):
+            count += self._drain(memoryview(buffer)[count:])
         self._exchange.received(count or 0)
+        return count
+
+    def _drain(self, buffer: memoryview) -> int:
+        """Read further TLS records without waiting. An error is raised by the next read, so that no data is lost."""
+        self._sock.settimeout(0)
+        self._limit = -1.0
+        count = 0
+        try:
+            while count < len(buffer) and (more := self._sock.read(len(buffer) - count, buffer[count:])):
+                count += more
+        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
+            pass
+        except OSError as error:
+            self._failure = error
         return count
 
     def close(self) -> None:
