@@ -14,7 +14,7 @@ from typing import Protocol
 import msgspec
 
 from informers.errors import MalformedObjectError, UnknownIndex
-from informers.key import ObjectKey, as_key
+from informers.key import ObjectKey
 from informers.objects.field import Field
 from informers.objects.object import Object, remembered, share_key
 
@@ -216,7 +216,7 @@ class Indexer:
     def get(self, key: ObjectKey | str) -> Object | None:
         """Return the object with this key, or None."""
         # A single dict lookup is atomic, so readers need not wait while a batch is applied.
-        return self._items.get(as_key(key))
+        return self._items.get(ObjectKey.parse(key) if isinstance(key, str) else key)
 
     def list(self) -> Objects:
         """Return all objects, in the order in which their keys were added."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 import random as random_module
 import threading
+import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
@@ -25,6 +26,7 @@ from informers.cache.handlers import (
     OnUpdate,
     Registration,
     in_handler,
+    pause_after,
 )
 from informers.cache.indexer import NAMESPACE_INDEX, Indexer, IndexerView, IndexFunction, namespace_index
 from informers.cache.lister import Lister
@@ -431,8 +433,9 @@ class SharedInformer:
 
     def _drain(self) -> None:
         while True:
+            changes = 0
             try:
-                self._fifo.pop_batch(self._process, timeout=self._until_due())
+                changes = self._fifo.pop_batch(self._process, timeout=self._until_due())
             except Timeout:
                 pass  # a resync is due
             except FIFOClosed:
@@ -443,6 +446,8 @@ class SharedInformer:
             self._check_synced()
             self._changed.notify()
             self._resync_due()
+            if pause := pause_after(changes, len(self._registrations)):
+                time.sleep(pause)  # in real time, even if the informer uses a fake clock
 
     def _process(self, batch: Sequence[Deltas], is_initial: bool) -> None:
         events: list[Event] = []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from informers import Event, EventType, Reason
-from informers.cache.handlers import EventHandler
+from informers.cache.handlers import EventHandler, pause_after
 
 ADD, UPDATE, DELETE = EventType.ADD, EventType.UPDATE, EventType.DELETE
 
@@ -89,3 +89,17 @@ def test_a_handler_is_named_after_its_functions():
         "test_a_handler_is_named_after_its_functions.Queue,test_a_handler_is_named_after_its_functions.on_add"
     )
     assert EventHandler().name == ""
+
+
+PAUSES = {
+    "a single change": (1, 20, 0),
+    "few handlers": (40, 3, 0),
+    "a backlog": (1000, 20, 0),
+    "a flood": (40, 10, 0.01),
+    "never long": (40, 500, 0.02),
+}
+
+
+@pytest.mark.parametrize(("changes", "handlers", "seconds"), PAUSES.values(), ids=PAUSES)
+def test_changes_are_delayed_only_in_a_flood_for_many_handlers(changes, handlers, seconds):
+    assert pause_after(changes, handlers) == pytest.approx(seconds)
