@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import copy
+import ctypes
 import gc
 import pickle
 import random
+import sys
+import sysconfig
 import threading
 import weakref
 
@@ -124,6 +127,31 @@ def test_objects_of_one_source_keep_its_first_dictionary():
     compress(objects[:50])
     object_module.compress(objects, codec.Codec.create([obj.raw for obj in large(16)]))
     assert [obj.raw for obj in objects] == before
+
+
+@pytest.mark.parametrize("size", [1_000, 65_535, 65_536, 65_537, 1_000_000])
+@pytest.mark.parametrize("direct", [True, False], ids=["direct calls", "the module only"])
+def test_json_of_any_size_is_restored(size, direct, monkeypatch):
+    if not direct:
+        monkeypatch.setattr("ctypes.PyDLL", lambda path, load=ctypes.PyDLL: load("libc.so.6"))  # it has no zstd
+    made = codec.Codec.create([obj.raw for obj in pods(32)])
+    json = b'{"a":"%b"}' % random.Random(1).randbytes(size).hex().encode()[: size - 8]
+    assert len(made.compress(json)) < size
+    assert made.json(made.compress(json)) == json
+
+
+@pytest.mark.own_process
+@pytest.mark.skipif(bool(sysconfig.get_config_var("Py_GIL_DISABLED")), reason="there is no GIL")
+def test_small_objects_are_compressed_and_read_without_giving_way_to_other_threads():
+    examples = [obj.raw for obj in pods(32)]
+    made, go = codec.Codec.create(examples), threading.Event()
+    sys.setswitchinterval(600)  # another thread runs only if this one releases the GIL
+    other = threading.Thread(target=go.wait)
+    other.start()
+    go.set()
+    assert all(made.json(made.compress(json)) == json for json in 1000 * examples)
+    assert other in threading.enumerate()
+    other.join()
 
 
 # ---- when

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
-from informers import Indexer, MalformedObjectError, Object, field_index
+from informers import NAMESPACE_INDEX, Indexer, MalformedObjectError, Object, ObjectKey, field_index
+from informers.cache.indexer import namespace_index
 from informers.objects.object import remembered
 from informers.rest.decoder import ObjectDecoder
 
@@ -74,3 +77,33 @@ def test_it_is_an_index_function_like_any_other():
     indexer.add(obj := of(spec={"nodeName": "n1"}))
     assert indexer.by_index("node", "n1") == [obj]
     assert repr(field_index(["spec", "nodeName"])) == "field_index('spec.nodeName')"
+
+
+CHANGE = st.tuples(st.sampled_from("ab"), st.none() | st.lists(st.sampled_from("xyz"), max_size=3), st.booleans())
+
+
+@given(st.lists(st.lists(CHANGE, max_size=5), max_size=5))
+def test_indexes_are_right_whether_objects_remember_their_values_or_not(batches):
+    decoder = ObjectDecoder("v1", "Any")
+    decoder.source.remember(("spec", "hosts"))
+
+    def change(name, hosts, remembers):
+        obj = Object.from_dict({"metadata": {"namespace": "ns", "name": name}, "spec": {"hosts": hosts}})
+        if remembers:
+            (obj,) = decoder.page(b'{"items": [%b]}' % obj.raw)
+        return ObjectKey("ns", name), None if hosts is None else obj
+
+    indexer = Indexer({"host": field_index("spec.hosts"), NAMESPACE_INDEX: namespace_index})
+    for batch in batches:
+        indexer.apply([change(*each) for each in batch])
+        found = {(host, key) for host in "xyz" for key in indexer.index_keys("host", host)}
+        assert found == {(host, obj.key) for obj in indexer.list() for host in obj["spec"]["hosts"]}
+        assert set(indexer.index_values("host")) == {host for host, _ in found}
+        assert indexer.index_keys(NAMESPACE_INDEX, "ns") == sorted(indexer.keys())
+
+
+def test_an_updated_object_does_not_keep_a_second_copy_of_its_key():
+    indexer = Indexer()
+    indexer.add(of())
+    indexer.update(of(spec={}))
+    assert indexer.list()[0].key is indexer.keys()[0]

@@ -2,6 +2,8 @@
 
 import itertools
 import json
+import os
+import socket
 import threading
 
 import pytest
@@ -9,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import (
+    Client,
     ClientClosed,
     ConnectionReset,
     ExpiredError,
@@ -16,6 +19,7 @@ from informers import (
     MalformedResponseError,
     RequestTimeout,
     ServiceUnavailableError,
+    TransportError,
 )
 from informers.rest.watch_stream import Lines
 from informers.transport.chunked import Dechunker
@@ -323,3 +327,36 @@ def test_a_deletion_that_cannot_be_read_is_an_error_since_only_a_new_list_tells_
     with pytest.raises(MalformedResponseError, match="DELETED event for ns/bad"):
         next(stream)
     assert list(stream) == []
+
+
+AFTERWARDS = {
+    "nothing": b"",
+    "half a record": b"\x17\x03\x03\x00\x20half",
+    "a bad record": b"\x17\x03\x03\x00\x20" + bytes(32),
+}
+
+
+@pytest.mark.parametrize("afterwards", AFTERWARDS.values(), ids=AFTERWARDS)
+def test_events_that_have_arrived_over_tls_are_one_batch(afterwards, serve, server_tls, kubeconfig, certificates):
+    opened, sent, read = threading.Event(), threading.Event(), threading.Event()
+
+    def handle(connection, request):
+        connection.start_chunks()
+        opened.wait(60)
+        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)  # many records in one segment
+        for name in "abc":
+            connection.chunk(line(name=name))
+        os.write(connection.sock.fileno(), afterwards)
+        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+        sent.set()
+        read.wait(60)
+        connection.close()
+
+    config = kubeconfig(serve(handle, tls=server_tls).url, **{"certificate-authority": str(certificates / "ca.crt")})
+    with Client.from_kubeconfig(config) as client, client.resource("v1", "Pod").watch() as stream:
+        opened.set()
+        assert sent.wait(60)
+        assert [event.object.name for event in stream.read_batch()] == ["a", "b", "c"]
+        read.set()
+        with pytest.raises(TransportError):
+            stream.read_batch()
