@@ -182,10 +182,13 @@ def idle(table: Table, quick: bool) -> None:
         table.measure(
             f"{count} idle informers for {seconds:g} s",
             {OURS: partial(run, ours, ""), GO_PROTOBUF: partial(run, protobuf, "s")},
-            about="The server sends a bookmark every 7.5 s, eight times as often as an API server.",
-            changed="Changed since 2026-12-17: there used to be 50 informers with 100 pods each, not with one.",
+            about="The server sends all bookmarks at once every 7.5 s, eight times as often as an API server.",
+            changed=(
+                "Changed since 2026-12-17: there used to be 50 informers with 100 pods each; now each has one pod. The "
+                "goal is still 1% per 50 informers."
+            ),
         )
-    table.goal(share, table.spread(OURS, share), at_most=1.0)
+    table.goal(share, table.spread(OURS, share), at_most=count / 50)
 
 
 main = script.command(

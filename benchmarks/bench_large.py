@@ -56,10 +56,15 @@ def varied(table: Table, quick: bool) -> None:
 def per_object(table: Table, quick: bool) -> None:
     """The memory of a cache alone."""
     pods = 250 if quick else 100_000
-    with Server(pods, pods) as alike, Server(pods, pods, template=pod_templates.varied()) as unlike:
+    with (
+        Server(pods // 5, pods // 5) as few,
+        Server(pods, pods) as alike,
+        Server(pods, pods, template=pod_templates.varied()) as unlike,
+    ):
         table.measure(
             f"Memory per object: {pods:,} pods, each changed once",
             {
+                f"only {few.pods:,} similar pods": partial(_caches, few),
                 "similar pods": partial(_caches, alike),
                 "varied pods": partial(_caches, unlike),
                 "varied pods, compress=False": partial(_caches, unlike, "--compress=0"),
@@ -130,6 +135,7 @@ def controllers(table: Table, quick: bool) -> None:
         "1 controller, 200/s": (400, 200, "--controllers=1"),
         "1 controller, no limit": (20_000, 0, "--controllers=1"),
         "20 controllers, one reconciles, 200/s": (400, 200, "--divide=1"),
+        "20 controllers, one reconciles, 5,000/s": (20_000, 5_000, "--divide=1"),
         goal: (50_000, 10_000, "--divide=1"),
         "20 controllers, one reconciles, no limit": (20_000, 0, "--divide=1"),
         "20 controllers, all reconcile, no limit": (2_000, 0, "--divide=0"),
@@ -153,16 +159,38 @@ def controllers(table: Table, quick: bool) -> None:
     table.goal(f"{P99} at 10,000 events/s", table.spread(goal, P99), at_most=250.0)
 
 
+def busy(table: Table, quick: bool) -> None:
+    """An informer that has to compete for the GIL."""
+    pods = 40 if quick else 1_500
+    with Server(pods, pods) as server:
+
+        def run(*options: str) -> Figures:
+            found = ours.throughput(server, *options)
+            return {name: found[name] for name in (LIST, WATCH)}
+
+        tls = f"--tls={server.tls_url}"
+        table.measure(
+            f"Beside a thread that computes all the time: {pods:,} pods, {pods:,} events",
+            {
+                "without TLS": partial(run, "--busy=0.005"),
+                "TLS": partial(run, "--busy=0.005", tls),
+                "TLS, sys.setswitchinterval(0.0002)": partial(run, "--busy=0.0002", tls),
+            },
+            about="After each read the informer waits for the GIL, by default 5 ms. Over TLS, a read is at most 16 KB.",
+        )
+
+
 def pythons(table: Table, quick: bool) -> None:
     """The same work on other interpreters."""
-    pods = 40 if quick else 20_000
-    with Server(pods, pods) as server:
+    pods, flood = (40, 40) if quick else (20_000, 50_000)
+    with Server(pods, pods) as server, Server(flood, flood, rate=10_000) as paced:
 
         def run(python: str) -> Figures:
             found = own_program("ours.py", python=python).throughput(server)
             limit = _controllers(server, "--divide=1", python=python)[RATE]
-            kept = {name: found[name] for name in (LIST, WATCH, WATCH_CPU, WATCH_PEAK)}
-            return kept | {f"{RATE} into 20 controllers": limit}
+            delay = _controllers(paced, "--divide=1", "--rate=10000", python=python)[P99]
+            kept = {name: found[name] for name in (LIST, WATCH, WATCH_PEAK)}
+            return kept | {f"{RATE} into 20 controllers": limit, f"{P99} at 10,000/s": delay}
 
         table.measure(
             f"Versions of Python: {pods:,} pods, {pods:,} events",
@@ -202,6 +230,7 @@ main = script.command(
         "one-piece": one_piece,
         "selectors": selectors,
         "controllers": controllers,
+        "busy": busy,
         "pythons": pythons,
     },
     needs=partial(peer_programs.go_program, "server"),

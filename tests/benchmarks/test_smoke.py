@@ -59,6 +59,7 @@ def test_informers_are_measured_without_go(smoke_run: SmokeRun) -> None:
     assert set(tables["latency"].rounds) == {OURS}
     assert set(tables["settings"].rounds) == {
         OURS,
+        f"{OURS}, compress=False",
         f"{OURS}, index by a Python function",
         f"{OURS}, handlers read labels and status",
     }
@@ -74,3 +75,18 @@ def test_every_peer_is_measured_where_it_is_available(smoke_run: SmokeRun) -> No
     tables = smoke_run("informers", "clients", "streamed", go=True) | smoke_run("workqueue", "workers", go=True)
     assert {name: table.missing for name, table in tables.items() if table.missing} == {}
     assert {OURS, OFFICIAL, *REFERENCES, "kopf (100 pods)"} <= set(tables["clients"].rounds)
+
+
+@pytest.mark.slow
+def test_the_tables_of_large_clusters_say_that_they_need_go(smoke_run: SmokeRun) -> None:
+    assert all(table.missing == {"all": NO_GO} for table in smoke_run("large").values())
+
+
+@pytest.mark.kube
+def test_large_clusters_are_measured(smoke_run: SmokeRun) -> None:
+    try:
+        peer_programs.go_program("server")
+    except NotAvailableError as reason:
+        pytest.skip(str(reason))
+    names = ("varied", "per-object", "million", "one-piece", "selectors", "controllers", "busy")
+    assert all(table.rounds and not table.missing for table in smoke_run("large", *names, go=True).values())

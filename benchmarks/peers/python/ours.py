@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 import tempfile
 import threading
 import time
@@ -150,7 +151,16 @@ def idle(server: str, *, informers: int, seconds: float) -> None:
 def main() -> None:
     """Do what the arguments say."""
     told = meter.arguments(
-        handlers=1, index="field", read=0, latency=0, interval="5ms", idle=0.0, informers=1, tls="", compress=1, busy=0
+        handlers=1,
+        index="field",
+        read=0,
+        latency=0,
+        interval="5ms",
+        idle=0.0,
+        informers=1,
+        tls="",
+        compress=1,
+        busy=0.0,
     )
     if told.latency:
         latency(told.server, told.pods, count=told.latency, interval=told.interval)
@@ -159,6 +169,7 @@ def main() -> None:
     else:
         client = connect(told.tls or told.server, compress=bool(told.compress))
         if told.busy:
+            sys.setswitchinterval(told.busy)
             threading.Thread(target=compute, name="compute", daemon=True).start()
         measured = Meter(told.server, told.pods, told.events)
         throughput(client, measured, handlers=told.handlers, index=told.index, read=bool(told.read))
