@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
+from informers.cache.arrival import arrived, compressing
 from informers.cache.delta_fifo import DeltaFIFO, Deltas, Transform
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.handlers import (
@@ -89,10 +90,12 @@ class SharedInformer:
         self._indexer = Indexer(
             {NAMESPACE_INDEX: namespace_index, **(indexers or {})}, on_index_error=self._index_failed
         )
-        self._compress = next(iter(sources.values())).compress or (lambda objects: None)
+        compress = next(iter(sources.values())).compress
+        if compress is not None and transform is not None:
+            compress, transform = None, compressing(transform)
         self._fifo = DeltaFIFO(
             self._indexer,
-            transform=None if transform is None else partial(self._transformed, transform),
+            transform=transform,
             on_poison=self._poisoned,
             namespaces=by_namespace or (),
             clock=self._clock,
@@ -107,7 +110,7 @@ class SharedInformer:
                 clock=self._clock,
                 random=self._random,
                 on_change=partial(self._source_changed, namespace),
-                on_arrival=self._arrived,
+                on_arrival=partial(arrived, self._indexer, compress),
             )
             for namespace, each in sources.items()
         }
@@ -400,17 +403,6 @@ class SharedInformer:
         return [thread.name for thread in threads if thread.is_alive() and thread is not threading.current_thread()]
 
     # ---- called from the reflectors' threads
-
-    def _arrived(self, objects: Sequence[Object]) -> None:
-        if objects and objects[0].source.field is None and (paths := self._indexer.field_paths()):
-            objects[0].source.remember(paths[0])
-        self._compress(objects)
-
-    def _transformed(self, transform: Transform, obj: Object) -> Object:
-        result = transform(obj)
-        if isinstance(result, Object):  # the queue reports anything else
-            self._compress((result,))
-        return result
 
     def _source_changed(self, namespace: str | None) -> None:
         # Everything up to the reflector's version has been queued by now.

@@ -96,7 +96,8 @@ def small_node(obj: Object) -> Object:
     metadata["labels"] = {EDGE: obj.labels[EDGE]} if EDGE in obj.labels else {}
     ready = _find(obj, "Ready")
     status = {"conditions": [ready] if ready is not None else []}
-    return Object.from_dict({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": status})
+    small = {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": status}
+    return Object.from_dict(small, source=obj.source)
 
 
 def warnings_of(events: Iterable[Object]) -> Warnings:

@@ -235,3 +235,15 @@ def test_an_informer_compresses_what_it_lists_and_what_it_watches(transform):
         assert all(obj.labels["changed"] == obj.name for obj in informer.lister.list())
     finally:
         assert informer.stop(10)
+
+
+def test_what_a_transform_removes_is_not_kept_for_compression():
+    source, kept = FakeClient(*pods(3)).resource("v1", "Pod").list_watch(), []
+    source.compress = kept.extend
+    informer = SharedInformer(source, transform=lambda obj: Object.from_dict({"metadata": obj.metadata}))
+    try:
+        informer.start()
+        informer.wait_for_sync()
+    finally:
+        assert informer.stop(10)
+    assert not any("spec" in obj for obj in kept)
