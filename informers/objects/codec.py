@@ -46,6 +46,7 @@ class Codec:
         """
         if zstd is None:
             return None
+        examples = sorted(examples, key=len)  # so that a large one cannot crowd out the others
         content = b"".join(examples[::2])[:_MOST_BYTES]
         # The other half shows how often what is not in the dictionary occurs.
         try:

@@ -154,6 +154,12 @@ def test_small_objects_are_compressed_and_read_without_giving_way_to_other_threa
     other.join()
 
 
+def test_one_large_example_does_not_spoil_the_dictionary():
+    *examples, pod = (obj.raw for obj in pods(17))
+    odd = b'{"a":"%b"}' % random.Random(1).randbytes(20_000).hex().encode()
+    assert len(codec.Codec.create([odd, *examples]).compress(pod)) < len(pod) / 3
+
+
 # ---- when
 
 
