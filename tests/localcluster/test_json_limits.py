@@ -85,3 +85,9 @@ def test_yaml_that_cannot_be_converted_to_json_is_refused(api: Any, value: bytes
 
 def test_a_continue_token_that_is_nested_too_deeply_is_refused(api: Any) -> None:
     assert api.get(f"{WIDGETS}?limit=1&continue={base64.urlsafe_b64encode(b'[' * 3000).decode()}").status == 400
+
+
+@pytest.mark.parametrize(("levels", "status"), [(2, 200), (12, 400)])
+def test_yaml_aliases_cannot_fill_the_memory(api: Any, levels: int, status: int) -> None:
+    lists = "".join(f", &a{level + 1} [{', '.join(10 * [f'*a{level}'])}]" for level in range(levels))
+    assert write(api, "PATCH", APPLY, f"[&a0 {100 * 'x'}{lists}]".encode()).status == status

@@ -3,6 +3,7 @@
 Server-side apply is in `informers.apply`; here is only what reads its body.
 """
 
+from collections.abc import Collection
 from copy import deepcopy
 from typing import Any
 
@@ -22,6 +23,7 @@ MERGE = "application/merge-patch+json"
 STRATEGIC = "application/strategic-merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 _MAX_OPERATIONS = 10_000
+_MAX_ALIASED = 1 << 20
 _MAX_COPIED = 3 << 20
 """Bytes that the copy operations of one patch may add, as in Kubernetes. A few dozen can fill any memory."""
 
@@ -65,10 +67,24 @@ def read(media_type: str, body: bytes) -> Any:
     from ruamel.yaml.error import YAMLError
 
     try:
-        loaded = documents.normalized(YAML(typ="safe", pure=True).load(body))
-        return documents.read(msgspec.json.encode(loaded))  # YAML has more types, such as dates and numeric keys
+        loaded = YAML(typ="safe", pure=True).load(body)
+        _limit_aliases(loaded, len(body) + _MAX_ALIASED)
+        # YAML has more types than JSON, such as dates and numeric keys.
+        return documents.read(msgspec.json.encode(documents.normalized(loaded)))
     except (YAMLError, RecursionError, TypeError, ValueError) as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error
+
+
+def _limit_aliases(value: object, limit: int) -> int:
+    """Subtract the members and characters of a value, with aliases expanded, from `limit`. Raise ValueError below 0."""
+    if isinstance(value, Collection):
+        limit -= len(value)
+        if limit < 0:
+            raise ValueError("document contains excessive aliasing")
+        if not isinstance(value, str | bytes):
+            for member in [*value, *value.values()] if isinstance(value, dict) else value:
+                limit = _limit_aliases(member, limit)
+    return limit
 
 
 def json_patched(patch: Any, target: Json) -> Json:
