@@ -45,7 +45,7 @@ kube: $(INSTALLED)  ## build a real control plane with Go: the first time in a q
 test-kube: kube  ## run the tests on a real control plane
 	$(PYTEST) -m kube $(PYTEST_ARGS)
 
-bench: $(INSTALLED)  ## compare with client-go, kopf and others, and write docs/internals/benchmarks.md; a quarter of an hour
+bench: $(INSTALLED)  ## compare with client-go, kopf and others, and write docs/internals/benchmarks.md; half an hour
 	@$(BIN)/python benchmarks/publish.py $(BENCH_ARGS)
 
 lint: $(INSTALLED)  ## check style, types, and the import contracts of setup.cfg

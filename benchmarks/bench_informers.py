@@ -66,8 +66,8 @@ def clients(table: Table, quick: bool) -> None:
                 "decodes it when it is read. `CPU us` is processor time per object, `MB` the peak of resident memory."
             ),
             changed=(
-                "Changed since 2026-11-30: the other Python clients used to list 1,000 pods in a table of their own, "
-                "and there were 5 rounds."
+                "Changed since 2026-12-17: pysedna compresses its cache, the last row used orjson, and the goals for "
+                "memory and for watching relative to protobuf are stricter."
             ),
         )
     for column, theirs, limit in (

@@ -11,7 +11,7 @@ from machine import BUSY
 from tables import Spread, Table
 
 INTRODUCTION = """\
-`make bench` measures everything below except "Scale" and writes this page; do not edit it. It takes about a quarter of
+`make bench` measures everything below except "Scale" and writes this page; do not edit it. It takes about half
 an hour on two idle cores. The first time it also installs the other clients and builds client-go's programs in
 `~/.cache/pysedna/benchmarks`. What is not available, such as Go or the real control plane, is listed as "not
 measured"."""
