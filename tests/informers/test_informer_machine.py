@@ -205,8 +205,6 @@ class Session:
         assert {obj.key: obj for obj in self.informer.lister.list()} == there, status
         for watcher in self.watchers:
             assert watcher.shows(self.source), (watcher.checker.shown, there, watcher.registration.statistics())
-            told, counted = watcher.checker.events, watcher.registration.statistics()
-            assert counted.failed == (told if watcher.raises else 0)
             lost = {obj.uid for obj in watcher.checker.unknown_deletes}
             assert self.faults or not lost, "nothing was missed: the final states were all seen"
             assert self.kind_was_lost or not lost & {obj.uid for obj in there.values()}, "it was there all the time"
@@ -217,6 +215,8 @@ class Session:
         for watcher in self.watchers:
             watcher.gate.set()
         assert self.informer.stop(10), self.informer.status()
+        for watcher in self.watchers:  # only now, because a running handler records an event before it raises
+            assert watcher.registration.statistics().failed == (watcher.checker.events if watcher.raises else 0)
 
 
 class InformerMachine(RuleBasedStateMachine):
