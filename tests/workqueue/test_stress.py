@@ -175,7 +175,7 @@ class Early(WorkQueue[int]):
 
 
 class Repeating(WorkQueue[int]):
-    """What was done comes once more, now and then."""
+    """What was done comes once more, now and then. If a retry is waiting, that makes it early."""
 
     def done(self, item: int) -> None:
         super().done(item)
@@ -192,7 +192,8 @@ class Forgetful(WorkQueue[int]):
 
 
 @pytest.mark.parametrize(
-    ("fault", "message"), [(Early, "early"), (Repeating, "without having been added"), (Forgetful, "was lost")]
+    ("fault", "message"),
+    [(Early, "early"), (Repeating, "without having been added|early"), (Forgetful, "was lost")],
 )
 def test_a_queue_with_a_fault_does_not_pass(fault: type[WorkQueue[int]], message: str) -> None:
     log = WorkLog()
