@@ -8,8 +8,9 @@ remembers the values of each object, so a function that returns other values lat
 from __future__ import annotations
 
 import threading
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Protocol
+from typing import Protocol, cast
 
 import msgspec
 
@@ -61,7 +62,7 @@ class _Index:
         self.name = name
         self.fn = fn
         # Dicts used as ordered sets: smaller than sets, and lookups return a stable order.
-        self.entries: dict[str, dict[ObjectKey, None]] = {}
+        self.entries: dict[str, dict[ObjectKey, None]] = defaultdict(dict)
         self.values: dict[ObjectKey, tuple[str, ...]] = {}
 
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
@@ -74,6 +75,10 @@ class _Index:
                     self.values[key] = values
                 else:
                     del self.values[key]
+
+    def known(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
+        """Return the values for each change, or None where the index function has to be called."""
+        return [() if obj is None else None for _, obj in changes]
 
     def found(self, obj: Object) -> tuple[str, ...]:
         """Return the values of an object. Raises what the function raises, and TypeError if they are not strings."""
@@ -93,10 +98,7 @@ class _Index:
             if not entries[value]:
                 del entries[value]  # keeping an empty entry for every value ever seen would leak memory
         for value in values:
-            keys = entries.get(value)
-            if keys is None:
-                keys = entries[value] = {}
-            keys[key] = None
+            entries[value][key] = None
 
 
 class _NamespaceIndex(_Index):
@@ -106,11 +108,14 @@ class _NamespaceIndex(_Index):
 
     __slots__ = ()
 
+    def known(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
+        return []  # `apply` needs only the keys
+
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
         for (key, obj), old in zip(changes, olds, strict=True):
             if old is None:
                 if obj is not None:
-                    self._move(key, (), (key.namespace,))
+                    self.entries[key.namespace][key] = None
             elif obj is None:
                 self._move(key, (key.namespace,), ())
 
@@ -121,14 +126,17 @@ class _TextIndex(_Index):
     __slots__ = ()
     fn: FieldIndex
 
+    def known(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
+        return remembered([obj for _, obj in changes], self.fn.path)
+
     def found(self, obj: Object) -> tuple[str, ...]:
-        return remembered(obj, self.fn.path) or self.fn(obj)
+        return self.fn.read(obj)
 
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
-        path = self.fn.path
-        for (key, obj), values, old in zip(changes, column, olds, strict=True):
-            before = () if old is None else remembered(old, path) or self.values.pop(key, ())
-            if values and obj is not None and remembered(obj, path) is None:
+        rows = zip(changes, column, self.known(changes), remembered(olds, self.fn.path), strict=True)
+        for (key, _), values, known, known_before in rows:
+            before = self.values.pop(key, ()) if known_before is None else known_before
+            if known is None and values:
                 self.values[key] = values
             if values != before:
                 self._move(key, before, values)
@@ -285,19 +293,18 @@ class Indexer:
 
     def _column(self, index: _Index, changes: Sequence[Change]) -> Columns:
         """Return the index values of several objects."""
-        column: Columns = []
-        if isinstance(index, _NamespaceIndex):
-            return column  # the keys have the values
-        found, add = index.found, column.append
-        for key, obj in changes:
-            try:
-                add(found(obj) if obj is not None else ())
-            except BaseException as error:
-                if self._on_index_error is None:
-                    raise
-                self._on_index_error(index.name, key, error)
-                add(())
-        return column
+        column = index.known(changes)
+        for at, values in enumerate(column):
+            if values is None:
+                key, obj = changes[at]
+                try:
+                    column[at] = index.found(obj)  # type: ignore[arg-type]  # the values of a removal are known
+                except BaseException as error:
+                    if self._on_index_error is None:
+                        raise
+                    self._on_index_error(index.name, key, error)
+                    column[at] = ()
+        return cast(Columns, column)
 
 
 def _checked(obj: Object) -> Object:
@@ -337,9 +344,11 @@ class FieldIndex:
         self._field = Field(path)
 
     def __call__(self, obj: Object) -> tuple[str, ...]:
-        found = remembered(obj, self.path)
-        if found is not None:
-            return found
+        [found] = remembered([obj], self.path)
+        return self.read(obj) if found is None else found
+
+    def read(self, obj: Object) -> tuple[str, ...]:
+        """Return the values from the object's JSON."""
         try:
             return self._field.values(obj.raw)
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:

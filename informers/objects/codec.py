@@ -25,6 +25,7 @@ except ImportError:  # nothing is compressed then
     pass
 
 _MOST_BYTES = 32 << 10  # of examples in the dictionary; more hardly save anything
+_BRACE = ord("{")
 _LEVEL = 1  # higher levels take longer and save nothing
 
 
@@ -54,12 +55,14 @@ class Codec:
         except (zstd.ZstdError, ValueError):
             return None
 
-    def compress(self, json: bytes) -> bytes:
-        """Return the JSON compressed, or unchanged if that does not make it smaller."""
-        compressed = self._direct.compress(json) if self._direct else None
-        if compressed is None:
-            compressed = self._compress(json, zstd.ZstdCompressor.FLUSH_FRAME)
-        return compressed if len(compressed) < len(json) else json
+    def compress(self, documents: Sequence[bytes]) -> list[bytes]:
+        """Return each JSON object compressed, or unchanged if it would not shrink or is compressed already."""
+        frames = self._direct.compress(documents) if self._direct else [None] * len(documents)
+        results = []
+        for json, frame in zip(documents, frames, strict=True):
+            compressed = frame or self._compress(json, zstd.ZstdCompressor.FLUSH_FRAME)
+            results.append(compressed if len(compressed) < len(json) and json[0] == _BRACE else json)
+        return results
 
     def json(self, data: bytes) -> bytes:
         """Return the JSON for which `compress` returned `data`."""
@@ -73,4 +76,4 @@ class Codec:
 
 def is_json(data: bytes) -> bool:
     """Whether `data` is a JSON object and not compressed: a zstd frame does not begin with a brace."""
-    return data[:1] == b"{"
+    return data[0] == _BRACE

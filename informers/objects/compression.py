@@ -1,7 +1,7 @@
 """`Compression`: decides when the objects that the informers of one client receive are compressed.
 
-New objects are likely to be read, by index functions, handlers and reconciles, so the newest few megabytes stay as they
-are. The thread that adds more compresses the oldest ones first. That limits the uncompressed objects however many
+New objects are likely to be read, by index functions, handlers and reconciles, so the newest megabyte stays as it
+is. The thread that adds more compresses the oldest ones first. That limits the uncompressed objects however many
 informers there are, and however far they are behind.
 
 Objects must never refer to a `Compression`: the garbage collector does not track them and could not free the cycle.
@@ -22,7 +22,7 @@ __all__ = ["Compress", "Compression"]
 
 Compress = Callable[[Sequence[Object]], None]
 
-_NEWEST = 4 << 20  # bytes that stay uncompressed
+_NEWEST = 1 << 20  # bytes that stay uncompressed; older ones have left the CPU caches and take longer to compress
 _ENOUGH = 1 << 19  # bytes of one kind; less is not worth the memory for a dictionary
 _EXAMPLES = 16
 

@@ -11,7 +11,7 @@ import ctypes
 import sys
 import sysconfig
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from ctypes import c_char_p, c_int, c_size_t, c_void_p
 from typing import Any
 
@@ -47,25 +47,30 @@ class DirectZstd:
         except (OSError, AttributeError):
             return None
 
-    def compress(self, data: bytes) -> bytes | None:
-        """Return a zstd frame, or None if the data is too large."""
-        return self._call(self._compress, self._cctx, self._cdict, data)
+    def compress(self, contents: Sequence[bytes]) -> list[bytes | None]:
+        """Return a zstd frame for each content, or None if it is too large."""
+        return self._call(self._compress, self._cctx, self._cdict, contents)
 
     def decompress(self, frame: bytes) -> bytes | None:
         """Return the content of a zstd frame, or None if it is too large or invalid."""
-        return self._call(self._decompress, self._dctx, self._ddict, frame)
+        return self._call(self._decompress, self._dctx, self._ddict, (frame,))[0]
 
-    def _call(self, function: Callable[..., int], context: c_void_p, dictionary: c_void_p, data: bytes) -> bytes | None:
-        if len(data) > _LARGEST:
-            return None
+    def _call(
+        self, function: Callable[..., int], context: c_void_p, dictionary: c_void_p, inputs: Sequence[bytes]
+    ) -> list[bytes | None]:
         try:
             buffer = self._buffers.pop()
         except IndexError:
             buffer = ctypes.create_string_buffer(_LARGEST)
-        size = function(context, buffer, _CAPACITY, data, c_size_t(len(data)), dictionary)
-        result: bytes | None = buffer[:size] if size <= _LARGEST else None  # error codes are huge numbers
+        results: list[bytes | None] = []
+        length = c_size_t()
+        for data in inputs:
+            size = length.value = len(data)
+            if size <= _LARGEST:
+                size = function(context, buffer, _CAPACITY, data, length, dictionary)
+            results.append(buffer[:size] if size <= _LARGEST else None)  # error codes are huge numbers
         self._buffers.append(buffer)
-        return result
+        return results
 
     def _function(self, name: str, returns: Any = c_size_t) -> Any:
         function = self._library[f"ZSTD_{name}"]

@@ -62,13 +62,14 @@ def attribute(member: str) -> str:
 class PartField:
     """A field that is read from the part of a split object that contains it."""
 
-    __slots__ = ("_field", "_part", "path")
+    __slots__ = ("_field", "_name", "_part", "path")
 
     def __init__(self, path: Sequence[str]) -> None:
         self.path = tuple(path)
         depth = 2 if path[0] == "metadata" else 1
         self._part: Callable[[Any], object] = attrgetter(".".join((attribute(path[0]), *path[1:depth])))
         self._field = Field(path[depth:])
+        self._name = b",%s:" % msgspec.json.encode(path[depth]) if path[depth:] else None
 
     def values(self, item: object) -> tuple[str, ...] | None:
         """Return what `Field.values` returns for the whole object, or None if it has to be asked."""
@@ -78,6 +79,15 @@ class PartField:
             return ()
         if not isinstance(part, msgspec.Raw):
             return None
+        # The members before the field, such as the containers before nodeName, need not be parsed again. If the name
+        # that is found belongs to a nested object, the rest has too many closing braces and is refused.
+        if self._name is not None:
+            _, name, rest = bytes(part).rpartition(self._name)
+            try:
+                if name:
+                    return self._field.values(b"{" + name[1:] + rest)
+            except (msgspec.MsgspecError, UnicodeDecodeError):
+                pass
         try:
             return self._field.values(part) if part else ()
         except (msgspec.MsgspecError, UnicodeDecodeError):

@@ -13,7 +13,9 @@ ones.
 from __future__ import annotations
 
 from abc import ABCMeta
-from collections.abc import Iterator, KeysView, Mapping, Sequence
+from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence
+from itertools import groupby
+from operator import attrgetter
 from typing import Any, TypeVar, get_origin
 
 import msgspec
@@ -397,10 +399,12 @@ def build(
     )
 
 
-def remembered(obj: Object, path: tuple[str, ...]) -> tuple[str, ...] | None:
-    """Return the strings in the field at `path`, or None if the object does not remember that field."""
-    field = obj.source.field
-    return obj._remembered if field is not None and field.path == path else None
+def remembered(objects: Iterable[Object | None], path: tuple[str, ...]) -> list[tuple[str, ...] | None]:
+    """Return the strings in the field at `path` for each object, or None if it does not remember that field."""
+    return [
+        () if obj is None else obj._remembered if (field := obj.source.field) and field.path == path else None
+        for obj in objects
+    ]
 
 
 def share_key(obj: Object, old: Object) -> None:
@@ -414,10 +418,10 @@ def compress(objects: Sequence[Object], codec: Codec) -> None:
 
     `codec` is for those whose source has none yet.
     """
-    for obj in objects:
-        data, source = obj._data, obj.source
-        if is_json(data):
-            force_setattr(obj, "_data", (source.codec or source.adopt(codec)).compress(data))
+    for source, group in groupby(objects, attrgetter("source")):
+        due = [*group]
+        for obj, data in zip(due, source.adopt(codec).compress([obj._data for obj in due]), strict=True):
+            force_setattr(obj, "_data", data)
 
 
 def memory_size(objects: Sequence[Object]) -> int:

@@ -104,8 +104,7 @@ class ObjectDecoder:
         """Decode the response to a list request. Raises MalformedResponseError if it is not a list."""
         try:
             page = self._shape.page(body)
-            make = self._make
-            items = [make(item) for item in page.items or () if item.metadata.name]
+            items = self._make([item for item in page.items or () if item.metadata.name])
         except BROKEN:
             return self._uneven_page(body)
         unreadable: list[ObjectKey | None] = []
@@ -174,21 +173,19 @@ class ObjectDecoder:
             raise _event_error(line)
         if not event.object.metadata.name and kind != "BOOKMARK":
             return Malformed(None, "metadata.name is missing", kind)
-        return WatchEvent(kind, self._make(event.object))
+        return WatchEvent(kind, self._make([event.object])[0])
 
     def events(self, lines: Sequence[bytes]) -> list[WatchEvent] | None:
         """Decode many lines at once. Return None if one of them needs `event`."""
-        decode, make = self._shape.event, self._make
-        events: list[WatchEvent] = []
         try:
-            for line in lines:
-                event = decode(line)
-                if event.type not in _CHANGES or not event.object.metadata.name:
-                    return None
-                events.append(WatchEvent(event.type, make(event.object)))
+            events = [*map(self._shape.event, lines)]
         except BROKEN:
             return None
-        return events
+        types = [event.type for event in events]
+        items = [event.object for event in events if event.object.metadata.name]
+        if len(items) < len(events) or not _CHANGES.issuperset(types):
+            return None
+        return [*map(WatchEvent, types, self._make(items))]
 
     def _uneven_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
         """Decode an event whose object has unknown members or is invalid."""

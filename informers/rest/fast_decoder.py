@@ -10,8 +10,7 @@ immutable.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
-from functools import partial
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Protocol
 
 import msgspec
@@ -127,27 +126,29 @@ def _struct(name: str, fields: list[Any], **options: Any) -> type[Any]:
 COMMON = Shape(("spec", "status"))
 
 _encode = msgspec.json.Encoder().encode
-# Same as `ObjectKey(namespace, name)`, without calling a Python function per object.
-_new_key: Callable[[tuple[str, str]], ObjectKey] = partial(tuple.__new__, ObjectKey)
 
 
-def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Callable[[Item], Object]:
+def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Callable[[Sequence[Item]], list[Object]]:
     """Return a function that makes objects from split items. The items must not be used afterwards.
 
     The arguments have the same meaning as in `informers.objects.object.build`.
     """
     # Sharing namespace strings saves memory and makes comparing keys faster.
     shared = SharedText()
+    new = tuple.__new__  # `ObjectKey(namespace, name)` would call a Python function
 
-    def make(item: Item) -> Object:
-        meta = item.metadata
-        if not managed_fields:
-            meta.managedFields = ABSENT
-        if drop_kind:
-            item.kind = item.apiVersion = ABSENT
-        key = _new_key((shared[meta.namespace or ""], meta.name or ""))
+    def make(items: Sequence[Item]) -> list[Object]:
+        objects: list[Object] = []
         field = source.field
-        remembered = None if field is None else field.values(item)
-        return Object(_encode(item), key, meta.uid or "", meta.resourceVersion or "", source, remembered)
+        for item in items:
+            meta = item.metadata
+            if not managed_fields:
+                meta.managedFields = ABSENT
+            if drop_kind:
+                item.kind = item.apiVersion = ABSENT
+            key = new(ObjectKey, (shared[meta.namespace or ""], meta.name or ""))
+            remembered = None if field is None else field.values(item)
+            objects.append(Object(_encode(item), key, meta.uid or "", meta.resourceVersion or "", source, remembered))
+        return objects
 
     return make

@@ -112,13 +112,13 @@ def test_an_object_that_would_not_shrink_stays_as_it_is():
     compress([secret])
     assert secret.raw == raw
     assert len(secret._data) <= len(raw)
-    assert codec.Codec.create([obj.raw for obj in objects]).compress(b"{}") == b"{}"
+    assert codec.Codec.create([obj.raw for obj in objects]).compress([b"{}"]) == [b"{}"]
 
 
 @pytest.mark.parametrize("raws", [[], [b"{}"] * 3, [b'{"a":%d}' % number for number in range(3)]])
 def test_objects_that_give_no_dictionary_are_no_error(raws):
     made = codec.Codec.create(raws)
-    assert made is None or made.json(made.compress(b'{"b":[1,2]}')) == b'{"b":[1,2]}'
+    assert made is None or made.json(*made.compress([b'{"b":[1,2]}'])) == b'{"b":[1,2]}'
 
 
 def test_objects_of_one_source_keep_its_first_dictionary():
@@ -136,8 +136,11 @@ def test_json_of_any_size_is_restored(size, direct, monkeypatch):
         monkeypatch.setattr("ctypes.PyDLL", lambda path, load=ctypes.PyDLL: load("libc.so.6"))  # it has no zstd
     made = codec.Codec.create([obj.raw for obj in pods(32)])
     json = b'{"a":"%b"}' % random.Random(1).randbytes(size).hex().encode()[: size - 8]
-    assert len(made.compress(json)) < size
-    assert made.json(made.compress(json)) == json
+    batch = [pods(1)[0].raw, json, b"{}"]
+    compressed = made.compress(batch)
+    assert len(compressed[1]) < size
+    assert [*map(made.json, compressed)] == batch
+    assert made.compress(compressed) == compressed
 
 
 @pytest.mark.own_process
@@ -149,7 +152,7 @@ def test_small_objects_are_compressed_and_read_without_giving_way_to_other_threa
     other = threading.Thread(target=go.wait)
     other.start()
     go.set()
-    assert all(made.json(made.compress(json)) == json for json in 1000 * examples)
+    assert all(made.json(*made.compress([json])) == json for json in 1000 * examples)
     assert other in threading.enumerate()
     other.join()
 
@@ -157,14 +160,14 @@ def test_small_objects_are_compressed_and_read_without_giving_way_to_other_threa
 def test_one_large_example_does_not_spoil_the_dictionary():
     *examples, pod = (obj.raw for obj in pods(17))
     odd = b'{"a":"%b"}' % random.Random(1).randbytes(20_000).hex().encode()
-    assert len(codec.Codec.create([odd, *examples]).compress(pod)) < len(pod) / 3
+    assert len(codec.Codec.create([odd, *examples]).compress([pod])[0]) < len(pod) / 3
 
 
 # ---- when
 
 
 def large(count: int) -> list[Object]:
-    """Pods of 100 KB: 41 of them fit into the 4 MB that stay uncompressed."""
+    """Pods of 100 KB: 10 of them fit into the megabyte that stays uncompressed."""
     source = ObjectSource("v1", "Pod")
     return [make(number, source, status={"message": "x" * 100_000}) for number in range(count)]
 
@@ -185,11 +188,11 @@ def test_only_the_newest_objects_stay_uncompressed():
     objects, add = large(100), Compression().for_kind("Pod")
     for obj in objects:
         add([obj])
-    assert [is_compressed(obj) for obj in objects] == [True] * 59 + [False] * 41
+    assert [is_compressed(obj) for obj in objects] == [True] * 90 + [False] * 10
 
 
 def test_a_kind_that_grows_slowly_beside_a_busy_one_is_compressed_too():
-    compression, rare, frequent = Compression(), large(16), large(42)
+    compression, rare, frequent = Compression(), large(16), large(11)
     add_rare, add_frequent = compression.for_kind("Node"), compression.for_kind("Pod")
     for obj in rare:
         assert not any(map(is_compressed, rare))
@@ -202,8 +205,8 @@ def test_the_informers_of_a_client_share_the_limit_and_the_dictionary_of_a_kind(
     client, caches = FakeClient(), [large(10) for _ in range(10)]
     for objects in caches:
         client.resource("v1", "Pod").list_watch().compress(objects)
-    assert [all(map(is_compressed, objects)) for objects in caches] == [True] * 6 + [False] * 4
-    assert len({objects[0].source.codec for objects in caches[:6]}) == 1
+    assert [all(map(is_compressed, objects)) for objects in caches] == [True] * 9 + [False]
+    assert len({objects[0].source.codec for objects in caches[:9]}) == 1
     metadata = large(50)
     client.resource("v1", "Pod").list_watch(metadata_only=True).compress(metadata)
     assert metadata[0].source.codec not in (None, caches[0][0].source.codec)
@@ -234,10 +237,10 @@ def test_an_informer_compresses_what_it_lists_and_what_it_watches(transform):
     try:
         informer.start()
         informer.wait_for_sync()
-        assert sum(map(is_compressed, informer.lister.list())) >= 59
+        assert sum(map(is_compressed, informer.lister.list())) >= 90
         for key in informer.indexer.keys():  # noqa: SIM118 - not a dict
             informer.wait_for(resource.patch(key, {"metadata": {"labels": {"changed": key.name}}}))
-        assert sum(map(is_compressed, informer.lister.list())) >= 59
+        assert sum(map(is_compressed, informer.lister.list())) >= 90
         assert all(obj.labels["changed"] == obj.name for obj in informer.lister.list())
     finally:
         assert informer.stop(10)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from informers import NAMESPACE_INDEX, Indexer, MalformedObjectError, Object, ObjectKey, field_index
@@ -49,7 +49,25 @@ def decoded(path, obj: Object) -> Object:
 def test_objects_remember_what_it_finds(path, obj, values):
     names = tuple(path.split(".")) if isinstance(path, str) else path
     received = decoded(names, obj)
-    assert remembered(received, names) == field_index(path)(received) == values
+    assert remembered([received], names) == [values]
+    assert field_index(path)(received) == values
+
+
+MISLEADING = st.sampled_from(["nodeName", "other", ',"nodeName":', '","nodeName":"x"}', "a,", ":", "\\"])
+NESTED = st.recursive(MISLEADING, lambda inner: st.lists(inner) | st.dictionaries(MISLEADING, inner), max_leaves=6)
+
+
+@given(st.sampled_from(["nodeName", ":"]), st.dictionaries(MISLEADING, NESTED))
+@example("nodeName", {"a": "", "nodeName": "right", "z": {"a": "", "nodeName": "wrong"}})
+@example("nodeName", {"z": [{"a": "", "nodeName": "wrong"}]})
+def test_the_same_name_in_a_nested_object_or_in_a_string_is_not_the_field(name, spec):
+    def outcome(obj: Object):
+        try:
+            return field_index(("spec", name))(obj)
+        except MalformedObjectError:
+            return "invalid"
+
+    assert outcome(decoded(("spec", name), of(spec=spec))) == outcome(of(spec=spec))
 
 
 @pytest.mark.parametrize("path", [("metadata", "name"), ("metadata", "namespace"), ("kind",), ("spec", "nodeName")])
