@@ -22,7 +22,7 @@ from informers.transport.connection import Exchange
 __all__ = ["HttpWatchStream", "Lines"]
 
 _log = logging.getLogger(__name__)
-_PIECE = 1 << 18
+_SMALLEST_READ, _LARGEST_READ = 64 << 10, 512 << 10
 _LONGEST_LINE = 32 << 20  # about ten times the largest object that a server accepts
 _GRACE = 30.0  # seconds past its timeoutSeconds after which a watch is considered dead
 
@@ -34,10 +34,17 @@ class Lines:
         self._parts: list[bytes] = []
         self._size = 0
 
-    def feed(self, data: bytes) -> list[bytes]:
-        """Add bytes and return the complete lines, without line ends. Empty lines are skipped."""
-        if not self._parts and 0 < data.find(b"\n") == len(data) - 1:
-            return [data]  # usually exactly one line; the decoder accepts the line end
+    def feed(self, *pieces: bytes) -> list[bytes]:
+        """Add bytes and return the complete lines, with or without line ends. Empty lines are skipped."""
+        lines: list[bytes] = []
+        for data in pieces:
+            if not self._parts and 0 < data.find(b"\n") == len(data) - 1:
+                lines.append(data)  # API servers send each line as one chunk
+            else:
+                lines += self._split(data)
+        return lines
+
+    def _split(self, data: bytes) -> list[bytes]:
         first, newline, rest = data.partition(b"\n")
         self._parts.append(first)
         self._size += len(first)
@@ -96,6 +103,7 @@ class HttpWatchStream(WatchStream):
         length = headers.get("Content-Length", "") if self._chunks is None else ""
         # API servers do not send one, but if there is one, the connection may stay open after the body.
         self._left = int(length) if length.isdecimal() and len(length) < 20 else None
+        self._received = 0
         self._lines = Lines()
         self._ready: deque[bytes] = deque()
         self._lock = threading.Lock()
@@ -196,14 +204,17 @@ class HttpWatchStream(WatchStream):
         reader = self._exchange.reader
         if reader is None or reader.closed or self._left == 0 or (self._chunks is not None and self._chunks.finished):
             return False
-        data = reader.read1(_PIECE if self._left is None else min(_PIECE, self._left))
+        # Large batches are faster, but a hundred watches that start together should not each need the memory for one.
+        size = min(_SMALLEST_READ + self._received // 32, _LARGEST_READ)
+        data = reader.read1(size if self._left is None else min(size, self._left))
         if not data:
             return False
+        self._received += len(data)
         if self._left is not None:
             self._left -= len(data)
         try:
-            for piece in (data,) if self._chunks is None else self._chunks.feed(data):
-                self._ready.extend(self._lines.feed(piece))
+            pieces = [data] if self._chunks is None else self._chunks.feed(data)
+            self._ready.extend(self._lines.feed(*pieces))
         except ValueError as error:
             raise MalformedResponseError(f"{self._address}: invalid watch response: {error}", verb="watch") from error
         return True
