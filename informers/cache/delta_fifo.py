@@ -63,6 +63,7 @@ class Delta(msgspec.Struct, frozen=True, gc=False):
 
 Deltas = tuple[Delta, ...]
 Transform = Callable[[Object], Object]
+_Entries = dict[ObjectKey, Delta | list[Delta]]
 
 
 class KnownObjects(Protocol):
@@ -103,7 +104,7 @@ class DeltaFIFO:
         # Re-entrant, because `process` runs while it is held and may add.
         self._condition = threading.Condition(threading.RLock())
         # Most keys have only one delta, which is stored without a list to save work for the garbage collector.
-        self._items: dict[ObjectKey, Delta | list[Delta]] = {}
+        self._items: _Entries = {}
         # The order of the keys. Popping from the front of the dict itself would be quadratic.
         self._queue: deque[ObjectKey] = deque()
         self._unlisted: set[str] = set(namespaces) or {""}
@@ -157,14 +158,17 @@ class DeltaFIFO:
         wins. `resource_version`, the version of the list, is accepted for symmetry with `Indexer.replace` and not used.
         """
         kept = set(keep)
-        if self._transform is None:
-            listed = {obj.key: obj for obj in objs}
-        else:
-            listed = self._transformed_list(objs, kept)
+        if self._transform is not None:
+            objs = self._transformed_list(objs, kept)
+        listed: _Entries = {obj.key: Delta(_REPLACED, obj) for obj in objs}
         with self._condition:
             tombstones = self._missing(listed, kept, namespace)
             self._append_all([Delta(_DELETED, tombstone) for tombstone in tombstones])
-            self._append_all([Delta(_REPLACED, obj) for obj in listed.values()])
+            if self._items:
+                self._append_all(listed.values())  # type: ignore[arg-type]  # single deltas
+            else:  # as for a first list; a copy would need as much memory again
+                self._items = listed
+                self._queue.extend(listed)
             source = namespace if namespace is not None else ""
             if source in self._unlisted:
                 self._unlisted.discard(source)
@@ -246,11 +250,11 @@ class DeltaFIFO:
 
     # ---- inside
 
-    def _transformed_list(self, objs: Iterable[Object], kept: set[ObjectKey]) -> dict[ObjectKey, Object]:
-        listed: dict[ObjectKey, Object] = {}
+    def _transformed_list(self, objs: Iterable[Object], kept: set[ObjectKey]) -> list[Object]:
+        listed = []
         for obj in objs:
             try:
-                listed[obj.key] = self._transformed(obj)
+                listed.append(self._transformed(obj))
             except BaseException as error:  # the transform is user code; one bad item must not stop a list
                 if self._on_poison is None and not isinstance(error, Exception):
                     raise
@@ -306,7 +310,7 @@ class DeltaFIFO:
         if len(queued) > _MOST_DELTAS:
             _shorten(queued)
 
-    def _missing(self, listed: dict[ObjectKey, Object], kept: set[ObjectKey], namespace: str | None) -> list[Tombstone]:
+    def _missing(self, listed: _Entries, kept: set[ObjectKey], namespace: str | None) -> list[Tombstone]:
         known = self._known.keys() if self._known is not None else ()
         found = []
         for key in dict.fromkeys(chain(self._items, known)):
@@ -337,13 +341,10 @@ class DeltaFIFO:
 
     def _take(self, limit: int) -> list[Deltas]:
         items, queue = self._items, self._queue
-        batch: list[Deltas] = []
-        for _ in range(min(limit, len(queue))):
-            queued = items.pop(queue.popleft())
-            batch.append(tuple(queued) if isinstance(queued, list) else (queued,))
+        taken = [items.pop(queue.popleft()) for _ in range(min(limit, len(queue)))]
         if not items:
             items.clear()  # a dict keeps the memory for all keys that it ever had, such as those of the first list
-        return batch
+        return [(queued,) if isinstance(queued, Delta) else tuple(queued) for queued in taken]
 
 
 def _shorten(deltas: list[Delta]) -> None:

@@ -279,13 +279,13 @@ class Reflector:
 
     def _fill(self, version: str) -> bool:
         """Replace the sink's content with the collected objects. Return False if the sink raised an exception."""
-        objects, kept = self._collected, self._kept - self._collected.keys()
+        objects, kept = [*self._collected.values()], {key for key in self._kept if key not in self._collected}
         self._collected, self._kept = {}, set()
         try:
             if kept:
-                self._sink.replace(objects.values(), version, keep=kept)
+                self._sink.replace(objects, version, keep=kept)
             else:
-                self._sink.replace(objects.values(), version)
+                self._sink.replace(objects, version)
         except Exception as error:  # noqa: BLE001 - the sink is user code
             self._counters.sink_failed("a list", error)
             self._core.rejected(self._clock.now(), error)
