@@ -54,6 +54,4 @@ class Event(msgspec.Struct, frozen=True, gc=False):
     @property
     def object(self) -> Object:
         """The object that the event is about: `new`, or `old` for a DELETE."""
-        obj = self.new if self.new is not None else self.old
-        assert obj is not None
-        return obj
+        return self.old if self.new is None else self.new  # type: ignore[return-value]  # it has at least one

@@ -25,8 +25,8 @@ _log = logging.getLogger(__name__)
 OTHER_HANDLERS_TIMEOUT = 1.0
 """Seconds that a handler waits for other handlers to end, because they may be waiting for it."""
 
-# Number of events that a handler thread takes at once, unless `max_pending` is too small for that.
-_CHUNK = 32
+# The most events that a handler thread takes at once. They cannot be merged, so a low `max_pending` means fewer.
+_CHUNK = 64
 
 _ADD, _UPDATE, _INITIAL = EventType.ADD, EventType.UPDATE, Reason.INITIAL
 
@@ -108,10 +108,10 @@ class _HandlerThread(threading.Thread):
 def pause_after(changes: int, handlers: int) -> float:
     """Return for how many seconds an informer should collect further changes after it passed on a batch.
 
-    Each batch wakes every handler and its workers. In a flood of events, fewer and larger batches save a third of the
-    CPU time. Single changes are not delayed, and neither are batches that are large anyway.
+    Each batch wakes every handler and its workers. In a flood of events, fewer and larger batches save up to a third of
+    the CPU time. Single changes are not delayed, and neither are batches that are large anyway.
     """
-    return 0.001 * min(handlers, 20) if handlers >= 4 and 8 <= changes < 500 else 0.0
+    return 0.001 * min(4 + handlers, 20) if 8 <= changes < 500 else 0.0
 
 
 def in_handler() -> bool:
@@ -160,7 +160,7 @@ class Registration:
         self._on_remove = on_remove
         self._condition = threading.Condition()
         self._pending = Pending(max_pending)
-        self._chunk = _CHUNK if max_pending is None or max_pending >= 16 * _CHUNK else 1
+        self._chunk = _CHUNK if max_pending is None else max(1, min(_CHUNK, max_pending // 16))
         self._thread: threading.Thread | None = None
         self._in_hand = 0
         self._synced = False
@@ -264,6 +264,9 @@ class Registration:
     # ---- the thread
 
     def _run(self) -> None:
+        deliver, failed, on_event = self._handler.deliver, self._count_failure, self._handler.on_event
+        if self._handler != EventHandler(on_event=on_event):
+            on_event = None  # there is more to do than to call it
         while True:
             with self._condition:
                 self._in_hand = 0
@@ -273,7 +276,6 @@ class Registration:
                     return
                 events = self._pending.take(self._chunk)
                 self._in_hand = len(events)
-            deliver, failed = self._handler.deliver, self._count_failure
             for event in events:
                 if self._ended:
                     return  # type: ignore[unreachable]  # another thread sets it
@@ -281,7 +283,13 @@ class Registration:
                     self._set_synced()
                 else:
                     self._delivered += 1
-                    deliver(event, failed)  # type: ignore[arg-type]  # everything except SYNCED is an event
+                    try:
+                        if on_event is None:
+                            deliver(event, failed)  # type: ignore[arg-type]  # everything except SYNCED is an event
+                        else:
+                            on_event(event)  # type: ignore[arg-type]
+                    except BaseException as error:  # noqa: BLE001 - user code, as in `deliver`
+                        failed(event, error)  # type: ignore[arg-type]
                 self._in_hand -= 1
 
     def _count_failure(self, event: Event, error: BaseException) -> None:

@@ -93,13 +93,13 @@ def test_a_handler_is_named_after_its_functions():
 
 PAUSES = {
     "a single change": (1, 20, 0),
-    "few handlers": (40, 3, 0),
+    "one handler": (40, 1, 0.005),
     "a backlog": (1000, 20, 0),
-    "a flood": (40, 10, 0.01),
+    "more handlers": (40, 10, 0.014),
     "never long": (40, 500, 0.02),
 }
 
 
 @pytest.mark.parametrize(("changes", "handlers", "seconds"), PAUSES.values(), ids=PAUSES)
-def test_changes_are_delayed_only_in_a_flood_for_many_handlers(changes, handlers, seconds):
+def test_changes_are_delayed_only_in_a_flood(changes, handlers, seconds):
     assert pause_after(changes, handlers) == pytest.approx(seconds)

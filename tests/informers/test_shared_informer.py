@@ -223,6 +223,17 @@ def test_an_exception_in_a_handler_is_counted_and_ends_nothing(source, informers
     assert informer.status().handlers == (statistics,)
 
 
+def test_a_handler_that_exits_still_gets_the_next_event(source, informers):
+    def on_event(event):
+        raise SystemExit
+
+    informer = informers(source)
+    registration = informer.add_event_handler(on_event=on_event)
+    informer.start()
+    registration.wait_for_sync(10)
+    assert registration.statistics().failed == 2
+
+
 def test_a_failing_filter_skips_the_event(source, informers, recorder):
     informer = informers(source)
     registration = informer.add_event_handler(on_event=recorder, filter=lambda obj: 1 / (obj.name != "a"))
