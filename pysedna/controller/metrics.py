@@ -9,10 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, ProcessCollector
+from prometheus_client import CollectorRegistry, Counter, Gauge, ProcessCollector
 from prometheus_client.exposition import choose_encoder
 
 from pysedna.controller.result import Decision, Verdict
+from workqueue.metrics import Histogram
 
 __all__ = ["CollectorRegistry", "ControllerMetrics", "EventMetrics", "RunMetrics", "exposition", "new_registry"]
 
@@ -56,12 +57,9 @@ class ControllerMetrics:
             registry=registry,
         )
         self._seconds = Histogram(
-            f"{_PREFIX}_reconcile_time_seconds",
-            "Duration of reconciliations in seconds",
-            label,
-            registry=registry,
-            buckets=_SECONDS,
+            f"{_PREFIX}_reconcile_time_seconds", "Duration of reconciliations in seconds", "controller", _SECONDS
         )
+        registry.register(self._seconds)
         self._workers = Gauge(
             f"{_PREFIX}_max_concurrent_reconciles", "Number of workers of the controller", label, registry=registry
         )
@@ -80,7 +78,7 @@ class ControllerMetrics:
             terminal=self._terminal.labels(controller),
             panics=self._panics.labels(controller),
             timeouts=self._timeouts.labels(controller),
-            seconds=self._seconds.labels(controller),
+            observe_seconds=self._seconds.observer(controller),
         )
 
 
@@ -93,11 +91,11 @@ class RunMetrics:
     terminal: Counter
     panics: Counter
     timeouts: Counter
-    seconds: Histogram
+    observe_seconds: Callable[[float], None]
 
     def finished(self, decision: Decision, seconds: float, *, overrun: bool) -> None:
         """Count a reconcile that ended. `overrun`: it exceeded its timeout."""
-        self.seconds.observe(seconds)
+        self.observe_seconds(seconds)
         if overrun:
             self.timeouts.inc()
         if decision.verdict is Verdict.ABANDONED:
