@@ -38,7 +38,7 @@ class Run(Protocol):
     def check_may_act(self) -> None: ...
 
 
-class _Writes:
+class Writes:
     """The writes of one run that have been sent and not answered; a context manager around each of them."""
 
     def __init__(self) -> None:
@@ -60,6 +60,7 @@ class _Writes:
                 self._answered.set()
 
     def close(self) -> None:
+        """See `Context.close`."""
         with self._lock:
             self._closed = True
             if not self._sent:
@@ -71,11 +72,11 @@ class _Writes:
 class BoundClient:
     """The manager's client, bound to one run: its requests are limited to the time that the run has left."""
 
-    def __init__(self, client: Client, run: Run, on_write: OnWrite | None = None) -> None:
+    def __init__(self, client: Client, run: Run, writes: Writes, on_write: OnWrite | None) -> None:
         self._client = client
         self._run = run
         self._on_write = on_write
-        self._writes = _Writes()
+        self._writes = writes
 
     def resource(self, api_version: str, kind: str) -> BoundResource:
         """Return the resource of that kind. Does no I/O."""
@@ -84,13 +85,6 @@ class BoundClient:
     def resource_by_plural(self, api_version: str, plural: str) -> BoundResource:
         """Return the resource with that plural name. Does no I/O."""
         return self._bind(self._client.resource_by_plural(api_version, plural), f"{api_version} {plural}")
-
-    def close(self) -> None:
-        """Refuse further writes, and block until those under way have returned. The controller calls it after the run.
-
-        A cancelled coroutine may leave a write behind on a thread. The next run for the same key must not overtake it.
-        """
-        self._writes.close()
 
     def _bind(self, resource: Resource, name: str) -> BoundResource:
         return BoundResource(resource, name, self._run, self._writes, self._on_write)
@@ -103,7 +97,7 @@ class BoundResource:
     raise `Cancelled` or `NotLeading` without sending anything if the run may no longer act.
     """
 
-    def __init__(self, resource: Resource, name: str, run: Run, writes: _Writes, on_write: OnWrite | None) -> None:
+    def __init__(self, resource: Resource, name: str, run: Run, writes: Writes, on_write: OnWrite | None) -> None:
         self._resource = resource
         self._name = name
         self._run = run

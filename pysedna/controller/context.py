@@ -9,10 +9,11 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, MutableMapping
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from informers import ObjectKey
-from pysedna.controller.bound_client import AsyncClient, BoundClient, OnWrite
+from pysedna.controller.bound_client import AsyncClient, BoundClient, OnWrite, Writes
 from pysedna.controller.errors import Cancelled
 from workqueue import Clock
 
@@ -38,10 +39,9 @@ class RunLog(logging.LoggerAdapter[logging.Logger]):
 class Context:
     """The context of one run of a reconcile. Use it only in that run, and in threads that the run starts and joins.
 
-    `client`: the manager's client, bound to this run. `async_client`: the same for `async` reconciles. `stop`: set when
-    the manager begins to stop. `deadline`: when the run times out, on the controller's clock (None: never). `log`: a
-    logger that adds controller, key and reconcile_id. `priority`: the priority of the key in the queue. `reconcile_id`:
-    unique for each run. `on_write`: called after each write of the client.
+    `stop`: set when the manager begins to stop. `deadline`: when the run times out, on the controller's clock (None:
+    never). `log`: a logger that adds controller, key and reconcile_id. `priority`: the priority of the key in the
+    queue. `reconcile_id`: unique for each run. `on_write`: called after each write of the client.
     """
 
     def __init__(
@@ -57,8 +57,6 @@ class Context:
         log: logging.Logger | logging.LoggerAdapter[Any] | None = None,
         on_write: OnWrite | None = None,
     ) -> None:
-        self.client = BoundClient(client, self, on_write)
-        self.async_client = AsyncClient(self.client)
         self.stop = stop
         self.deadline = deadline
         self.priority = priority
@@ -66,6 +64,27 @@ class Context:
         self.log = log if log is not None else logging.getLogger(__name__)
         self._clock = clock
         self._gate = gate
+        self._client = client
+        self._on_write = on_write
+        self._writes = Writes()
+
+    # Most runs find nothing to do. Without a client, which refers back to it, their context is freed at once.
+    @cached_property
+    def client(self) -> BoundClient:
+        """The manager's client, bound to this run."""
+        return BoundClient(self._client, self, self._writes, self._on_write)
+
+    @cached_property
+    def async_client(self) -> AsyncClient:
+        """The same client for `async` reconciles."""
+        return AsyncClient(self.client)
+
+    def close(self) -> None:
+        """Refuse further writes, and block until those under way have returned. The controller calls it after the run.
+
+        A cancelled coroutine may leave a write behind on a thread. The next run for the same key must not overtake it.
+        """
+        self._writes.close()
 
     def remaining(self) -> float | None:
         """Return the seconds until the deadline, at least 0, or None if there is no deadline."""

@@ -27,7 +27,7 @@ from pysedna.controller.pace import Pace
 from pysedna.controller.reconcile import Reconcile, reconcile_function
 from pysedna.controller.result import Decision, Requeue, Result, Verdict, decide
 from pysedna.controller.tracebacks import TracebackLog
-from pysedna.controller.watches import Watch, describe, priority, requests
+from pysedna.controller.watches import Watch, describe, event_handler, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 
 if TYPE_CHECKING:
@@ -165,13 +165,12 @@ class Controller:
                 self._event_loop.close()
 
     def _handler(self, watch: Watch) -> Callable[[Event], None]:
-        def on_event(event: Event) -> None:
-            for key in requests(watch, event):
-                if _log.isEnabledFor(logging.DEBUG):
-                    _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
-                self.queue.add(key, priority=priority(event))
+        def enqueue(key: ObjectKey, event: Event) -> None:
+            if _log.isEnabledFor(logging.DEBUG):
+                _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
+            self.queue.add(key, priority=priority(event))
 
-        return on_event
+        return event_handler(watch, enqueue)
 
     def _worker(self, number: int, stop: threading.Event) -> threading.Thread:
         # A daemon: a reconcile that hangs is reported by the manager and must not keep the process from ending.
@@ -209,7 +208,7 @@ class Controller:
             outcome = self._call(key, context)
             decision = decide(outcome)
         finally:
-            context.client.close()
+            context.close()
             took = self._clock.now() - began
             overrun = decision.overrun or (self._timeout is not None and took > self._timeout)
             self._metrics.finished(decision, took, overrun=overrun)

@@ -44,15 +44,21 @@ def own_key(obj: Object) -> tuple[ObjectKey]:
     return (obj.key,)
 
 
-def requests(watch: Watch, event: Event) -> list[ObjectKey]:
-    """Return the keys to reconcile after `event`, in order and without duplicates."""
-    for predicate in watch.predicates:
-        if not predicate(event):
-            return []
-    if watch.map is own_key:  # the usual case: both states have the same key
-        return [event.object.key]
-    objects = [obj for obj in (event.old, event.new) if obj is not None]
-    return list(dict.fromkeys(key for obj in objects for key in watch.map(obj)))
+def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event], None]) -> Callable[[Event], None]:
+    """Return an event handler that passes the keys to reconcile to `enqueue`, in order and without duplicates."""
+
+    def on_event(event: Event) -> None:
+        for predicate in watch.predicates:
+            if not predicate(event):
+                return
+        if watch.map is own_key:  # the usual case: both states have the same key
+            enqueue(event.object.key, event)
+            return
+        objects = [obj for obj in (event.old, event.new) if obj is not None]
+        for key in dict.fromkeys(key for obj in objects for key in watch.map(obj)):
+            enqueue(key, event)
+
+    return on_event
 
 
 def describe(watch: Watch, event: Event) -> str:

@@ -205,7 +205,7 @@ def test_a_run_ends_after_the_last_write_that_it_has_sent() -> None:
     maps, body = context.client.resource("v1", "ConfigMap"), {"metadata": {"name": "a", "namespace": "ns"}}
     threads = [
         threading.Thread(target=lambda: maps.create(body)),
-        threading.Thread(target=lambda: sent.wait(WAIT) and (context.client.close() or ended.set())),
+        threading.Thread(target=lambda: sent.wait(WAIT) and (context.close() or ended.set())),
     ]
     for thread in threads:
         thread.start()
@@ -217,3 +217,10 @@ def test_a_run_ends_after_the_last_write_that_it_has_sent() -> None:
         maps.delete("ns/a")
     for thread in threads:
         thread.join()
+
+
+def test_a_client_that_is_first_used_after_its_run_does_not_write() -> None:
+    context = Context(client=FakeClient(), stop=threading.Event(), clock=FakeClock(), gate=lambda: None)
+    context.close()
+    with pytest.raises(Cancelled, match="the reconcile has ended"):
+        context.client.resource("v1", "ConfigMap").delete("ns/a")

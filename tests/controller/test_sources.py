@@ -6,13 +6,19 @@ from typing import Any
 
 from informers import ObjectKey, Reason
 from pysedna.controller import LOW_PRIORITY, Watch, generation_changed
-from pysedna.controller.watches import own_key, priority, requests
+from pysedna.controller.watches import event_handler, own_key, priority
 
 KIND = ("v1", "ConfigMap")
 
 
 def by_label(obj: Any) -> list[ObjectKey]:
     return [ObjectKey(obj.namespace, name) for name in obj.labels.get("for", "").split(".") if name]
+
+
+def requests(watch: Watch, event: Any) -> list[ObjectKey]:
+    keys: list[ObjectKey] = []
+    event_handler(watch, lambda key, _: keys.append(key))(event)
+    return keys
 
 
 def test_an_object_asks_for_itself(make_object: Any, make_event: Any) -> None:

@@ -17,7 +17,7 @@ from informers.errors import ExpiredError, InformersError, KindNotFoundError
 from informers.testing import FakeClient
 from pysedna.api import KINDS, crds
 from pysedna.controller.ownership import owners
-from pysedna.controller.watches import Watch, own_key, requests
+from pysedna.controller.watches import Watch, event_handler, own_key
 from pysedna.jobs import JobOptions
 from workqueue import MonotonicClock
 from workqueue.testing import FakeClock
@@ -333,11 +333,10 @@ class HandManager:
                 informer.handlers[-1](Event(EventType.ADD, None, obj, Reason.INITIAL))
 
     def _handler(self, name: str, watch: Watch) -> Callable[[Event], None]:
-        def enqueue(event: Event) -> None:
-            for key in requests(watch, event):
-                self.queue[name, key] = self.clock.now()
+        def enqueue(key: ObjectKey, event: Event) -> None:
+            self.queue[name, key] = self.clock.now()
 
-        return enqueue
+        return event_handler(watch, enqueue)
 
     # Steps
 
