@@ -67,18 +67,33 @@ def clients(table: Table, quick: bool) -> None:
             ),
             changed=(
                 "Changed since 2026-12-17: pysedna compresses its cache, the last row used orjson, and the goals for "
-                "memory and for watching relative to protobuf are stricter."
+                "memory are stricter. The goals relative to protobuf have moved to the next table."
             ),
         )
-    for column, theirs, limit in (
-        (LIST, GO_JSON, 8.0),
-        (LIST, GO_PROTOBUF, 1.5),
-        (WATCH, GO_JSON, 14.0),
-        (WATCH, GO_PROTOBUF, 1.5),
-    ):
-        table.goal(f"{column}, relative to {theirs}", table.ratio(OURS, theirs, column), at_least=limit)
+    for column, limit in ((LIST, 8.0), (WATCH, 14.0)):
+        table.goal(f"{column}, relative to {GO_JSON}", table.ratio(OURS, GO_JSON, column), at_least=limit)
     for column in (LIST_PEAK, WATCH_PEAK):
         table.goal(column, table.spread(OURS, column), at_most=80.0)
+
+
+def fastest(table: Table, quick: bool) -> None:
+    """The two fastest clients, in enough rounds to tell how far apart they are."""
+    pods = 200 if quick else PODS
+    table.turns *= 1 if quick else 7
+    uncompressed = f"{OURS}, compress=False"
+    with Server(pods, pods) as server:
+        table.measure(
+            f"Against protobuf: {pods:,} pods, {pods:,} events",
+            {
+                OURS: partial(ours.throughput, server),
+                uncompressed: partial(ours.throughput, server, "--compress=0"),
+                GO_PROTOBUF: partial(protobuf.throughput, server),
+            },
+            about="The same work in seven times as many rounds, because the ratio of one round can be off by a third.",
+        )
+    for row in (OURS, uncompressed):
+        for column in (LIST, WATCH):
+            table.goal(f"{row}: {column}, relative to protobuf", table.ratio(row, GO_PROTOBUF, column), at_least=1.5)
 
 
 def latency(table: Table, quick: bool) -> None:
@@ -101,7 +116,6 @@ def settings(table: Table, quick: bool) -> None:
     with Server(pods, pods) as server:
         runs: dict[str, Run] = {
             OURS: partial(ours.throughput, server),
-            f"{OURS}, compress=False": partial(ours.throughput, server, "--compress=0"),
             f"{OURS}, index by a Python function": partial(ours.throughput, server, "--index=function"),
             f"{OURS}, handlers read labels and status": partial(ours.throughput, server, "--read=1"),
             GO_PROTOBUF: partial(protobuf.throughput, server),
@@ -195,6 +209,7 @@ main = script.command(
     "Informers",
     {
         "clients": clients,
+        "fastest": fastest,
         "latency": latency,
         "settings": settings,
         "streamed": streamed,

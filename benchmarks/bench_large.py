@@ -30,7 +30,7 @@ from informer_runs import (
     delay_figures,
     own_program,
 )
-from tables import Figures, Run, Table
+from tables import Figures, Run, Spread, Table
 
 SYNC, REST, OTHER, RATE = "s to sync", "MB when idle", "other bytes per pod", "events/s"
 PYTHONS = ("3.11", "3.14", "3.14t")
@@ -61,10 +61,11 @@ def per_object(table: Table, quick: bool) -> None:
         Server(pods, pods) as alike,
         Server(pods, pods, template=pod_templates.varied()) as unlike,
     ):
+        fewer = f"only {few.pods:,} similar pods"
         table.measure(
             f"Memory per object: {pods:,} pods, each changed once",
             {
-                f"only {few.pods:,} similar pods": partial(_caches, few),
+                fewer: partial(_caches, few),
                 "similar pods": partial(_caches, alike),
                 "varied pods": partial(_caches, unlike),
                 "varied pods, compress=False": partial(_caches, unlike, "--compress=0"),
@@ -76,6 +77,9 @@ def per_object(table: Table, quick: bool) -> None:
             ),
         )
     table.goal(OTHER, table.spread("similar pods", OTHER), at_most=600.0)
+    pairs = zip(table.rounds.get(fewer, ()), table.rounds.get("similar pods", ()), strict=False)
+    growth = Spread.of((pods * large[OTHER] - few.pods * small[OTHER]) / (pods - few.pods) for small, large in pairs)
+    table.goal(f"{OTHER} beyond the first {few.pods:,}, which leaves out the buffers", growth, at_most=600.0)
 
 
 def million(table: Table, quick: bool) -> None:
