@@ -58,8 +58,6 @@ class OwnWrites:
         After a time-out, it does not block until a cache has caught up, so that a watch that has failed does not keep
         the workers from other keys.
         """
-        if key not in self._waits:  # only the runs of this key add it, and the last one has ended
-            return
         try:
             self._see(key, 0.0 if self._late else timeout)
         except Timeout as error:
