@@ -53,6 +53,12 @@ class EventHandler:
         functions = (self.on_event, self.on_add, self.on_update, self.on_delete)
         return ",".join(dict.fromkeys(_name(function) for function in functions if function is not None))
 
+    @property
+    def only_on_event(self) -> OnEvent | None:
+        """`on_event` if there is no other function, so that it can be called instead of `deliver`; otherwise None."""
+        others = (self.on_add, self.on_update, self.on_delete, self.filter)
+        return self.on_event if all(function is None for function in others) else None
+
     def filtered(self, event: Event) -> Event | None:
         """Apply the filter: an object that starts to match is an ADD, one that no longer matches is a DELETE."""
         accepts = self.filter
@@ -108,8 +114,9 @@ class _HandlerThread(threading.Thread):
 def pause_after(changes: int, handlers: int) -> float:
     """Return for how many seconds an informer should collect further changes after it passed on a batch.
 
-    Each batch wakes every handler and its workers. In a flood of events, fewer and larger batches save up to a third of
-    the CPU time. Single changes are not delayed, and neither are batches that are large anyway.
+    Each batch wakes the informer's thread, which is worth 4 ms of delay, and every handler with its workers. In a flood
+    of events, fewer and larger batches save up to half of the CPU time. There is no pause after a few changes, nor
+    after a batch that is large anyway.
     """
     return 0.001 * min(4 + handlers, 20) if 8 <= changes < 500 else 0.0
 
@@ -264,9 +271,7 @@ class Registration:
     # ---- the thread
 
     def _run(self) -> None:
-        deliver, failed, on_event = self._handler.deliver, self._count_failure, self._handler.on_event
-        if self._handler != EventHandler(on_event=on_event):
-            on_event = None  # there is more to do than to call it
+        deliver, failed, on_event = self._handler.deliver, self._count_failure, self._handler.only_on_event
         while True:
             with self._condition:
                 self._in_hand = 0

@@ -10,7 +10,6 @@ from __future__ import annotations
 import logging
 import random as random_module
 import threading
-import time
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
@@ -439,7 +438,7 @@ class SharedInformer:
             self._changed.notify()
             self._resync_due()
             if pause := pause_after(changes, len(self._registrations)):
-                time.sleep(pause)  # in real time, even if the informer uses a fake clock
+                self._changed.pause(pause)
 
     def _process(self, batch: Sequence[Deltas], is_initial: bool) -> None:
         events: list[Event] = []
