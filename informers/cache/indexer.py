@@ -62,7 +62,7 @@ class _Index:
         self.name = name
         self.fn = fn
         # Dicts used as ordered sets: smaller than sets, and lookups return a stable order.
-        self.entries: dict[str, dict[ObjectKey, None]] = defaultdict(dict)
+        self.entries: defaultdict[str, dict[ObjectKey, None]] = defaultdict(dict)
         self.values: dict[ObjectKey, tuple[str, ...]] = {}
 
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
@@ -77,7 +77,7 @@ class _Index:
                     del self.values[key]
 
     def known(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
-        """Return the values for each change, or None where the index function has to be called."""
+        """Return the column that `apply` needs, with None where the index function has to be called."""
         return [() if obj is None else None for _, obj in changes]
 
     def found(self, obj: Object) -> tuple[str, ...]:

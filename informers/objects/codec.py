@@ -61,7 +61,7 @@ class Codec:
         results = []
         for json, frame in zip(documents, frames, strict=True):
             compressed = frame or self._compress(json, zstd.ZstdCompressor.FLUSH_FRAME)
-            results.append(compressed if len(compressed) < len(json) and json[0] == _BRACE else json)
+            results.append(compressed if len(compressed) < len(json) and is_json(json) else json)
         return results
 
     def json(self, data: bytes) -> bytes:

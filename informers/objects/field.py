@@ -17,6 +17,7 @@ __all__ = ["Field", "PartField", "attribute"]
 
 _Buffer = bytes | msgspec.Raw
 _MOST_SHARED = 10_000
+_UNREADABLE = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 
 
 class Field:
@@ -86,9 +87,9 @@ class PartField:
             try:
                 if name:
                     return self._field.values(b"{" + name[1:] + rest)
-            except (msgspec.MsgspecError, UnicodeDecodeError):
+            except _UNREADABLE:
                 pass
         try:
             return self._field.values(part) if part else ()
-        except (msgspec.MsgspecError, UnicodeDecodeError):
+        except _UNREADABLE:
             return None  # the index reports the error

@@ -400,7 +400,10 @@ def build(
 
 
 def remembered(objects: Iterable[Object | None], path: tuple[str, ...]) -> list[tuple[str, ...] | None]:
-    """Return the strings in the field at `path` for each object, or None if it does not remember that field."""
+    """Return the strings in the field at `path` for each object, or None if it does not remember that field.
+
+    A missing object has no strings.
+    """
     return [
         () if obj is None else obj._remembered if (field := obj.source.field) and field.path == path else None
         for obj in objects
@@ -420,7 +423,8 @@ def compress(objects: Sequence[Object], codec: Codec) -> None:
     """
     for source, group in groupby(objects, attrgetter("source")):
         due = [*group]
-        for obj, data in zip(due, source.adopt(codec).compress([obj._data for obj in due]), strict=True):
+        results = (source.codec or source.adopt(codec)).compress([obj._data for obj in due])
+        for obj, data in zip(due, results, strict=True):
             force_setattr(obj, "_data", data)
 
 
