@@ -54,12 +54,12 @@ def test_the_map_of_priorities_is_measured_where_bpf_is_available(smoke_run: Smo
 
 @pytest.mark.slow
 def test_informers_are_measured_without_go(smoke_run: SmokeRun) -> None:
-    tables = smoke_run("informers", "latency", "settings", "handlers", "idle")
+    tables = smoke_run("informers", "fastest", "latency", "settings", "handlers", "idle")
     without_go(tables)
+    assert set(tables["fastest"].rounds) == {OURS, f"{OURS}, compress=False"}
     assert set(tables["latency"].rounds) == {OURS}
     assert set(tables["settings"].rounds) == {
         OURS,
-        f"{OURS}, compress=False",
         f"{OURS}, index by a Python function",
         f"{OURS}, handlers read labels and status",
     }
