@@ -55,7 +55,7 @@ class EventHandler:
 
     @property
     def only_on_event(self) -> OnEvent | None:
-        """`on_event` if there is no other function, so that it can be called instead of `deliver`; otherwise None."""
+        """Return `on_event` if it is the handler's only function, otherwise None. Calling it directly is faster."""
         others = (self.on_add, self.on_update, self.on_delete, self.filter)
         return self.on_event if all(function is None for function in others) else None
 
@@ -114,9 +114,8 @@ class _HandlerThread(threading.Thread):
 def pause_after(changes: int, handlers: int) -> float:
     """Return for how many seconds an informer should collect further changes after it passed on a batch.
 
-    Each batch wakes the informer's thread, which is worth 4 ms of delay, and every handler with its workers. In a flood
-    of events, fewer and larger batches save up to half of the CPU time. There is no pause after a few changes, nor
-    after a batch that is large anyway.
+    Each batch wakes the informer's thread, every handler and its workers, so larger batches save CPU time in a flood.
+    A small batch means that there is no flood, and a very large one that the informer is already behind.
     """
     return 0.001 * min(4 + handlers, 20) if 8 <= changes < 500 else 0.0
 

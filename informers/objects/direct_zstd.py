@@ -48,7 +48,7 @@ class DirectZstd:
             return None
 
     def compress(self, contents: Sequence[bytes]) -> list[bytes | None]:
-        """Return a zstd frame for each content, or None if it is too large."""
+        """Return a zstd frame for each input, or None for one that is too large."""
         return self._call(self._compress, self._cctx, self._cdict, contents)
 
     def decompress(self, frame: bytes) -> bytes | None:

@@ -88,7 +88,7 @@ class PartField:
                 if name:
                     return self._field.values(b"{" + name[1:] + rest)
             except _UNREADABLE:
-                pass
+                pass  # parse the whole part below
         try:
             return self._field.values(part) if part else ()
         except _UNREADABLE:

@@ -68,7 +68,7 @@ class Context:
         self._on_write = on_write
         self._writes = Writes()
 
-    # Most runs find nothing to do. Without a client, which refers back to it, their context is freed at once.
+    # Created on first use: many runs need no client, and it forms a reference cycle with the context.
     @cached_property
     def client(self) -> BoundClient:
         """The manager's client, bound to this run."""
