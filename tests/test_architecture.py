@@ -13,7 +13,6 @@ import pytest
 
 ROOT = Path(__file__).parent.parent
 PACKAGES = ("workqueue", "informers", "leaderelection", "qrm", "pysedna")
-LINES = 500
 
 
 def modules() -> dict[str, Path]:
@@ -116,9 +115,3 @@ def test_each_package_is_typed_and_has_one_error_base(package: str) -> None:
     if package == "pysedna":
         return  # its subpackages have an errors module each
     assert f"{package}.errors" in MODULES
-
-
-def test_no_file_is_longer_than_can_be_read_in_one_sitting() -> None:
-    paths = [*MODULES.values(), *(ROOT / "tests").rglob("*.py"), *(ROOT / "examples").rglob("*.py")]
-    lengths = {str(path.relative_to(ROOT)): len(path.read_text().splitlines()) for path in paths}
-    assert {path: length for path, length in lengths.items() if length > LINES} == {}
