@@ -334,7 +334,7 @@ def test_localcluster_may_be_asked_to_stop_at_once() -> None:
 
 
 def test_localcluster_runs_for_the_time_of_a_program() -> None:
-    code = "import os, informers; c = informers.Client.from_kubeconfig(); print(c.raw('GET', '/readyz')); os._exit(3)"
+    code = "import sys, informers; c = informers.Client.from_kubeconfig(); print(c.raw('GET', '/readyz')); sys.exit(3)"
     result = run("localcluster", "--log-level", "error", "--", sys.executable, "-c", code)
     assert (result.returncode, result.stdout, result.stderr) == (3, "b'ok'\n", "")
     result = run("localcluster", "--log-level", "error", "--", "absent-program")
