@@ -55,8 +55,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: The location of the data. `format` is free text for the
-              workers; samples are counted only for txt and csv.
+            description: The location of the data. `format` is free text for the workers;
+              samples are counted only for txt and csv.
             type: object
             properties:
               url:
@@ -77,13 +77,12 @@ spec:
             - format
             - nodeName
             x-kubernetes-validations:
-            - rule: has(self.credentialName) || !self.url.startsWith('s3://') ||
-                !(self.format in ['csv', 'txt', 'CSV', 'TXT'])
-              message: credentialName is required to count the samples in an S3 
-                store
+            - rule: has(self.credentialName) || !self.url.startsWith('s3://') || !(self.format
+                in ['csv', 'txt', 'CSV', 'TXT'])
+              message: credentialName is required to count the samples in an S3 store
           status:
-            description: What the node's local controller has counted, and 
-              whether jobs can use the data.
+            description: What the node's local controller has counted, and whether
+              jobs can use the data.
             type: object
             properties:
               numberOfSamples:
@@ -178,8 +177,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: The location of the model. `credential_name` is the 
-              name of a Secret with the credentials for its store.
+            description: The location of the model. `credential_name` is the name
+              of a Secret with the credentials for its store.
             type: object
             properties:
               url:
@@ -199,8 +198,8 @@ spec:
             - url
             - format
           status:
-            description: The metrics that training and evaluation have reported,
-              and whether jobs can use the model.
+            description: The metrics that training and evaluation have reported, and
+              whether jobs can use the model.
             type: object
             properties:
               updateTime:
@@ -299,8 +298,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: An inference service with an edge worker and a cloud 
-          worker.
+        description: An inference service with an edge worker and a cloud worker.
         type: object
         properties:
           apiVersion:
@@ -476,19 +474,18 @@ spec:
                     - spec
                     x-kubernetes-preserve-unknown-fields: true
                   model:
-                    description: The name of another object in the same 
-                      namespace.
+                    description: The name of another object in the same namespace.
                     type: object
                     properties:
                       name:
                         type: string
                         maxLength: 253
                         minLength: 1
-                    required: &id001
+                    required:
                     - name
                   hardExampleMining:
-                    description: "How a worker detects hard examples: an algorithm
-                      of the worker's library, and its parameters."
+                    description: 'How a worker detects hard examples: an algorithm
+                      of the worker''s library, and its parameters.'
                     type: object
                     properties:
                       name:
@@ -505,14 +502,14 @@ spec:
                               minLength: 1
                             value:
                               type: string
-                          required: &id003
+                          required:
                           - key
                           - value
                     required:
                     - name
                   hpa:
-                    description: Autoscaling of a worker's pods; metrics and 
-                      behavior are those of autoscaling/v2.
+                    description: Autoscaling of a worker's pods; metrics and behavior
+                      are those of autoscaling/v2.
                     type: object
                     properties:
                       maxReplicas:
@@ -531,12 +528,11 @@ spec:
                       behavior:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                    required: &id002
+                    required:
                     - maxReplicas
                     x-kubernetes-validations:
                     - rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
-                      message: minReplicas must be less than or equal to 
-                        maxReplicas
+                      message: minReplicas must be less than or equal to maxReplicas
                 required:
                 - template
                 - model
@@ -704,18 +700,18 @@ spec:
                     - spec
                     x-kubernetes-preserve-unknown-fields: true
                   model:
-                    description: The name of another object in the same 
-                      namespace.
+                    description: The name of another object in the same namespace.
                     type: object
                     properties:
                       name:
                         type: string
                         maxLength: 253
                         minLength: 1
-                    required: *id001
+                    required:
+                    - name
                   hpa:
-                    description: Autoscaling of a worker's pods; metrics and 
-                      behavior are those of autoscaling/v2.
+                    description: Autoscaling of a worker's pods; metrics and behavior
+                      are those of autoscaling/v2.
                     type: object
                     properties:
                       maxReplicas:
@@ -734,11 +730,11 @@ spec:
                       behavior:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                    required: *id002
+                    required:
+                    - maxReplicas
                     x-kubernetes-validations:
                     - rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
-                      message: minReplicas must be less than or equal to 
-                        maxReplicas
+                      message: minReplicas must be less than or equal to maxReplicas
                 required:
                 - template
                 - model
@@ -746,8 +742,7 @@ spec:
             - edgeWorker
             - cloudWorker
           status:
-            description: The observed state, and what the edge worker has 
-              reported.
+            description: The observed state, and what the edge worker has reported.
             type: object
             properties:
               startTime:
@@ -814,7 +809,9 @@ spec:
                       minLength: 1
                     value:
                       type: string
-                  required: *id003
+                  required:
+                  - key
+                  - value
         required:
         - spec
 ---
@@ -865,8 +862,8 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A job that trains a model on distributed data that stays on
-          its nodes.
+        description: A job that trains a model on distributed data that stays on its
+          nodes.
         type: object
         properties:
           apiVersion:
@@ -880,8 +877,8 @@ spec:
             type: object
             properties:
               aggregationWorker:
-                description: The worker that combines the trainers' weights into
-                  the model.
+                description: The worker that combines the trainers' weights into the
+                  model.
                 type: object
                 properties:
                   template:
@@ -1043,15 +1040,14 @@ spec:
                     - spec
                     x-kubernetes-preserve-unknown-fields: true
                   model:
-                    description: The name of another object in the same 
-                      namespace.
+                    description: The name of another object in the same namespace.
                     type: object
                     properties:
                       name:
                         type: string
                         maxLength: 253
                         minLength: 1
-                    required: &id001
+                    required:
                     - name
                 required:
                 - template
@@ -1222,15 +1218,15 @@ spec:
                       - spec
                       x-kubernetes-preserve-unknown-fields: true
                     dataset:
-                      description: The name of another object in the same 
-                        namespace.
+                      description: The name of another object in the same namespace.
                       type: object
                       properties:
                         name:
                           type: string
                           maxLength: 253
                           minLength: 1
-                      required: *id001
+                      required:
+                      - name
                   required:
                   - template
                   - dataset
@@ -1242,7 +1238,8 @@ spec:
                     type: string
                     maxLength: 253
                     minLength: 1
-                required: *id001
+                required:
+                - name
               transmitter:
                 description: 'How weights are sent: through `s3` if it is set, otherwise
                   over WebSocket.'
@@ -1260,8 +1257,7 @@ spec:
                     required:
                     - aggDataPath
                   ws:
-                    description: Weights are sent to the aggregator over 
-                      WebSocket.
+                    description: Weights are sent to the aggregator over WebSocket.
                     type: object
             required:
             - aggregationWorker
@@ -1384,8 +1380,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A job that improves a model with hard examples from the 
-          edge.
+        description: A job that improves a model with hard examples from the edge.
         type: object
         properties:
           apiVersion:
@@ -1395,8 +1390,7 @@ spec:
           metadata:
             type: object
           spec:
-            description: The data, the models and the workers of the three 
-              stages.
+            description: The data, the models and the workers of the three stages.
             type: object
             properties:
               initialModel:
@@ -1407,11 +1401,11 @@ spec:
                     type: string
                     maxLength: 253
                     minLength: 1
-                required: &id001
+                required:
                 - name
               dataset:
-                description: The Dataset, and the share of its samples that is 
-                  used for training; the rest is used for evaluation.
+                description: The Dataset, and the share of its samples that is used
+                  for training; the rest is used for evaluation.
                 type: object
                 properties:
                   name:
@@ -1426,8 +1420,7 @@ spec:
                 - name
                 - trainProb
               trainSpec:
-                description: The worker that trains the model, and when it 
-                  starts.
+                description: The worker that trains the model, and when it starts.
                 type: object
                 properties:
                   template:
@@ -1593,8 +1586,8 @@ spec:
                     type: object
                     properties:
                       condition:
-                        description: Training starts when there are enough new 
-                          samples, for example `num_of_samples > 500`.
+                        description: Training starts when there are enough new samples,
+                          for example `num_of_samples > 500`.
                         type: object
                         properties:
                           metric:
@@ -1624,8 +1617,8 @@ spec:
                         - operator
                         - threshold
                       timer:
-                        description: The time of day in which the stage may 
-                          start. It may include midnight.
+                        description: The time of day in which the stage may start.
+                          It may include midnight.
                         type: object
                         properties:
                           start:
@@ -1636,13 +1629,13 @@ spec:
                             description: A time of day, from 00:00 to 24:00.
                             type: string
                             pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
-                        required: &id002
+                        required:
                         - start
                         - end
                         x-kubernetes-validations:
                         - rule: self.start != self.end
-                          message: start and end must differ; for the whole day,
-                            use 00:00 and 24:00
+                          message: start and end must differ; for the whole day, use
+                            00:00 and 24:00
                       checkPeriodSeconds:
                         type: integer
                         minimum: 1
@@ -1652,8 +1645,8 @@ spec:
                 - template
                 - trigger
               evalSpec:
-                description: The worker that compares the new model with the 
-                  deployed one.
+                description: The worker that compares the new model with the deployed
+                  one.
                 type: object
                 properties:
                   template:
@@ -1815,15 +1808,15 @@ spec:
                     - spec
                     x-kubernetes-preserve-unknown-fields: true
                   initialEvalModel:
-                    description: The name of another object in the same 
-                      namespace.
+                    description: The name of another object in the same namespace.
                     type: object
                     properties:
                       name:
                         type: string
                         maxLength: 253
                         minLength: 1
-                    required: *id001
+                    required:
+                    - name
                 required:
                 - template
               deploySpec:
@@ -1989,9 +1982,8 @@ spec:
                     - spec
                     x-kubernetes-preserve-unknown-fields: true
                   model:
-                    description: The Model that the inference worker uses. With 
-                      `hotUpdateEnabled`, the worker loads a new one while it 
-                      runs.
+                    description: The Model that the inference worker uses. With `hotUpdateEnabled`,
+                      the worker loads a new one while it runs.
                     type: object
                     properties:
                       name:
@@ -2012,9 +2004,8 @@ spec:
                     type: object
                     properties:
                       condition:
-                        description: The stage starts when `metric operator 
-                          threshold` is true, for example `num_of_samples > 
-                          500`.
+                        description: The stage starts when `metric operator threshold`
+                          is true, for example `num_of_samples > 500`.
                         type: object
                         properties:
                           metric:
@@ -2044,8 +2035,8 @@ spec:
                         - operator
                         - threshold
                       timer:
-                        description: The time of day in which the stage may 
-                          start. It may include midnight.
+                        description: The time of day in which the stage may start.
+                          It may include midnight.
                         type: object
                         properties:
                           start:
@@ -2056,19 +2047,21 @@ spec:
                             description: A time of day, from 00:00 to 24:00.
                             type: string
                             pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
-                        required: *id002
+                        required:
+                        - start
+                        - end
                         x-kubernetes-validations:
                         - rule: self.start != self.end
-                          message: start and end must differ; for the whole day,
-                            use 00:00 and 24:00
+                          message: start and end must differ; for the whole day, use
+                            00:00 and 24:00
                       checkPeriodSeconds:
                         type: integer
                         minimum: 1
                     required:
                     - condition
                   hardExampleMining:
-                    description: "How a worker detects hard examples: an algorithm
-                      of the worker's library, and its parameters."
+                    description: 'How a worker detects hard examples: an algorithm
+                      of the worker''s library, and its parameters.'
                     type: object
                     properties:
                       name:
@@ -2110,12 +2103,10 @@ spec:
             - deploySpec
             - outputDir
             x-kubernetes-validations:
-            - rule: has(self.credentialName) || 
-                !self.outputDir.startsWith('s3://')
+            - rule: has(self.credentialName) || !self.outputDir.startsWith('s3://')
               message: credentialName is required if outputDir is in an S3 store
           status:
-            description: The observed state. The last condition is the current 
-              one.
+            description: The observed state. The last condition is the current one.
             type: object
             properties:
               conditions:
@@ -2223,8 +2214,8 @@ spec:
             type: object
             properties:
               dataset:
-                description: The Dataset, and the share of its samples that is 
-                  used for training; the rest is used for evaluation.
+                description: The Dataset, and the share of its samples that is used
+                  for training; the rest is used for evaluation.
                 type: object
                 properties:
                   name:
@@ -2239,8 +2230,7 @@ spec:
                 - name
                 - trainProb
               trainSpec:
-                description: The worker that trains the model, and when it 
-                  starts.
+                description: The worker that trains the model, and when it starts.
                 type: object
                 properties:
                   template:
@@ -2406,8 +2396,8 @@ spec:
                     type: object
                     properties:
                       condition:
-                        description: Training starts when there are enough new 
-                          samples, for example `num_of_samples > 500`.
+                        description: Training starts when there are enough new samples,
+                          for example `num_of_samples > 500`.
                         type: object
                         properties:
                           metric:
@@ -2437,8 +2427,8 @@ spec:
                         - operator
                         - threshold
                       timer:
-                        description: The time of day in which the stage may 
-                          start. It may include midnight.
+                        description: The time of day in which the stage may start.
+                          It may include midnight.
                         type: object
                         properties:
                           start:
@@ -2454,8 +2444,8 @@ spec:
                         - end
                         x-kubernetes-validations:
                         - rule: self.start != self.end
-                          message: start and end must differ; for the whole day,
-                            use 00:00 and 24:00
+                          message: start and end must differ; for the whole day, use
+                            00:00 and 24:00
                       checkPeriodSeconds:
                         type: integer
                         minimum: 1
@@ -2465,8 +2455,8 @@ spec:
                 - template
                 - trigger
               evalSpec:
-                description: A worker, whose pods are created from a template. 
-                  Raises ValueError if the template is invalid.
+                description: A worker, whose pods are created from a template. Raises
+                  ValueError if the template is invalid.
                 type: object
                 properties:
                   template:
@@ -2515,7 +2505,7 @@ spec:
                                       value:
                                         type: string
                                         nullable: true
-                                    required: &id001
+                                    required:
                                     - name
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
@@ -2545,7 +2535,7 @@ spec:
                                         nullable: true
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
-                              required: &id002
+                              required:
                               - name
                               x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
@@ -2569,7 +2559,7 @@ spec:
                                       value:
                                         type: string
                                         nullable: true
-                                    required: &id003
+                                    required:
                                     - name
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
@@ -2599,7 +2589,7 @@ spec:
                                         nullable: true
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
-                              required: &id004
+                              required:
                               - name
                               x-kubernetes-preserve-unknown-fields: true
                             nullable: true
@@ -2621,17 +2611,17 @@ spec:
                           dnsPolicy:
                             type: string
                             nullable: true
-                        required: &id005
+                        required:
                         - containers
                         x-kubernetes-preserve-unknown-fields: true
-                    required: &id006
+                    required:
                     - spec
                     x-kubernetes-preserve-unknown-fields: true
-                required: &id007
+                required:
                 - template
               deploySpec:
-                description: A worker, whose pods are created from a template. 
-                  Raises ValueError if the template is invalid.
+                description: A worker, whose pods are created from a template. Raises
+                  ValueError if the template is invalid.
                 type: object
                 properties:
                   template:
@@ -2680,7 +2670,8 @@ spec:
                                       value:
                                         type: string
                                         nullable: true
-                                    required: *id001
+                                    required:
+                                    - name
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
@@ -2709,7 +2700,8 @@ spec:
                                         nullable: true
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
-                              required: *id002
+                              required:
+                              - name
                               x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
@@ -2732,7 +2724,8 @@ spec:
                                       value:
                                         type: string
                                         nullable: true
-                                    required: *id003
+                                    required:
+                                    - name
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
@@ -2761,7 +2754,8 @@ spec:
                                         nullable: true
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
-                              required: *id004
+                              required:
+                              - name
                               x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
@@ -2782,11 +2776,14 @@ spec:
                           dnsPolicy:
                             type: string
                             nullable: true
-                        required: *id005
+                        required:
+                        - containers
                         x-kubernetes-preserve-unknown-fields: true
-                    required: *id006
+                    required:
+                    - spec
                     x-kubernetes-preserve-unknown-fields: true
-                required: *id007
+                required:
+                - template
               outputDir:
                 description: A directory of the node, or an s3 URL.
                 pattern: ^(/+[^/]|s3://[^/])
@@ -2801,8 +2798,7 @@ spec:
             - deploySpec
             - outputDir
             x-kubernetes-validations:
-            - rule: has(self.credentialName) || 
-                !self.outputDir.startsWith('s3://')
+            - rule: has(self.credentialName) || !self.outputDir.startsWith('s3://')
               message: credentialName is required if outputDir is in an S3 store
           status:
             description: The observed state, and what the job has learned.
@@ -2957,8 +2953,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A service that finds an object in the pictures of several 
-          cameras.
+        description: A service that finds an object in the pictures of several cameras.
         type: object
         properties:
           apiVersion:
@@ -2968,13 +2963,13 @@ spec:
           metadata:
             type: object
           spec:
-            description: The worker that users ask, one tracking worker per 
-              camera, and the workers that compare objects.
+            description: The worker that users ask, one tracking worker per camera,
+              and the workers that compare objects.
             type: object
             properties:
               userWorker:
-                description: A worker, whose pods are created from a template. 
-                  Raises ValueError if the template is invalid.
+                description: A worker, whose pods are created from a template. Raises
+                  ValueError if the template is invalid.
                 type: object
                 properties:
                   template:
@@ -3023,7 +3018,7 @@ spec:
                                       value:
                                         type: string
                                         nullable: true
-                                    required: &id001
+                                    required:
                                     - name
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
@@ -3053,7 +3048,7 @@ spec:
                                         nullable: true
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
-                              required: &id002
+                              required:
                               - name
                               x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
@@ -3077,7 +3072,7 @@ spec:
                                       value:
                                         type: string
                                         nullable: true
-                                    required: &id003
+                                    required:
                                     - name
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
@@ -3107,7 +3102,7 @@ spec:
                                         nullable: true
                                     x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
-                              required: &id004
+                              required:
                               - name
                               x-kubernetes-preserve-unknown-fields: true
                             nullable: true
@@ -3129,20 +3124,20 @@ spec:
                           dnsPolicy:
                             type: string
                             nullable: true
-                        required: &id005
+                        required:
                         - containers
                         x-kubernetes-preserve-unknown-fields: true
-                    required: &id006
+                    required:
                     - spec
                     x-kubernetes-preserve-unknown-fields: true
-                required: &id007
+                required:
                 - template
               trackingWorkers:
                 minItems: 1
                 type: array
                 items:
-                  description: A worker, whose pods are created from a template.
-                    Raises ValueError if the template is invalid.
+                  description: A worker, whose pods are created from a template. Raises
+                    ValueError if the template is invalid.
                   type: object
                   properties:
                     template:
@@ -3191,7 +3186,8 @@ spec:
                                         value:
                                           type: string
                                           nullable: true
-                                      required: *id001
+                                      required:
+                                      - name
                                       x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   ports:
@@ -3220,7 +3216,8 @@ spec:
                                           nullable: true
                                       x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
-                                required: *id002
+                                required:
+                                - name
                                 x-kubernetes-preserve-unknown-fields: true
                               minItems: 1
                             initContainers:
@@ -3243,7 +3240,8 @@ spec:
                                         value:
                                           type: string
                                           nullable: true
-                                      required: *id003
+                                      required:
+                                      - name
                                       x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   ports:
@@ -3272,7 +3270,8 @@ spec:
                                           nullable: true
                                       x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
-                                required: *id004
+                                required:
+                                - name
                                 x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumes:
@@ -3293,14 +3292,17 @@ spec:
                             dnsPolicy:
                               type: string
                               nullable: true
-                          required: *id005
+                          required:
+                          - containers
                           x-kubernetes-preserve-unknown-fields: true
-                      required: *id006
+                      required:
+                      - spec
                       x-kubernetes-preserve-unknown-fields: true
-                  required: *id007
+                  required:
+                  - template
               reidWorkers:
-                description: A worker with the spec of a Deployment. Only 
-                  `replicas` and `template` are used.
+                description: A worker with the spec of a Deployment. Only `replicas`
+                  and `template` are used.
                 type: object
                 properties:
                   template:
@@ -3639,16 +3641,16 @@ spec:
           metadata:
             type: object
           spec:
-            description: One tracking worker per camera, and the workers that 
-              compare objects.
+            description: One tracking worker per camera, and the workers that compare
+              objects.
             type: object
             properties:
               trackingWorkers:
                 minItems: 1
                 type: array
                 items:
-                  description: A worker, whose pods are created from a template.
-                    Raises ValueError if the template is invalid.
+                  description: A worker, whose pods are created from a template. Raises
+                    ValueError if the template is invalid.
                   type: object
                   properties:
                     template:
@@ -3812,8 +3814,8 @@ spec:
                   required:
                   - template
               reidWorkers:
-                description: A worker with the spec of a Deployment. Only 
-                  `replicas` and `template` are used.
+                description: A worker with the spec of a Deployment. Only `replicas`
+                  and `template` are used.
                 type: object
                 properties:
                   template:
@@ -4141,8 +4143,8 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A service that extracts features for the re-identification 
-          of objects.
+        description: A service that extracts features for the re-identification of
+          objects.
         type: object
         properties:
           apiVersion:
@@ -4152,8 +4154,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: The model, and the worker that uses it. Of the fields 
-              of a Deployment, `replicas` and `template` are used.
+            description: The model, and the worker that uses it. Of the fields of
+              a Deployment, `replicas` and `template` are used.
             type: object
             properties:
               template:

@@ -54,6 +54,7 @@ from informers.errors import (
     UnauthorizedError,
     UnknownIndex,
     UnsupportedMediaTypeError,
+    YAMLError,
 )
 from informers.key import ObjectKey
 from informers.list_watch import ListWatch, ObjectList, WatchEvent, WatchStream
@@ -144,6 +145,7 @@ __all__ = [
     "UnsupportedMediaTypeError",
     "WatchEvent",
     "WatchStream",
+    "YAMLError",
     "field_index",
     "retry_on_conflict",
     "thaw",

@@ -28,6 +28,7 @@ InformersError
 ├── MalformedResponseError           the response does not follow the API's conventions
 ├── MalformedObjectError             (also ValueError) the data is not a Kubernetes object
 ├── ConfigError                      the kubeconfig or in-cluster configuration is invalid
+├── YAMLError                        (also ValueError) the text is not YAML that kubectl would read
 ├── SelectorError                    (also ValueError) invalid label or field selector
 ├── ScopeError                       (also ValueError) a cluster-scoped kind was requested in a namespace
 ├── ClientClosed                     the client was closed
@@ -87,6 +88,7 @@ __all__ = [
     "UnauthorizedError",
     "UnknownIndex",
     "UnsupportedMediaTypeError",
+    "YAMLError",
 ]
 
 
@@ -436,6 +438,18 @@ class MalformedObjectError(InformersError, ValueError):
 
 class ConfigError(InformersError):
     """The configuration (kubeconfig, in-cluster files, exec plugin) is invalid; the message names the file."""
+
+
+class YAMLError(InformersError, ValueError):
+    """The text is not YAML that kubectl would read. `problem` says why, and `line`, counted from 1, says where."""
+
+    def __init__(self, problem: str, line: int = 1) -> None:
+        super().__init__(problem, line)
+        self.problem = problem
+        self.line = line
+
+    def __str__(self) -> str:
+        return f"line {self.line}: {self.problem}"
 
 
 class SelectorError(InformersError, ValueError):

@@ -18,9 +18,8 @@ from typing import Any
 import promql_parser
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
-from ruamel.yaml import YAML
 
-from informers import Client
+from informers import Client, yaml
 from informers.metrics import RequestMetrics
 from pysedna.api import crds
 from pysedna.cli.manager import load_controllers
@@ -42,11 +41,11 @@ def render(folder: Path) -> list[dict[str, Any]]:
     documents = done.stdout.split("\n---\n")
     definition = "kind: CustomResourceDefinition\n"
     assert sum(definition in one for one in documents) in (0, len(crds()))
-    return [YAML(typ="safe").load(one) for one in documents if definition not in one]
+    return [yaml.load(one) for one in documents if definition not in one]
 
 
 def test_the_definitions_are_those_of_pysedna_crds() -> None:
-    stored = list(YAML(typ="safe").load_all((DEPLOY / "crds.yaml").read_text()))
+    stored = yaml.load_all((DEPLOY / "crds.yaml").read_text())
     assert stored == crds(), "run: pysedna crds > deploy/crds.yaml"
 
 
@@ -89,7 +88,7 @@ def queries() -> dict[str, str]:
     panels = {
         f"{one['title']} {target['refId']}": target["expr"] for one in dashboard["panels"] for target in one["targets"]
     }
-    rules = YAML(typ="safe").load((DEPLOY / "monitoring/alerts.yaml").read_text())["spec"]["groups"][0]["rules"]
+    rules = yaml.load((DEPLOY / "monitoring/alerts.yaml").read_text())["spec"]["groups"][0]["rules"]
     return {**panels, **{rule["alert"]: rule["expr"] for rule in rules}}
 
 
@@ -141,7 +140,7 @@ def test_every_metric_of_the_dashboard_and_the_alerts_exists(exported: set[str])
 
 def test_the_guide_explains_every_alert() -> None:
     guide = (DEPLOY.parent / "docs/operating.md").read_text()
-    rules = YAML(typ="safe").load((DEPLOY / "monitoring/alerts.yaml").read_text())["spec"]["groups"][0]["rules"]
+    rules = yaml.load((DEPLOY / "monitoring/alerts.yaml").read_text())["spec"]["groups"][0]["rules"]
     assert [rule["alert"] for rule in rules] == re.findall(r"^\| `(Pysedna\w+)` \|", guide, re.MULTILINE)
 
 

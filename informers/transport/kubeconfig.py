@@ -9,7 +9,6 @@ from __future__ import annotations
 import base64
 import os
 from collections.abc import Callable, Mapping
-from io import BytesIO
 from pathlib import Path
 from typing import Any
 
@@ -140,12 +139,11 @@ def _parse(content: bytes) -> Any:
     try:
         parsed = msgspec.json.decode(content)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        from ruamel.yaml import YAML
-        from ruamel.yaml.error import YAMLError
+        from informers import yaml
 
         try:
-            parsed = YAML(typ="safe").load(BytesIO(content)) or {}  # given bytes, its errors would quote the file
-        except (YAMLError, RecursionError) as error:
+            parsed = yaml.load(content) or {}
+        except ValueError as error:
             raise ConfigError(f"not a kubeconfig ({error})") from None
     for name in ("clusters", "contexts", "users"):
         if not isinstance(parsed.get(name) or [], list):
@@ -155,13 +153,11 @@ def _parse(content: bytes) -> Any:
 
 def _save(files: Mapping[str, Any], before: Mapping[str, bytes]) -> None:
     """Write the files whose contents an auth provider has changed, unless they were changed since they were read."""
-    from ruamel.yaml import YAML
+    from informers import yaml
 
-    yaml = YAML(typ="safe")
-    yaml.default_flow_style = False
     for path, content in files.items():
         if _parse(before[path]) != content and read_file(path) == before[path]:
-            yaml.dump(content, Path(path))
+            Path(path).write_text(yaml.dump(content))
 
 
 def _authorization(user: Mapping[str, Any], folder: str, save: Callable[[], None]) -> str | None:

@@ -120,17 +120,9 @@ def stop_signal() -> Iterator[Callable[[], None]]:
 
 def print_yaml(documents: Iterable[object]) -> None:
     """Print objects as YAML documents, for `kubectl apply -f -`."""
-    from io import StringIO
+    from informers import yaml
 
-    from ruamel.yaml import YAML
-
-    yaml = YAML(typ="safe")
-    yaml.default_flow_style = False
-    yaml.explicit_start = True
-    yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]
-    text = StringIO()
-    yaml.dump_all(documents, text)
-    click.echo(text.getvalue(), nl=False)
+    click.echo(yaml.dump_all(documents), nl=False)
 
 
 def set_up_logging(level: str, *, format: str = LOG_FORMAT, datefmt: str | None = None, as_json: bool = False) -> None:

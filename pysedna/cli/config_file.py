@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 if TYPE_CHECKING:
-    from ruamel.yaml.comments import CommentedMap
+    from informers.yaml import Document
 
 _log = logging.getLogger(__name__)
 _ADDRESS, _PORT = "websocket.address", "websocket.port"
@@ -59,24 +59,20 @@ def _load(context: click.Context, option: click.Parameter, path: str | None) -> 
 
 def read(path: Path, context: click.Context) -> dict[str, Any]:
     """Return the values of the file by the names of the command's parameters. Raises UsageError."""
-    from ruamel.yaml import YAML
-    from ruamel.yaml.error import MarkedYAMLError, YAMLError
+    from informers import YAMLError, yaml
 
     try:
-        document = YAML().load(path.read_text("utf-8"))
-    except MarkedYAMLError as error:
-        line = f", line {error.problem_mark.line + 1}" if error.problem_mark else ""
-        raise click.UsageError(f"{path}{line}: {error.problem}") from error
-    except (YAMLError, UnicodeDecodeError) as error:
-        raise click.UsageError(f"{path} is not a YAML file: {error}") from error
+        document = next(yaml.load_documents(path.read_bytes(), strict=True), None)
+    except YAMLError as error:
+        raise click.UsageError(f"{path}, {error}") from error
     if document is None:
         return {}
-    if not isinstance(document, dict):
+    if not isinstance(document.value, dict):
         raise click.UsageError(f"{path}: expected lines such as 'logFormat: json'")
     options = _options(context.command)
     values: dict[str, Any] = {}
     listener: dict[str, Setting] = {}
-    for one in _settings(document):
+    for one in _settings(document, document.value):
         where = f"{path}, line {one.line}: {one.key}"
         if one.key in _WITHOUT_EFFECT:
             if one.value:
@@ -106,13 +102,12 @@ def _camel_case(option: str) -> str:
     return first + "".join(word.capitalize() for word in others)
 
 
-def _settings(mapping: CommentedMap | Mapping[str, Any], prefix: str = "") -> Iterator[Setting]:
+def _settings(document: Document, mapping: Mapping[str, Any], *path: str) -> Iterator[Setting]:
     for name, value in mapping.items():
-        key = f"{prefix}{name}"
         if isinstance(value, dict):
-            yield from _settings(value, f"{key}.")
+            yield from _settings(document, value, *path, name)
         else:
-            yield Setting(key, value, mapping.lc.key(name)[0] + 1)  # type: ignore[union-attr]
+            yield Setting(".".join((*path, name)), value, document.line(*path, name))
 
 
 def _set(values: dict[str, Any], option: click.Option, value: Any, where: str, context: click.Context) -> None:

@@ -1,6 +1,6 @@
 """Finds the mistakes in manifests, with their lines. No cluster is needed.
 
-Manifests are read as kubectl does: times and dates are text (`end: 24:00`). An object is checked by the rules of the
+Manifests are read as kubectl reads them (see `informers.yaml`). An object is checked by the rules of the
 API server: by `FakeClient` for built-in kinds, metadata and pod templates, and by the schemas of the CRDs for Sedna's
 kinds. Then come the rules of its controller. Custom resources of others are not checked.
 """
@@ -8,17 +8,12 @@ kinds. Then come the rules of its controller. Custom resources of others are not
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
-from ruamel.yaml import YAML
-from ruamel.yaml.constructor import RoundTripConstructor
-from ruamel.yaml.error import MarkedYAMLError, YAMLError
-from ruamel.yaml.scalarbool import ScalarBoolean
-
-from informers import Object
+from informers import Object, YAMLError, yaml
 from informers.errors import ApiError, KindNotFoundError
 from informers.testing import FakeClient
 from pysedna.api import API_VERSION, KINDS, crds
@@ -43,77 +38,39 @@ class Mistake:
     text: str
 
 
-class _Constructor(RoundTripConstructor):
-    """Reads times and dates as text."""
-
-
-_Constructor.add_constructor("tag:yaml.org,2002:timestamp", RoundTripConstructor.construct_scalar)
-
-
 def problems(text: str) -> Iterator[Mistake]:
     """Yield the mistakes in the documents of a YAML or JSON file, in their order."""
-    yaml = YAML()
-    yaml.Constructor = _Constructor
     try:
-        documents = list(yaml.load_all(text))
-    except MarkedYAMLError as error:
-        mark = error.problem_mark or error.context_mark
-        yield Mistake(mark.line + 1 if mark else 1, f"invalid YAML: {error.problem or error.context}")
+        documents = list(yaml.load_documents(text))
+    except YAMLError as error:
+        yield Mistake(error.line, f"invalid YAML: {error.problem}")
         return
-    except YAMLError as error:  # such as a control character
-        yield Mistake(1, f"invalid YAML: {error}")
-        return
-    for document in _objects(documents):
-        obj = _plain(document)
-        if not isinstance(obj, dict) or not isinstance(obj.get("metadata", {}), dict):
-            yield Mistake(1, "expected an object with apiVersion, kind and metadata")
-            continue
-        what = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}".strip()
-        mistakes = {(line_of(document, path), f"{path}: {said}") for path, said in _problems(obj)}
-        yield from (Mistake(line, f"{what}: {said}") for line, said in sorted(mistakes))
-
-
-def _objects(documents: Iterable[Any]) -> Iterator[Any]:
-    """The objects of a file, also those in a `List`, which `kubectl get` prints."""
     for document in documents:
-        if isinstance(document, Mapping) and document.get("kind") == "List" and isinstance(document.get("items"), list):
-            yield from document["items"]
-        elif document is not None:
-            yield document
+        for start, obj in _objects(document.value):
+            if not isinstance(obj, dict) or not isinstance(obj.get("metadata", {}), dict):
+                yield Mistake(document.line(*start), "expected an object with apiVersion, kind and metadata")
+                continue
+            what = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}".strip()
+            mistakes = {(document.line(*start, *_split(path, obj)), f"{path}: {said}") for path, said in _problems(obj)}
+            yield from (Mistake(line, f"{what}: {said}") for line, said in sorted(mistakes))
 
 
-def line_of(document: Any, path: str) -> int:
-    """The line of a field such as `spec.containers[0].image`, or of the innermost part that exists."""
-    node, line = document, document.lc.line
-    while path and isinstance(node, list | dict):
-        positions: Any = node.lc  # type: ignore[union-attr]
-        if isinstance(node, list):
-            item = re.match(r"\[(\d+)\]", path)
-            if item is None or int(item[1]) >= len(node):
-                break
-            key: Any = int(item[1])
-            line, path = positions.item(key)[0], path[item.end() :]
-        else:
-            names = [name for name in node if re.match(rf"{re.escape(str(name))}(?=[.\[]|$)", path)]
-            if not names:
-                break
-            key = max(names, key=lambda name: len(str(name)))  # a name may contain a dot
-            if key in (positions.data or {}):  # not if it comes from a merge key
-                line = positions.key(key)[0]
-            path = path[len(str(key)) :]
-        node, path = node[key], path.removeprefix(".")
-    return int(line) + 1
+def _objects(document: Any) -> list[tuple[yaml.FieldPath, Any]]:
+    """The objects of a document, with their paths. A `List`, which `kubectl get` prints, has several."""
+    if isinstance(document, dict) and document.get("kind") == "List" and isinstance(document.get("items"), list):
+        return [(("items", index), item) for index, item in enumerate(document["items"])]
+    return [((), document)]
 
 
-def _plain(value: Any) -> Any:
-    """The value without ruamel's types."""
-    if isinstance(value, Mapping):
-        return {str(key): _plain(member) for key, member in value.items()}
-    if isinstance(value, list):
-        return [_plain(item) for item in value]
-    if isinstance(value, ScalarBoolean):  # a kind of int
-        return bool(value)
-    return next((type_(value) for type_ in (bool, int, float, str) if isinstance(value, type_)), value)
+def _split(path: str, value: Any) -> yaml.FieldPath:
+    """The keys and indexes of a path such as `spec.containers[0].image`, as far as they exist in `value`."""
+    path = path.removeprefix(".")
+    if isinstance(value, list) and (item := re.match(r"\[(\d+)\]", path)) and (index := int(item[1])) < len(value):
+        return index, *_split(path[item.end() :], value[index])
+    if isinstance(value, dict) and (names := [key for key in value if re.match(rf"{re.escape(key)}([.\[]|$)", path)]):
+        name = max(names, key=len)  # a name may contain a dot
+        return name, *_split(path[len(name) :], value[name])
+    return ()
 
 
 def _problems(obj: Json) -> Found:

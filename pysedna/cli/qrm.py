@@ -49,15 +49,15 @@ def _read_config(context: click.Context, option: click.Parameter, value: str | N
     """Use the values in the file as defaults of the options."""
     if value is None:
         return
-    from ruamel.yaml import YAML
-    from ruamel.yaml.error import YAMLError
+    from informers import YAMLError, yaml
 
     options = {each.opts[0].removeprefix("--"): str(each.name) for each in context.command.params}
     known = {key: name for key, name in options.items() if key not in _NOT_IN_FILE}
     try:
-        content = YAML(typ="safe").load(Path(value).read_text()) or {}
-    except (YAMLError, ValueError) as error:
-        raise click.BadParameter(f"{value} is not valid YAML: {' '.join(str(error).split())}") from error
+        documents = yaml.load_documents(Path(value).read_bytes(), strict=True)
+        content: object = next((document.value for document in documents), {})
+    except YAMLError as error:
+        raise click.BadParameter(f"{value} is not valid YAML: {error}") from error
     if not isinstance(content, dict):
         raise click.BadParameter(f"{value}: expected `option: value` in each line")
     if unknown := [str(key) for key in content if key not in known]:

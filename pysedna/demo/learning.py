@@ -11,9 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ruamel.yaml import YAML
-
-from informers import Object
+from informers import Object, yaml
 from pysedna.demo.errors import StepFailed
 from pysedna.demo.history import History, is_running
 from pysedna.demo.story import Sites, Step, Story
@@ -78,7 +76,7 @@ STEPS = (
 
 
 def _apply(story: Story, file: Path, change: Callable[[dict[str, Any]], None] = lambda manifest: None) -> None:
-    for manifest in YAML(typ="safe").load_all(file):
+    for manifest in yaml.load_all(file.read_bytes()):
         manifest["metadata"]["namespace"] = story.namespace
         change(manifest)
         story.resource(manifest["kind"]).create(manifest)

@@ -11,8 +11,8 @@ from typing import Any
 
 import jsonschema
 import pytest
-from ruamel.yaml import YAML
 
+from informers import yaml
 from pysedna import api
 from pysedna.api import KINDS, InvalidResource, crds
 
@@ -58,7 +58,7 @@ def samples() -> Iterator[Any]:
 
 
 def parsed(document: str) -> dict[str, Any]:
-    manifest: dict[str, Any] = YAML(typ="safe", pure=True).load(document)
+    manifest: dict[str, Any] = yaml.load(document)
     return manifest
 
 
@@ -120,7 +120,7 @@ def differences(theirs: Mapping[str, Any], ours: Mapping[str, Any], path: str = 
 def test_every_published_field_is_there_with_its_type(kind: str) -> None:
     ours = definition(kind)["spec"]
     file = Path(os.environ[PUBLISHED]) / f"sedna.io_{ours['names']['plural']}.yaml"
-    theirs = YAML(typ="safe").load(file)["spec"]
+    theirs = yaml.load(file.read_bytes())["spec"]
     assert {key: ours["names"].get(key) for key in theirs["names"]} == theirs["names"]
     (published,), (version,) = theirs["versions"], ours["versions"]
     assert list(differences(*(one["schema"]["openAPIV3Schema"] for one in (published, version)))) == []
@@ -258,10 +258,6 @@ def test_reading_an_object_names_the_path_of_what_is_wrong() -> None:
     job["spec"]["trainingWorkers"][0]["dataset"] = {"name": 5}
     with pytest.raises(InvalidResource, match=r"\$\.spec\.trainingWorkers\[0\]\.dataset\.name"):
         api.FederatedLearningJob.from_dict(job)
-
-
-def test_times_of_day_stay_text_when_manifests_are_read_as_yaml_1_2() -> None:
-    assert YAML(typ="safe", pure=True).load("end: 24:00") == {"end": "24:00"}
 
 
 GOOD = {"spec": {"containers": [{"name": "worker", "image": "worker:1"}]}}

@@ -10,9 +10,8 @@ from queue import Queue
 from typing import Any
 
 import pytest
-from ruamel.yaml import YAML
 
-from informers import InvalidError, SharedInformerFactory
+from informers import InvalidError, SharedInformerFactory, yaml
 from pysedna.api import API_VERSION, KINDS, crds
 from pysedna.testing import Cluster
 
@@ -50,7 +49,6 @@ MISTAKES: list[tuple[str, Change, str]] = [
 @cache
 def samples() -> dict[str, Json]:
     files = [HERE.parents[1] / "examples/sedna_kinds.yaml", *sorted(HERE.glob("samples/*.yaml"))]
-    yaml = YAML(typ="safe", pure=True)
     return {each["kind"]: each for path in files for each in yaml.load_all(path.read_text())}
 
 

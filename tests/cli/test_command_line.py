@@ -16,9 +16,8 @@ from typing import Any
 import click
 import pytest
 from click.testing import CliRunner
-from ruamel.yaml import YAML
 
-from informers import Client
+from informers import Client, yaml
 from pysedna.api import crds
 from pysedna.cli import cli
 from pysedna.cli import manager as manager_command
@@ -55,7 +54,7 @@ def free_port() -> int:
 def write_kubeconfig(path: Path, server: str, **others: str) -> str:
     """A kubeconfig whose current context leads to `server`; `others` are further contexts with their servers."""
     servers = {"test": server, **others}
-    YAML().dump(
+    text = yaml.dump(
         {
             "apiVersion": "v1",
             "kind": "Config",
@@ -63,9 +62,9 @@ def write_kubeconfig(path: Path, server: str, **others: str) -> str:
             "clusters": [{"name": name, "cluster": {"server": url}} for name, url in servers.items()],
             "contexts": [{"name": name, "context": {"cluster": name, "user": "test"}} for name in servers],
             "users": [{"name": "test", "user": {}}],
-        },
-        path,
+        }
     )
+    path.write_text(text)
     return str(path)
 
 
@@ -73,7 +72,7 @@ def write_kubeconfig(path: Path, server: str, **others: str) -> str:
 def test_the_definitions_of_all_kinds_with_a_controller_are_printed_as_yaml() -> None:
     result = CliRunner().invoke(cli, ["crds"])
     assert result.exit_code == 0
-    printed = {one["spec"]["names"]["kind"]: one for one in YAML(typ="safe").load_all(result.output)}
+    printed = {one["spec"]["names"]["kind"]: one for one in yaml.load_all(result.output)}
     assert printed == {one["spec"]["names"]["kind"]: one for one in crds()}
     served = {entry.name for entry in entry_points(group=manager_command.GROUP)}
     assert {kind.lower() for kind in printed} == served | {"dataset", "model"}

@@ -70,7 +70,7 @@ def found(text: str) -> list[tuple[int, str]]:
         ("example.com/team: vision", "example.com/team: a b", 3, "metadata.labels: Invalid value"),
         ("kind: Incr", "kind: Decr", 2, "kind: Unsupported value"),
         ("v1alpha1\nkind: Incr", "v1\nkind: Incr", 1, 'apiVersion: Unsupported value: "sedna.io/v1"'),
-        ("metadata: {", "metadata: {{", 4, "invalid YAML"),
+        ("metadata: {", "metadata: {{", 3, "invalid YAML"),
         (JOB, SERVICE, 5, "restartPolicy of a-reid-0: must be OnFailure or Never"),
         (JOB, "apiVersion: apps/v2\nkind: Deployment", 2, "Kubernetes has no Deployment in apps/v2"),
         (JOB, "7", 1, "expected an object"),

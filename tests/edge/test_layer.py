@@ -11,9 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ruamel.yaml import YAML
 
-from informers import ObjectKey
+from informers import ObjectKey, yaml
 from informers.errors import ServiceUnavailableError
 from informers.testing import FakeClient
 from pysedna.api import crds
@@ -210,7 +209,7 @@ def test_a_service_leads_to_the_leader(start_site: Any) -> None:
 
 def allowed(file: str) -> set[tuple[str, str]]:
     """The verbs and resources of the roles in a manifest."""
-    documents = [document for document in YAML(typ="safe").load_all(DEPLOY / file) if "rules" in document]
+    documents = [document for document in yaml.load_all((DEPLOY / file).read_bytes()) if "rules" in document]
     rules = [rule for document in documents for rule in document["rules"]]
     return {(verb, resource) for rule in rules for verb in rule["verbs"] for resource in rule["resources"]}
 

@@ -99,9 +99,7 @@ def make_pod(kubeconfig: str) -> None:
 
 
 def test_the_federated_learning_job_runs_and_is_collected() -> None:
-    from ruamel.yaml import YAML
-
-    from informers import Object
+    from informers import Object, yaml
     from pysedna.api import crds
     from pysedna.controller import Manager
     from pysedna.jobs.federated_learning import setup
@@ -113,7 +111,7 @@ def test_the_federated_learning_job_runs_and_is_collected() -> None:
     stop = threading.Event()
     with LocalCluster(nodes=("cloud", "edge-1", "edge-2")) as cluster:
         cluster.install_crds(crds())
-        for manifest in YAML(typ="safe").load_all(EXAMPLES / "federated_learning.yaml"):
+        for manifest in yaml.load_all((EXAMPLES / "federated_learning.yaml").read_bytes()):
             manifest["metadata"]["namespace"] = "default"
             cluster.client.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
         manager = Manager(cluster.client, name="test", http=None)

@@ -11,9 +11,8 @@ from urllib.parse import parse_qs, urlsplit
 
 import all_kinds
 import pytest
-from ruamel.yaml import YAML
 
-from informers import Client, ObjectKey, RequestTrace
+from informers import Client, ObjectKey, RequestTrace, yaml
 from informers.errors import InformersError
 from pysedna.api import KINDS, crds
 from pysedna.cli.manager import load_controllers
@@ -55,7 +54,7 @@ def use_of(method: str, url: str) -> Use | None:
 
 
 def allowed() -> set[Use]:
-    documents = [document for document in YAML(typ="safe").load_all(MANIFEST.read_text()) if "rules" in document]
+    documents = [document for document in yaml.load_all(MANIFEST.read_text()) if "rules" in document]
     return {
         (verb, group, resource)
         for document in documents

@@ -10,9 +10,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ruamel.yaml import YAML
 
-from informers import Client, NotFoundError, Object, ObjectKey
+from informers import Client, NotFoundError, Object, ObjectKey, yaml
 from pysedna.api import crds
 from pysedna.edge.stages import put
 from pysedna.jobs import JobOptions
@@ -53,7 +52,7 @@ def samples() -> Iterator[Any]:
 
 
 def parsed(document: str) -> Json:
-    manifest: Json = YAML(typ="safe", pure=True).load(document)
+    manifest: Json = yaml.load(document)
     return manifest
 
 

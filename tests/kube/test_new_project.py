@@ -5,9 +5,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from ruamel.yaml import YAML
 
-from informers import Object
+from informers import Object, yaml
 from pysedna.testing import ControlPlane
 
 pytestmark = pytest.mark.kube
@@ -20,7 +19,7 @@ def test_its_role_allows_all_that_its_controller_does(control_plane: ControlPlan
         return plan is not None and "Starting" in str(plan.get("status"))
 
     def load(manifest: str) -> list[dict[str, object]]:
-        return list(YAML(typ="safe").load_all((tmp_path / "backups/manifests" / manifest).read_text()))
+        return yaml.load_all((tmp_path / "backups/manifests" / manifest).read_text())
 
     subprocess.run([*PYSEDNA, "new", "backups"], cwd=tmp_path, check=True)
     control_plane.install_crds(load("crd.yaml"))

@@ -15,9 +15,8 @@ from typing import Any
 
 import all_kinds
 import pytest
-from ruamel.yaml import YAML
 
-from informers import Client, NotFoundError, Object, ObjectKey
+from informers import Client, NotFoundError, Object, ObjectKey, yaml
 from informers.errors import ForbiddenError
 from pysedna.api import KINDS, crds
 from pysedna.controller import Manager, owner_reference
@@ -61,7 +60,7 @@ SELDOM = {
 
 
 def documents(file: str = "rbac.yaml") -> list[dict[str, Any]]:
-    found = YAML(typ="safe", pure=True).load_all((DEPLOY / file).read_text())
+    found = yaml.load_all((DEPLOY / file).read_text())
     return [one for one in found if one["apiVersion"] == RBAC or one["kind"] == "ServiceAccount"]
 
 

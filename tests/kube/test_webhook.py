@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ruamel.yaml import YAML
 
+from informers import yaml
 from pysedna.admission import AdmissionServer, Certificate
 from pysedna.cli.webhook import handler
 from pysedna.testing import ControlPlane, self_signed
@@ -80,7 +80,7 @@ def install(
     """install(failure_policy): make the API server ask `webhook`, as configured by --print-config."""
 
     def install(policy: str) -> None:
-        documents = YAML(typ="safe").load_all(printed(pair, "--failure-policy", policy))
+        documents = yaml.load_all(printed(pair, "--failure-policy", policy))
         configuration = next(one for one in documents if one["kind"] == CONFIGURATION[1])
         control_plane.install_webhooks([configuration], url=f"https://127.0.0.1:{webhook.port}", authority=pair[0])
         deadline = time.monotonic() + WAIT

@@ -49,7 +49,9 @@ def write(api: Any, method: str, content: str, value: bytes) -> Any:
 @pytest.mark.parametrize("name", BAD)
 def test_a_value_beyond_the_limits_is_refused_and_changes_nothing(api: Any, name: str) -> None:
     before = api.get(WIDGET).json
-    assert [write(api, *each, BAD[name]).status for each in WRITES] == [400, 400, 400]
+    # The body of an apply is YAML, where a number that is out of range is a string.
+    writes = WRITES[:2] if name in ("huge float", "huge integer", "too many digits") else WRITES
+    assert {write(api, *each, BAD[name]).status for each in writes} == {400}
     assert api.get(WIDGET).json == before
 
 
@@ -78,7 +80,7 @@ def test_yaml_is_stored_as_json(api: Any) -> None:
     assert write(api, "PATCH", APPLY, b"{1: 2020-01-02}").json["spec"]["raw"]["x"] == {"1": "2020-01-02"}
 
 
-@pytest.mark.parametrize("value", [b".nan", b"&a [*a]", b"{[1]: 2}", b"2020-13-45"])
+@pytest.mark.parametrize("value", [b".nan", b"&a [*a]", b"{[1]: 2}", b"{~: a}"])
 def test_yaml_that_cannot_be_converted_to_json_is_refused(api: Any, value: bytes) -> None:
     assert write(api, "PATCH", APPLY, value).status == 400
 

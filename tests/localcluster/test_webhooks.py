@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 from click.testing import CliRunner
-from ruamel.yaml import YAML
 
+from informers import yaml
 from informers.errors import ApiError, InternalError
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
 from pysedna.cli.webhook import command, handler
@@ -176,7 +176,7 @@ def test_the_printed_configuration_of_pysedna_webhook_can_be_tried(
 ) -> None:
     files = self_signed(tmp_path, "pysedna-webhook.kube-system.svc")
     options = [f"--certificate={files[0]}", f"--key={files[1]}", "--print-config", "--failure-policy=Fail"]
-    secret, configuration = YAML(typ="safe").load_all(CliRunner().invoke(command, options).output)
+    secret, configuration = yaml.load_all(CliRunner().invoke(command, options).output)
     configuration["webhooks"][0]["timeoutSeconds"] = 30  # the machine may be busy
     body, pods = pod(), "/api/v1/namespaces/default/pods"
     with AdmissionServer("127.0.0.1:0", Certificate(*files), {PATH: handler(Rules())}) as server:

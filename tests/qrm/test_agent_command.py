@@ -16,8 +16,8 @@ from typing import Any
 
 import pytest
 from click.testing import CliRunner
-from ruamel.yaml import YAML
 
+from informers import yaml
 from informers.testing import FakeClient
 from pysedna.cli import cli
 from qrm import Pod, QrmError
@@ -45,7 +45,7 @@ def pods_file(path: Path, *pods: dict[str, Any]) -> str:
 
 def as_deployed() -> list[str]:
     """What starts the agent on a node, with the capabilities that it has there, as far as this process has them."""
-    documents = YAML(typ="safe").load_all((ROOT / "deploy" / "oom-priority.yaml").read_text())
+    documents = yaml.load_all((ROOT / "deploy" / "oom-priority.yaml").read_text())
     container = next(one for one in documents if one["kind"] == "DaemonSet")["spec"]["template"]["spec"]["containers"][
         0
     ]

@@ -12,8 +12,7 @@ import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 
-from ruamel.yaml import YAML
-
+from informers import yaml
 from qrm.webhook import PATH
 
 ROOT = Path(__file__).parents[2]
@@ -26,7 +25,7 @@ Issue = Callable[[str], tuple[Path, Path]]
 
 def test_it_serves_reviews_health_and_metrics_until_it_is_stopped(issue: Issue) -> None:
     certificate, _ = issue("command")
-    documents = YAML(typ="safe").load_all((ROOT / "deploy" / "webhook.yaml").read_text())
+    documents = yaml.load_all((ROOT / "deploy" / "webhook.yaml").read_text())
     container = next(one for one in documents if one["kind"] == "Deployment")["spec"]["template"]["spec"]["containers"][
         0
     ]

@@ -3,7 +3,6 @@
 Server-side apply is in `informers.apply`; here is only what reads its body.
 """
 
-from collections.abc import Collection
 from copy import deepcopy
 from typing import Any
 
@@ -11,6 +10,7 @@ import jsonpatch
 import jsonpointer
 import msgspec
 
+from informers import yaml
 from informers.apply.schema import Shape
 from informers.errors import BadRequestError, InvalidError, UnsupportedMediaTypeError
 from informers.objects import documents
@@ -23,7 +23,6 @@ MERGE = "application/merge-patch+json"
 STRATEGIC = "application/strategic-merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 _MAX_OPERATIONS = 10_000
-_MAX_ALIASED = 1 << 20
 _MAX_COPIED = 3 << 20
 """Bytes that the copy operations of one patch may add, as in Kubernetes. A few dozen can fill any memory."""
 
@@ -63,28 +62,10 @@ def read(media_type: str, body: bytes) -> Any:
     except ValueError as error:
         if media_type != APPLY:
             raise BadRequestError(f"error decoding patch: {error}") from error
-    from ruamel.yaml import YAML  # few clients send YAML
-    from ruamel.yaml.error import YAMLError
-
     try:
-        loaded = YAML(typ="safe", pure=True).load(body)
-        _limit_aliases(loaded, len(body) + _MAX_ALIASED)
-        # YAML has more types than JSON, such as dates and numeric keys.
-        return documents.read(msgspec.json.encode(documents.normalized(loaded)))
-    except (YAMLError, RecursionError, TypeError, ValueError) as error:
+        return documents.normalized(yaml.load(body))
+    except ValueError as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error
-
-
-def _limit_aliases(value: object, limit: int) -> int:
-    """Subtract the members and characters of a value, with aliases expanded, from `limit`. Raise ValueError below 0."""
-    if isinstance(value, Collection):
-        limit -= len(value)
-        if limit < 0:
-            raise ValueError("document contains excessive aliasing")
-        if not isinstance(value, str | bytes):
-            for member in [*value, *value.values()] if isinstance(value, dict) else value:
-                limit = _limit_aliases(member, limit)
-    return limit
 
 
 def json_patched(patch: Any, target: Json) -> Json:

@@ -10,8 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ruamel.yaml import YAML
-
+from informers import yaml
 from informers.errors import ConfigError
 
 # The end of an EC private key (SEC 1, C.4): the curve P-256. The optional public key is left out.
@@ -53,9 +52,8 @@ def for_user(path: str, *, user: str, token: str) -> str:
 
     Raises informers.errors.ConfigError if `path` has no current context or cluster.
     """
-    yaml = YAML(typ="safe")
     files = [Path(part).expanduser() for part in path.split(os.pathsep) if part]
-    configs = [(file, yaml.load(file) or {}) for file in files if file.is_file()]
+    configs = [(file, yaml.load(file.read_bytes()) or {}) for file in files if file.is_file()]
     current = next((config["current-context"] for _, config in configs if config.get("current-context")), "")
     _, context = _named(configs, "contexts", current, "context")
     file, cluster = _named(configs, "clusters", context.get("cluster", ""), "cluster")

@@ -1,0 +1,248 @@
+"""Reads and writes YAML as kubectl does.
+
+Kubernetes converts YAML to JSON with `sigs.k8s.io/yaml`, whose dialect no Python library has: `y` and `off` are
+booleans and `0644` is octal, as in YAML 1.1, but `24:00`, dates and `=` are strings. Its parser is a port of libyaml.
+So libyaml handles the syntax here, and this module decides what the values mean. Errors never quote a value, because
+the input may be a kubeconfig or a Secret.
+"""
+
+from __future__ import annotations
+
+import base64
+import math
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+import yaml
+
+from informers.errors import YAMLError
+
+__all__ = ["Document", "dump", "dump_all", "load", "load_all", "load_documents"]
+
+FieldPath = tuple[str | int, ...]
+
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)  # PyYAML can be built without libyaml
+_TAG = "tag:yaml.org,2002:"
+_TAGGED_TYPES = {
+    f"{_TAG}bool": (bool,),
+    f"{_TAG}int": (int,),
+    f"{_TAG}float": (int, float),
+    f"{_TAG}null": (type(None),),
+}
+_KEYWORDS = {
+    spelling: value
+    for value, words in [
+        (True, ["y", "yes", "true", "on"]),
+        (False, ["n", "no", "false", "off"]),
+        (None, ["", "~", "null"]),
+        (math.inf, [".inf", "+.inf", "-.inf"]),
+    ]
+    for word in words
+    for spelling in (word, word.title(), word.upper())
+} | dict.fromkeys([".nan", ".NaN", ".NAN"], math.nan)
+_INTEGER = re.compile(r"[-+]?(0[xX][0-9a-fA-F]+|0[oO][0-7]+|0[bB][01]+|(?P<octal>0[0-7]*)|[1-9][0-9]{,19})")
+_FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
+_MAX_DEPTH = 250
+_MAX_ALIASED = 1 << 20
+"""Values and characters that the aliases of one input may repeat. A few nested ones could fill any memory."""
+
+
+@dataclass(frozen=True, slots=True)
+class Document:
+    """A document with the positions of its fields, for messages about them."""
+
+    value: Any
+    lines: Mapping[FieldPath, int]
+
+    def line(self, *path: str | int) -> int:
+        """Return the line, counted from 1, of a field such as `"spec", "ports", 0`, or else of its nearest parent."""
+        while path not in self.lines:
+            path = path[:-1]
+        return self.lines[path]
+
+
+def load(text: str | bytes) -> Any:
+    """Return the first document of `text`, or None if it has none. See `load_all`."""
+    return next((document.value for document in load_documents(text)), None)
+
+
+def load_all(text: str | bytes) -> list[Any]:
+    """Return the documents that are not empty, as `json.loads` would return them.
+
+    :param text: YAML or JSON. Bytes are UTF-8, or UTF-16 with a byte order mark.
+    :raises YAMLError: if the text is malformed or cannot be converted to JSON.
+    """
+    return [document.value for document in load_documents(text)]
+
+
+def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Document]:
+    """Like `load_all`, but yield the documents of `text` one by one, with the lines of their fields.
+
+    :param strict: refuse a key that occurs twice in a mapping. Otherwise the last value wins, as in kubectl.
+    """
+    try:
+        yield from _Reader(yaml.parse(text, _LOADER), strict).documents()
+    except yaml.MarkedYAMLError as error:
+        line = error.problem_mark.line + 1 if error.problem_mark else 1
+        yield _read_json(text, YAMLError(error.problem or "syntax error", line))
+    except (yaml.reader.ReaderError, UnicodeError):
+        yield _read_json(text, YAMLError("expected UTF-8 text without control characters", 1))
+
+
+def dump(document: object) -> str:
+    """Return YAML that kubectl reads as `document`. Keys keep their order.
+
+    :param document: mappings, sequences, strings, numbers, booleans and None; for example, an `Object`.
+    :raises TypeError: for a value of another type.
+    """
+    return yaml.dump(document, Dumper=_Dumper, sort_keys=False)
+
+
+def dump_all(documents: Iterable[object]) -> str:
+    """Return `documents` as one file, with `---` before each. See `dump`."""
+    return "".join(f"---\n{dump(document)}" for document in documents)
+
+
+def _read_json(text: str | bytes, otherwise: YAMLError) -> Document:
+    """Read JSON that is not YAML 1.1, for example because it escapes an emoji."""
+    try:
+        return Document(msgspec.json.decode(text), {(): 1})
+    except (msgspec.DecodeError, UnicodeError, RecursionError):
+        raise otherwise from None
+
+
+class _Reader:
+    """Builds documents from the events of the parser."""
+
+    def __init__(self, events: Iterator[Any], strict: bool) -> None:
+        self._events = events
+        self._strict = strict
+        self._anchors: dict[str, Any] = {}
+        self._lines: dict[FieldPath, int] = {}
+        self._aliased = 0
+
+    def documents(self) -> Iterator[Document]:
+        for event in self._events:
+            if isinstance(event, yaml.NodeEvent):
+                self._anchors, self._lines = {}, {(): _line(event)}
+                if (value := self._read(event, (), 0)) is not None:
+                    yield Document(value, self._lines)
+
+    def _read(self, event: Any, path: FieldPath, depth: int) -> Any:
+        if depth > _MAX_DEPTH:
+            raise YAMLError(f"exceeded max depth of {_MAX_DEPTH}", _line(event))
+        if isinstance(event, yaml.AliasEvent):
+            if event.anchor not in self._anchors:
+                raise YAMLError("the alias refers to an unknown anchor, or to one that contains it", _line(event))
+            return self._copy(self._anchors[event.anchor], depth, _line(event))
+        if isinstance(event, yaml.ScalarEvent):
+            value = _read_scalar(event)
+        elif isinstance(event, yaml.MappingStartEvent):
+            value = self._read_mapping(path, depth + 1)
+        else:
+            value = self._read_sequence(path, depth + 1)
+        if event.anchor:
+            self._anchors[event.anchor] = value
+        return value
+
+    def _read_sequence(self, path: FieldPath, depth: int) -> list[Any]:
+        items: list[Any] = []
+        while not isinstance(event := next(self._events), yaml.SequenceEndEvent):
+            self._lines[*path, len(items)] = _line(event)
+            items.append(self._read(event, (*path, len(items)), depth))
+        return items
+
+    def _read_mapping(self, path: FieldPath, depth: int) -> dict[str, Any]:
+        fields: dict[str, Any] = {}
+        while not isinstance(event := next(self._events), yaml.MappingEndEvent):
+            key = _format_key(self._read(event, path, depth), _line(event))
+            if self._strict and (*path, key) in self._lines:
+                raise YAMLError(f'found duplicate key "{key}"', _line(event))
+            self._lines[*path, key] = _line(event)
+            value = self._read(next(self._events), (*path, key), depth)
+            if key == "<<" and isinstance(event, yaml.ScalarEvent) and not event.style:
+                # Unlike in the specification, merged fields replace those that come before the merge key.
+                for merged in reversed(value) if isinstance(value, list) else [value]:
+                    if not isinstance(merged, dict):
+                        raise YAMLError("expected a mapping or a list of mappings after <<", _line(event))
+                    fields.update(merged)
+            else:
+                fields[key] = value
+        return fields
+
+    def _copy(self, value: Any, depth: int, line: int) -> Any:
+        self._aliased += 1 + (len(value) if isinstance(value, str) else 0)
+        if self._aliased > _MAX_ALIASED or depth > _MAX_DEPTH:
+            raise YAMLError("document contains excessive aliasing", line)
+        if isinstance(value, dict):
+            return {self._copy(key, depth, line): self._copy(item, depth + 1, line) for key, item in value.items()}
+        if isinstance(value, list):
+            return [self._copy(item, depth + 1, line) for item in value]
+        return value
+
+
+def _line(event: Any) -> int:
+    return int(event.start_mark.line) + 1
+
+
+def _format_key(key: object, line: int) -> str:
+    if isinstance(key, str):
+        return key
+    if isinstance(key, int | float):
+        return str(key).lower()
+    raise YAMLError("expected a string, a number or a boolean as key", line)
+
+
+def _read_scalar(event: yaml.ScalarEvent) -> Any:
+    if event.tag == f"{_TAG}binary":
+        with suppress(ValueError):
+            return base64.b64decode(event.value.replace("\n", ""), validate=True).decode(errors="replace")
+        raise YAMLError("expected base64 after !!binary", _line(event))
+    types = _TAGGED_TYPES.get(event.tag or "")
+    if types is None and (event.tag or event.style):
+        return event.value
+    value = _resolve(event.value)
+    if types is not None and type(value) not in types:
+        raise YAMLError("the value does not have the type of its tag", _line(event))
+    if isinstance(value, float) and not math.isfinite(value):
+        raise YAMLError("expected a finite number", _line(event))
+    return value
+
+
+def _resolve(text: str) -> str | float | None:
+    """Return what a scalar without quotes means."""
+    if text in _KEYWORDS:
+        return _KEYWORDS[text]
+    if text[0] in "+-0123456789":
+        digits = text.replace("_", "")
+    elif text[0] == ".":
+        digits = re.sub(r"(?<=[0-9])_(?=[0-9])", "", text)
+    else:
+        return text
+    if match := _INTEGER.fullmatch(digits):
+        integer = int(digits, 8 if match["octal"] else 0)
+        if -(2**63) <= integer < 2**64:
+            return integer
+    if _FLOAT.fullmatch(digits) and math.isfinite(number := float(digits)):
+        return int(number) if number.is_integer() and abs(number) < 2**63 else number  # Go writes 1.0 as 1
+    return text
+
+
+class _Dumper(yaml.SafeDumper):
+    """Also quotes the strings that only kubectl would mistake for another type, and writes no aliases."""
+
+    def represent_data(self, data: Any) -> yaml.Node:
+        if isinstance(data, str):
+            style = "|" if "\n" in data else None if _resolve(data) == data else "'"
+            return self.represent_scalar(f"{_TAG}str", data, style)
+        if isinstance(data, Mapping):
+            return self.represent_dict(data)
+        if isinstance(data, Sequence) and not isinstance(data, bytes):
+            return self.represent_list(data)
+        if data is None or isinstance(data, int | float):
+            return super().represent_data(msgspec.to_builtins(data))
+        raise TypeError(f"expected a value that JSON can represent, got {type(data).__name__}")
