@@ -40,13 +40,17 @@ SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _RELOAD_SECONDS = 60.0
 """How long a configuration is used before it is read again, because certificates and tokens are rotated in place."""
 _POOLED_CONNECTIONS = 32
+_TCP_OPTIONS = (
+    ("TCP_NODELAY", 1),
+    ("TCP_KEEPIDLE", 15),
+    ("TCP_KEEPALIVE", 15),  # the name of TCP_KEEPIDLE on macOS
+    ("TCP_KEEPINTVL", 5),
+    ("TCP_KEEPCNT", 3),
+    ("TCP_USER_TIMEOUT", 30_000),  # milliseconds; Linux only
+)
 SOCKET_OPTIONS = [
-    (socket.IPPROTO_TCP, socket.TCP_NODELAY, 1),
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
-    (socket.IPPROTO_TCP, getattr(socket, "TCP_KEEPIDLE", 0), 15),
-    (socket.IPPROTO_TCP, getattr(socket, "TCP_KEEPINTVL", 0), 5),
-    (socket.IPPROTO_TCP, getattr(socket, "TCP_KEEPCNT", 0), 3),
-    (socket.IPPROTO_TCP, getattr(socket, "TCP_USER_TIMEOUT", 0), 30_000),  # milliseconds
+    *((socket.IPPROTO_TCP, getattr(socket, name), value) for name, value in _TCP_OPTIONS if hasattr(socket, name)),
 ]
 
 

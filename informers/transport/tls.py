@@ -73,9 +73,14 @@ def _as_file(content: bytes) -> Iterator[str]:
     The file is in shared memory if the system has it.
     """
     folder = _SHARED_MEMORY if os.access(_SHARED_MEMORY, os.W_OK) else None
-    with tempfile.NamedTemporaryFile(dir=folder, buffering=0) as file:  # mode 0600
-        file.write(content)
-        yield file.name
+    # Not a NamedTemporaryFile: Windows cannot open one a second time.
+    descriptor, path = tempfile.mkstemp(dir=folder)  # mode 0600
+    try:
+        with open(descriptor, "wb") as file:
+            file.write(content)
+        yield path
+    finally:
+        os.unlink(path)
 
 
 def _refuse_password() -> str:

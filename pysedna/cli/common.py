@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., object])
 
 # A closed terminal sends SIGHUP. Under nohup it is ignored, and must not be waited for.
-_HANGUP = () if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else (signal.SIGHUP,)
+_HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN else ()
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
 LOG_FORMATS = ("text", "json")
 LOG_LEVELS = ("debug", "info", "warning", "error")
@@ -113,8 +113,8 @@ def stop_signal() -> Iterator[Callable[[], None]]:
     try:
         yield wait
     finally:
-        while signal.sigtimedwait([signal.SIGTERM, *_HANGUP], 0):
-            pass
+        while pending := signal.sigpending() & {signal.SIGTERM, *_HANGUP}:
+            signal.sigwait(pending)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
 
 
