@@ -12,9 +12,8 @@ BENCH_ARGS ?=
 SOAK_ARGS ?=
 
 BIN := $(VENV)/bin
-INSTALLED := $(VENV)/.installed-dev
-# The demo needs few packages: it does not wait for the development tools, but uses them if they are there.
-DEMO_INSTALLED := $(or $(wildcard $(INSTALLED)),$(VENV)/.installed-demo)
+# Each target installs only the extra of setup.cfg that it needs.
+INSTALLED := $(VENV)/.installed-test
 PIP := $(BIN)/python -m pip --disable-pip-version-check install --quiet --constraint constraints.txt
 PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal --durations 20
 
@@ -26,7 +25,7 @@ unexport PYTHONDONTWRITEBYTECODE
 help:  ## what can be made
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-10s %s\n", $$1, $$2}'
 
-demo: $(DEMO_INSTALLED)  ## run Sedna jobs on the embedded cluster and check each step
+demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and check each step
 	$(BIN)/pysedna demo $(DEMO_ARGS)
 
 test: $(INSTALLED)  ## run the tests, without those that take long or need a real control plane
@@ -48,7 +47,7 @@ test-kube: kube  ## run the tests on a real control plane
 bench: $(INSTALLED)  ## compare with client-go, kopf and others, and write docs/internals/benchmarks.md; half an hour
 	@$(BIN)/python benchmarks/publish.py $(BENCH_ARGS)
 
-lint: $(INSTALLED)  ## check style, types, and the import contracts of setup.cfg
+lint: $(VENV)/.installed-dev  ## check style, types, and the import contracts of setup.cfg
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports
@@ -56,7 +55,7 @@ lint: $(INSTALLED)  ## check style, types, and the import contracts of setup.cfg
 	$(BIN)/mypy examples
 	$(BIN)/mypy benchmarks/*.py
 
-docs: $(INSTALLED)  ## build the documentation site into build/docs; a warning is an error
+docs: $(VENV)/.installed-docs  ## build the documentation site into build/docs; a warning is an error
 	$(BIN)/python -m sphinx --quiet --fail-on-warning --jobs auto docs build/docs
 	@echo "open build/docs/index.html"
 
