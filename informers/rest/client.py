@@ -61,6 +61,7 @@ class ClientOptions(TypedDict, total=False):
     managed_fields: bool
     compress: bool
     on_request: OnRequest | None
+    on_warning: Callable[[str], None] | None
 
 
 class Client:
@@ -93,6 +94,7 @@ class Client:
         managed_fields: bool = False,
         compress: bool = True,
         on_request: OnRequest | None = None,
+        on_warning: Callable[[str], None] | None = None,
     ) -> Self:
         """Create a client from a kubeconfig, by default $KUBECONFIG or ~/.kube/config, as kubectl does. Raises
         ConfigError.
@@ -107,6 +109,8 @@ class Client:
         :param compress: let informers compress the objects in their caches, which saves most of the memory
         :param on_request: called with a `RequestTrace` after each attempt of a request, on the thread that made it;
             must not block
+        :param on_warning: called in the same way with the text of each warning from the server, such as an unknown
+            field or a deprecated version; by default, each different warning is logged once
         """
         return cls._over(
             KubeconfigSource(path, context),
@@ -118,6 +122,7 @@ class Client:
             managed_fields=managed_fields,
             compress=compress,
             on_request=on_request,
+            on_warning=on_warning,
         )
 
     @classmethod
@@ -167,6 +172,7 @@ class Client:
         managed_fields: bool = False,
         compress: bool = True,
         on_request: OnRequest | None = None,
+        on_warning: Callable[[str], None] | None = None,
     ) -> Self:
         headers = {"User-Agent": user_agent or _user_agent()}
         groups: Sequence[str] = ()
@@ -174,7 +180,9 @@ class Client:
             whom = Impersonation(impersonate) if isinstance(impersonate, str) else impersonate
             headers |= whom.headers()
             groups = whom.groups
-        transport = Transport(source, qps=qps, burst=burst, headers=headers, groups=groups, on_request=on_request)
+        transport = Transport(
+            source, qps=qps, burst=burst, headers=headers, groups=groups, on_request=on_request, on_warning=on_warning
+        )
         return cls(HttpBackend(transport), timeout=timeout, managed_fields=managed_fields, compress=compress)
 
     @property

@@ -85,10 +85,11 @@ class HttpBackend:
             if error.status != 404:
                 raise
             raise self._not_found(error, request, deadline.left()) from error
-        if stream.headers.get("Content-Encoding", "identity") != "identity":
+        encoding = stream.headers.get("Content-Encoding", "identity")
+        if encoding.lower() not in ("identity", "gzip"):
             self._transport.forget(stream)
             raise MalformedResponseError(
-                f"{self.server}: the watch response is compressed, which was not requested", verb="watch"
+                f"{self.server}: the watch response is compressed with {encoding}, expected gzip", verb="watch"
             )
         kind = stream.headers.get("Content-Type", "application/json")
         if "json" not in kind.lower():

@@ -18,6 +18,7 @@ from informers.list_watch import WatchEvent, WatchStream
 from informers.rest.decoder import Malformed, ObjectDecoder
 from informers.transport.chunked import Dechunker
 from informers.transport.connection import Exchange
+from informers.transport.gunzip import Gunzip, is_gzip
 
 __all__ = ["HttpWatchStream", "Lines"]
 
@@ -103,6 +104,7 @@ class HttpWatchStream(WatchStream):
         length = headers.get("Content-Length", "") if self._chunks is None else ""
         # API servers do not send one, but if there is one, the connection may stay open after the body.
         self._left = int(length) if length.isdecimal() and len(length) < 20 else None
+        self._gunzip = Gunzip() if is_gzip(headers) else None
         self._received = 0
         self._lines = Lines()
         self._ready: deque[bytes] = deque()
@@ -201,27 +203,39 @@ class HttpWatchStream(WatchStream):
                     self._release()
 
     def _read_piece(self) -> bool:
-        reader = self._exchange.reader
-        if reader is None or reader.closed or self._left == 0 or (self._chunks is not None and self._chunks.finished):
-            return False
         # Large batches are faster, but a hundred watches that start together should not each need the memory for one.
         size = min(_SMALLEST_READ + self._received // 32, _LARGEST_READ)
+        try:
+            pieces = self._receive(size) if self._gunzip is None else self._decompress(self._gunzip, size)
+            self._ready.extend(self._lines.feed(*pieces or ()))
+        except ValueError as error:
+            raise MalformedResponseError(f"{self._address}: invalid watch response: {error}", verb="watch") from error
+        return pieces is not None
+
+    def _receive(self, size: int) -> list[bytes] | None:
+        """Return up to `size` bytes of the body, or None at its end."""
+        reader = self._exchange.reader
+        if reader is None or reader.closed or self._left == 0 or (self._chunks is not None and self._chunks.finished):
+            return None
         data = reader.read1(size if self._left is None else min(size, self._left))
         if not data:
-            return False
+            return None
         self._received += len(data)
         if self._left is not None:
             self._left -= len(data)
-        try:
-            pieces = [data] if self._chunks is None else self._chunks.feed(data)
-            self._ready.extend(self._lines.feed(*pieces))
-        except ValueError as error:
-            raise MalformedResponseError(f"{self._address}: invalid watch response: {error}", verb="watch") from error
-        return True
+        return [data] if self._chunks is None else self._chunks.feed(data)
+
+    def _decompress(self, gunzip: Gunzip, size: int) -> list[bytes] | None:
+        """Like `_receive`, for a compressed body."""
+        while not (data := gunzip.read(size)):
+            if (pieces := self._receive(size)) is None:
+                return None
+            gunzip.feed(*pieces)
+        return [data]
 
     def _ended(self) -> None:
         cut = (self._chunks is not None and not self._chunks.finished) or self._left or self._lines.pending
-        if cut:
+        if cut or (self._gunzip is not None and self._gunzip.incomplete):
             raise ConnectionResetError("the watch response was truncated")
         self._closed = True
 

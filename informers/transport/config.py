@@ -63,6 +63,7 @@ class Server:
     verify: bool = True
     proxy: str | None = field(default=None, repr=False)  # may contain a password
     tls_server_name: str | None = None
+    disable_compression: bool = False
 
 
 @dataclass(frozen=True)

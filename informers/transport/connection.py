@@ -34,6 +34,7 @@ __all__ = [
 _READ_BUFFER = 1 << 16
 _PIECE = 1 << 18
 _LONGEST_TRAILERS = 1 << 16
+_MAX_WARNING_BYTES = 1 << 18
 
 
 class Exchange:
@@ -42,7 +43,7 @@ class Exchange:
     `connected`: the connection is established, including TLS. `sent`: part of the request may have been
     sent. `answered`: the response headers were read. With a `pace` (bytes per second), each byte of the response
     extends the deadline, so a response that arrives faster than that never times out. With `drain`, a read over TLS
-    returns all records that have arrived, not only the first.
+    returns all records that have arrived, not only the first. `warnings`: the values of the Warning headers.
     """
 
     def __init__(self, deadline: float | None) -> None:
@@ -53,6 +54,7 @@ class Exchange:
         self.sent = False
         self.answered = False
         self.aborted = False
+        self.warnings: list[bytes] = []
         self.reader: io.BufferedReader[Any] | None = None
         self._socket: socket.socket | None = None
         self._owned = False
@@ -265,10 +267,27 @@ class _Readable:
         self._exchange = exchange
 
     def makefile(self, mode: str) -> io.BufferedReader[Any]:
-        raw = _TimedRaw(self._sock, self._exchange)
-        reader: io.BufferedReader[Any] = io.BufferedReader(raw, _READ_BUFFER)
+        reader = _Reader(_TimedRaw(self._sock, self._exchange), self._exchange.warnings)
         self._exchange.reader = reader
         return reader
+
+
+class _Reader(io.BufferedReader):
+    """Diverts Warning headers: a server sends one per unknown field, and http.client refuses more than 100 headers."""
+
+    def __init__(self, raw: _TimedRaw, warnings: list[bytes]) -> None:
+        super().__init__(raw, _READ_BUFFER)
+        self._warnings = warnings
+        self._budget = _MAX_WARNING_BYTES
+
+    def readline(self, size: int | None = -1, /) -> bytes:
+        while True:
+            line = super().readline(size)
+            name, _, value = line.partition(b":")
+            if name.lower() != b"warning" or len(line) > self._budget or not line.endswith(b"\n"):
+                return line
+            self._budget -= len(line)
+            self._warnings.append(value)
 
 
 class _TimedRaw(io.RawIOBase):

@@ -79,6 +79,7 @@ class KubeconfigSource:
             verify=cluster.get("insecure-skip-tls-verify") is not True,
             proxy=cluster.get("proxy-url") or environment_proxy(url),
             tls_server_name=cluster.get("tls-server-name"),
+            disable_compression=cluster.get("disable-compression") is True,
         )
         authorization = _authorization(user, user_folder, lambda: _save(files, self._contents))
         expires = None if issued is None else self._plugin.renew_at

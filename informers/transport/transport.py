@@ -32,6 +32,7 @@ from informers.errors import (
     ConnectionReset,
     DnsError,
     InformersError,
+    MalformedResponseError,
     RequestError,
     RequestTimeout,
     TlsError,
@@ -42,6 +43,8 @@ from informers.transport.config import Endpoint, Source
 from informers.transport.connection import Cancellation, Exchange
 from informers.transport.credentials import Credentials
 from informers.transport.error_mapping import translate, unexpected_answer
+from informers.transport.gunzip import gunzip, is_gzip
+from informers.transport.server_warnings import parse_warnings, warning_logger
 from workqueue.clock import Clock, MonotonicClock
 from workqueue.rate_limiters import BucketRateLimiter
 
@@ -84,6 +87,7 @@ class RequestTrace:
 
     `seconds` is the time from connecting until the response was read (for a watch: until its headers were
     read). `status` is None if there was no response; `error` then says why. `attempt` counts from 1 within one call.
+    `received_bytes` is the size of the body before it is decompressed.
     """
 
     method: str
@@ -120,12 +124,14 @@ class Transport:
         headers: Mapping[str, str] | None = None,
         groups: Sequence[str] = (),
         on_request: Callable[[RequestTrace], None] | None = None,
+        on_warning: Callable[[str], None] | None = None,
         clock: Clock | None = None,
     ) -> None:
         self._credentials = Credentials(source)
         self._headers = dict(headers or {})
         self._groups = tuple(groups)
         self._on_request = on_request
+        self._on_warning = warning_logger() if on_warning is None else on_warning
         self._clock = clock or MonotonicClock()
         self._bucket: BucketRateLimiter | None = None
         if qps is not None:
@@ -284,12 +290,15 @@ class Transport:
             response = self._send(endpoint, exchange, call, url)
             exchange.answered = True
             status = response.status
+            self._report_warnings(call, exchange.warnings)
             if stream and status == 200:
                 kept = True
                 exchange.deadline = None
                 return HttpStream(exchange, response, response.headers)
             body = self._read(exchange, response)
             received = len(body)
+            if is_gzip(response.headers):
+                body = self._decompress(call, body)
             if 200 <= status < 300 and not stream:
                 return body
             raise _refusal(call, response, body, self.server)
@@ -310,7 +319,8 @@ class Transport:
             error = None  # its traceback refers to this frame, and so to the response and its connection
 
     def _send(self, endpoint: Endpoint, exchange: Exchange, call: Call, url: str) -> Any:
-        headers: Any = {**self._headers, **endpoint.headers(), "Accept-Encoding": "identity", **(call.headers or {})}
+        encoding = "identity" if endpoint.settings and endpoint.settings.disable_compression else "gzip"
+        headers: Any = {**self._headers, **endpoint.headers(), "Accept-Encoding": encoding, **(call.headers or {})}
         if self._groups:
             headers = urllib3.HTTPHeaderDict(headers)
             for group in self._groups:  # one header per group, which a dict cannot represent
@@ -326,7 +336,7 @@ class Transport:
                 redirect=False,
                 timeout=urllib3.Timeout(connect=left, read=left),
                 preload_content=False,
-                decode_content=True,
+                decode_content=False,  # urllib3 would not limit the size
             )
 
     def _read(self, exchange: Exchange, response: Any) -> bytes:
@@ -339,6 +349,26 @@ class Transport:
         exchange.detach()  # before the pool can hand the connection to another request
         response.release_conn()
         return body
+
+    def _decompress(self, call: Call, body: bytes) -> bytes:
+        try:
+            return gunzip(body)
+        except ValueError as error:
+            raise MalformedResponseError(
+                f"{self.server}: {error}",
+                verb=call.verb,
+                resource=call.resource,
+                key=call.key,
+                maybe_applied=call.is_write,
+            ) from None
+
+    def _report_warnings(self, call: Call, headers: Sequence[bytes]) -> None:
+        for header in headers:
+            for text in parse_warnings(header):
+                try:
+                    self._on_warning(text)
+                except Exception:  # noqa: BLE001 - an error in the hook must not affect the request
+                    _log.exception("on_warning raised an exception for %s %s", call.method, call.path)
 
     def _trace(
         self,

@@ -137,7 +137,7 @@ class ApiServer:
         warnings: list[str] = []
         response = await self._respond(request, warnings)
         for warning in dict.fromkeys(warnings):
-            response.headers.add("Warning", f"299 - {json.dumps(warning)}")
+            response.headers.add("Warning", f"299 - {json.dumps(warning, ensure_ascii=False)}")
         return response
 
     async def _respond(self, request: web.Request, warnings: list[str]) -> web.StreamResponse:

@@ -207,7 +207,7 @@ def test_a_refused_watch_raises_at_once(serve, connect, code, body, error):
 
 def test_a_compressed_stream_is_refused(serve, connect):
     def handle(connection, request):
-        connection.send(b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nConnection: close\r\n\r\n")
+        connection.send(b"HTTP/1.1 200 OK\r\nContent-Encoding: br\r\nConnection: close\r\n\r\n")
         connection.close()
 
     with pytest.raises(MalformedResponseError, match="compressed"):

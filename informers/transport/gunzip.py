@@ -1,0 +1,76 @@
+"""Decompresses responses with bounded memory. No I/O.
+
+An API server compresses responses of more than 128 KiB. Since Kubernetes 1.37 it also compresses watches that begin
+with a list, as a sequence of gzip members (RFC 1952, section 2.2).
+"""
+
+from __future__ import annotations
+
+import io
+import zlib
+from collections import deque
+from collections.abc import Mapping
+
+__all__ = ["Gunzip", "gunzip", "is_gzip"]
+
+_GZIP_FORMAT = 16 + zlib.MAX_WBITS
+_PIECE = 64 << 10  # bytes per call of zlib, which copies the input that it has not consumed
+# A body may exceed one of these limits, but not both. Lists of pods shrink about 20 times; gzip can reach 1,000.
+_MAX_BYTES = 256 << 20
+_MAX_RATIO = 100
+
+
+def is_gzip(headers: Mapping[str, str]) -> bool:
+    """Whether the response with these headers is compressed."""
+    return headers.get("Content-Encoding", "").lower() == "gzip"
+
+
+class Gunzip:
+    """Decompresses a stream no faster than it is read."""
+
+    def __init__(self) -> None:
+        self._input: deque[bytes | memoryview] = deque()
+        self._member = zlib.decompressobj(_GZIP_FORMAT)
+        self.incomplete = False
+        """Whether the data that was read ends inside a gzip member."""
+
+    def feed(self, *pieces: bytes) -> None:
+        """Add compressed bytes."""
+        for data in map(memoryview, pieces):
+            self._input.extend(data[start : start + _PIECE] for start in range(0, len(data), _PIECE))
+
+    def read(self, size: int) -> bytes:
+        """Return up to `size` bytes; none if more input is needed. Raises ValueError for invalid data."""
+        output = bytearray()
+        while len(output) < size and (self._input or self.incomplete):
+            try:
+                output += self._member.decompress(self._input.popleft() if self._input else b"", size - len(output))
+            except zlib.error as error:
+                raise ValueError(f"the gzip data is corrupt ({error})") from None
+            self.incomplete = not self._member.eof
+            if self.incomplete:
+                rest = self._member.unconsumed_tail
+            else:
+                rest, self._member = self._member.unused_data, zlib.decompressobj(_GZIP_FORMAT)
+            if rest:
+                self._input.appendleft(rest)
+            if not self._input:
+                break
+        return bytes(output)
+
+
+def gunzip(data: bytes) -> bytes:
+    """Decompress a whole body. Raises ValueError if it is invalid, truncated, or expands too much."""
+    limit = max(_MAX_BYTES, _MAX_RATIO * len(data))
+    stream = Gunzip()
+    stream.feed(data)
+    with io.BytesIO() as body:  # closed, so that a traceback does not keep the memory
+        while body.write(stream.read(1 << 20)):
+            if body.tell() > limit:
+                raise ValueError(
+                    f"{len(data)} bytes of gzip data expand to more than {limit}; "
+                    "request smaller pages, or set disable-compression in the kubeconfig"
+                )
+        if stream.incomplete:
+            raise ValueError("the gzip data is truncated")
+        return body.getvalue()
