@@ -1,0 +1,190 @@
+"""Keeps secrets out of errors, logs, events and conditions. Pure.
+
+Credentials in URLs, tokens and private keys have a recognizable form, so `redact` finds them in any text. The data of a
+Secret has none: a webhook may quote it in any encoding, and the client that deletes a Secret has never seen it. So
+`redact_secret_message` works the other way around, and keeps only the phrases that are known to be harmless.
+
+The text may come from an attacker, so every pattern must match in linear time.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+import reprlib
+import traceback
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+__all__ = [
+    "REDACTED",
+    "brief_repr",
+    "is_secret_path",
+    "redact",
+    "redact_record",
+    "redact_secret_message",
+    "redact_status",
+    "redact_url",
+]
+
+REDACTED = "[redacted]"
+
+_SHORTEST_SECRET = 6  # replacing a shorter one would garble ordinary words, and so reveal it
+_SCHEME = re.compile(r"[a-z][a-z0-9+.-]{0,30}:/+", re.IGNORECASE)
+_URL = re.compile(
+    rf"""(?: \b{_SCHEME.pattern}
+           | (?<![\w.%+:-]) [\w.%+-]++ : [^\s"@/]{{1,256}}+ @ [\w.-]++ (?:/|:\d)  # user:password@host/, no scheme
+         ) [^\s"]*""",
+    re.IGNORECASE | re.VERBOSE,
+)
+_END_OF_USERINFO = re.compile(r".*@(?!sha\d+:)", re.DOTALL)  # in an image reference, @ precedes the digest
+_QUERY = re.compile(r"([?#])(?!timeout=\d+s\Z).+", re.DOTALL)  # the API server adds a timeout to the URL of a webhook
+_TOKENS = (  # the first group stays
+    re.compile(r"(?i)([?&;][\w-]{0,30}(?:sig|signature|token|key|secret|password|credential)=)[^\s\"'&\\]+"),
+    re.compile(r"(?i)(authorization\W{1,6}(?:b['\"])?(?:bearer|basic) )[^\s\"']+"),
+    re.compile(r"(\bBearer )[\w.~+/=-]{16,}"),
+    re.compile(r"()(?<![\w-])eyJ[\w-]++\.[\w-]++\.[\w-]*"),  # a JSON Web Token
+    re.compile(r"(?s)(-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----).*?(?=-----END|\Z)"),
+)
+# A Secret that was printed as JSON or as a dict. Its values may contain braces, so the rest of the line is dropped.
+_SECRET_KIND = re.compile(r"""kind\\*["']: ?\\*["']Secret(?:List)?\b|["']stringData\\*["']:""")
+_SECRET_DATA = re.compile(r"""(["'](?:data|stringData)\\*["']: ?)\{.*""")
+
+_SECRET_PATH = re.compile(
+    r"/api/v1/(?:namespaces/[^/]+/)?(?:secrets|serviceaccounts/[^/]+/token)(?:[/?]|$)"
+    r"|/apis/authentication\.k8s\.io/[^/]+/tokenreviews"
+)
+_NAME = r"[\w.:@/-]{0,253}"
+_FIELD = rf"(?:metadata|data|stringData|type|immutable|spec|patch)(?:\.[\w.-]{{1,253}}|\[{_NAME}\])?"
+_TEXT = r'"[^"]{0,253}"'
+# What kube-apiserver says about a Secret, apart from its values.
+_HARMLESS_PHRASES = (
+    rf'^(?:\w{{1,30}}|tokenreviews[\w.]{{0,30}})?(?: "{_NAME}")? (?:not found|already exists|is forbidden|is invalid)',
+    rf'^Operation cannot be fulfilled on \w+ "{_NAME}"',
+    r'^\w+ in version "v1" cannot be handled as a \w+',
+    r"^(?:Unauthorized|Internal error occurred|Request entity too large|Too many requests, please try again later)",
+    r"^the server (?:could not find the requested resource|rejected our request due to an error in our request)",
+    rf"^Apply failed with \d+ conflicts?|conflicts? with {_TEXT}(?: using v1)?|(?<=[:-] )\.{_FIELD}",
+    r"the object has been modified; please apply your changes to the latest version and try again",
+    r"Precondition failed: \w{1,20} in precondition: [\w-]{0,36}, \w{1,20} in object meta: [\w-]{0,36}",
+    rf"User {_TEXT} cannot \w{{1,20}} resource {_TEXT} in API group {_TEXT}",
+    rf'in the namespace "{_NAME}"|at the cluster scope',
+    rf"unable to create new content in namespace {_NAME} because it is being terminated",
+    r"exceeded quota: [\w.-]+(?:, (?:requested|used|limited): [\w/]+=\d+)*",
+    rf'admission webhook "{_NAME}" denied the request|failed calling webhook "{_NAME}"',
+    rf"ValidatingAdmissionPolicy '{_NAME}' with binding '{_NAME}'(?: denied request)?",
+    r"connection refused|context deadline exceeded|request timed out|certificate signed by unknown authority",
+    rf"(?:\b{_FIELD}: )?(?:(?:Invalid|Required|Unsupported|Duplicate) value|Forbidden|Too long)",
+    r"field is immutable(?: when `immutable` is set)?|may not be more than \d+ (?:bytes|characters)",
+    r"a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '\.'",
+    r"a valid config key must consist of alphanumeric characters, '-', '_' or '\.'",
+    r"name or generateName is required|must be specified for an update|field not declared in schema",
+    r"(?:json: )?cannot unmarshal \w{1,10} into Go struct field [\w.]{1,253} of type [\w.\[\]]+",
+    r"illegal base64 data at input byte \d+|failed to create typed patch object|expected (?:string|map|list)",
+    rf'strict decoding error|(?:unknown|duplicate) field "{_NAME}"',
+)
+_HARMLESS = re.compile(f"({'|'.join(_HARMLESS_PHRASES)})")
+_SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")
+
+
+def redact_url(url: str) -> str:
+    """Return a URL without its user, password, query and fragment, for use in a message.
+
+    The URL need not be valid. If it is unclear where the password ends, more than the password is removed.
+    """
+    scheme = match[0] if (match := _SCHEME.match(url)) else ""
+    rest = url.removeprefix(scheme)
+    userinfo = match[0] if (match := _END_OF_USERINFO.match(rest)) else ""
+    if userinfo and (":" in userinfo or "/" not in userinfo):  # otherwise the @ comes after the host
+        if _QUERY.search(userinfo):  # a password with a ?, or a query with an @
+            return scheme + REDACTED
+        rest = f"{REDACTED}@{rest.removeprefix(userinfo)}"
+    return scheme + _QUERY.sub(rf"\1{REDACTED}", rest)
+
+
+def redact(text: str, secrets: Iterable[str] = ()) -> str:
+    """Return a text without credentials in URLs, bearer tokens, private keys and the data of printed Secrets.
+
+    Shorten a text after this call, not before: a URL that is cut off in its password cannot be recognized.
+
+    :param secrets: further values to remove, such as the token of a request; ignored if shorter than 6 characters
+    """
+    for secret in sorted(secrets, key=len, reverse=True):
+        if len(secret) >= _SHORTEST_SECRET:
+            text = text.replace(secret, REDACTED)
+    if _SECRET_KIND.search(text):
+        text = _SECRET_DATA.sub(rf"\1{REDACTED}", text)
+    text = _URL.sub(_redact_url_in_text, text)
+    for pattern in _TOKENS:
+        text = pattern.sub(rf"\1{REDACTED}", text)
+    return text
+
+
+def _redact_url_in_text(match: re.Match[str]) -> str:
+    url = match[0].rstrip("'\\.,:;)}>")
+    return redact_url(url) + match[0].removeprefix(url)
+
+
+def is_secret_path(path: str) -> bool:
+    """Whether the requests or responses at this URL path of the API contain Secrets or tokens."""
+    return _SECRET_PATH.match(path) is not None
+
+
+def redact_secret_message(message: str) -> str:
+    """Return an error or warning about a Secret with only the API server's own phrases: which field, and which rule."""
+    parts = _HARMLESS.split(message)
+    for index in range(0, len(parts), 2):  # the text between the phrases
+        if not _SEPARATORS.fullmatch(parts[index]):
+            before, after = ": " if index else "", ": " if index < len(parts) - 1 else ""
+            parts[index] = before + REDACTED + after
+    return "".join(parts)
+
+
+def redact_status(status: Mapping[str, Any], redact_message: Callable[[str], str]) -> dict[str, Any]:
+    """Return a copy of a `Status` with `redact_message` applied to its free text and to that of its causes."""
+
+    def redact_members(members: Mapping[str, Any]) -> dict[str, Any]:
+        result = dict(members)
+        if isinstance(message := result.get("message"), str):
+            result["message"] = redact_message(message)
+        # A reason should be a CamelCase word, but some webhooks put their message there.
+        if isinstance(reason := result.get("reason"), str) and not re.fullmatch(r"(?:[A-Z][a-z]+)*", reason):
+            result["reason"] = redact_message(reason)
+        return result
+
+    result = redact_members(status)
+    details = status.get("details")
+    if isinstance(details, Mapping) and isinstance(details.get("causes"), list):
+        causes = [redact_members(cause) for cause in details["causes"] if isinstance(cause, Mapping)]
+        result["details"] = {**details, "causes": causes}
+    return result
+
+
+def redact_record(record: logging.LogRecord) -> bool:
+    """Apply `redact` to the message and traceback of a log record. Pass it to `addFilter` of a handler or logger.
+
+    A record without secrets is not changed. One with a secret in its traceback gets `exc_text` instead of `exc_info`.
+    """
+    try:
+        message = record.getMessage()
+    except Exception:  # noqa: BLE001 - the handler reports a bad format; a filter would raise into the caller
+        return True
+    if (safe := redact(message)) != message:
+        record.msg, record.args = safe, ()
+    if record.exc_info and record.exc_info[1] is not None:
+        text = "".join(traceback.format_exception(record.exc_info[1])).rstrip()
+        if (safe := redact(text)) != text:
+            record.exc_info, record.exc_text = None, safe
+    return True
+
+
+def brief_repr(value: object) -> str:
+    """Return a short `repr` of a wrong argument. A mapping may be a Secret, so only its keys are shown."""
+    return _BriefRepr().repr(value)
+
+
+class _BriefRepr(reprlib.Repr):
+    def repr1(self, x: object, level: int) -> str:
+        if isinstance(x, Mapping):
+            return f"{type(x).__name__} with keys {super().repr1(list(x), level)}" if x else "{}"
+        return super().repr1(x, level) if type(x) in (list, tuple) else redact(repr(x))[:100]

@@ -1,0 +1,69 @@
+"""The rules of `informers.redaction`."""
+
+import pytest
+
+from informers.redaction import brief_repr, redact, redact_secret_message, redact_url
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("get 'https://me:pw@host/m': 403", "get 'https://*@host/m': 403"),
+        ("https:/me:pw@host/m", "https:/*@host/m"),
+        ("me:pw@host/m", "*@host/m"),
+        ("https://token@host", "https://*@host"),
+        ("s3://id:a/b'c@d@bucket/m", "s3://*@bucket/m"),
+        ("https://me:p?w@host/m", "https://*"),
+        ("https://host/m?user=a@b&s=pw, then", "https://host/m?*, then"),
+        ("https://host:1/m?user=a@b&s=pw", "https://*"),
+        (r"{\"url\":\"https://host/m?a=1\\u0026s=pw\"}", r"{\"url\":\"https://host/m?*\"}"),
+        ("with url: /m?X-Amz-Signature=pw&v=1", "with url: /m?X-Amz-Signature=*&v=1"),
+        ("{'Authorization': 'Bearer pw'}", "{'Authorization': 'Bearer *'}"),
+        ("token eyJhbGc.eyJzdWI.c2ln expired", "token * expired"),
+        ("-----BEGIN EC PRIVATE KEY-----\npw", "-----BEGIN EC PRIVATE KEY-----*"),
+        ("bad {'data': {'a': '}', 'b': 'pw'}, 'kind': 'Secret'}", "bad {'data': *"),
+    ],
+)
+def test_credentials_are_removed_and_a_second_pass_changes_nothing(text: str, expected: str) -> None:
+    assert redact(text) == redact(redact(text)) == expected.replace("*", "[redacted]")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        'Post "https://hook.default.svc:443/validate?timeout=10s": EOF',
+        'pulling "worker:1.2@sha256:0123" from docker://host:5000/worker@sha256:0123',
+        'User "oidc:me@example.com" cannot list',
+        "https://host/models/m@v2",
+        "invalid bearer token",
+        "{'kind': 'ConfigMap', 'data': {'a': 'b'}}",
+    ],
+)
+def test_text_without_credentials_is_unchanged(text: str) -> None:
+    assert redact(text) == text
+
+
+@pytest.mark.parametrize("url", ['https://me:p w"@host', "https//me:p w@host", "me:p w@host", "host/m?s=p w"])
+def test_a_url_need_not_be_valid(url: str) -> None:
+    assert "w" not in redact_url(url)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        'secrets "a" not found',
+        'secrets is forbidden: User "u" cannot create resource "secrets" in API group "" in the namespace "n"',
+        'Secret "a" is invalid: [data[tls.crt]: Required value, data[tls.key]: Required value]',
+        'Secret "a" is invalid: data: Forbidden: field is immutable when `immutable` is set',
+        'Apply failed with 1 conflict: conflict with "other": .data.password',
+        ' "" is invalid: patch: Invalid value: *: illegal base64 data at input byte 4',
+        'admission webhook "w.example.com" denied the request: *',
+        "*",
+    ],
+)
+def test_a_message_about_a_secret_keeps_the_field_and_the_rule(message: str) -> None:
+    assert redact_secret_message(message.replace("*", "hunter2 is weak")) == message.replace("*", "[redacted]")
+
+
+def test_a_wrong_argument_is_shown_without_the_values_of_mappings() -> None:
+    assert brief_repr([1, {"password": "pw"}]) == "[1, dict with keys ['password']]"
