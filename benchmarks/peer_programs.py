@@ -21,7 +21,6 @@ from pathlib import Path
 
 from tables import NotAvailableError
 
-from pysedna.testing.build import GoMissingError, find_go
 from pysedna.testing.control_plane.settings import Settings
 
 ROOT = Path(__file__).parent.parent
@@ -64,10 +63,9 @@ def go_program(name: str) -> Path:
     program = cache() / f"go-{_digest(*sorted(GO_MODULE.rglob('*.*')))}" / name
     if program.exists():
         return program
-    try:
-        go = find_go()
-    except GoMissingError:
-        raise NotAvailableError("Go is not installed") from None
+    go = shutil.which("go")
+    if go is None:
+        raise NotAvailableError("Go is not installed")
     program.parent.mkdir(parents=True, exist_ok=True)
     unfinished = program.with_suffix(f".{os.getpid()}")
     _run("cannot build the Go programs", [go, "build", "-trimpath", "-o", str(unfinished), f"./{name}"], GO_MODULE)

@@ -19,7 +19,7 @@ import peer_programs
 from machine import Load
 from tables import NotAvailableError, Table
 
-from pysedna.testing.build import kubernetes_version
+from pysedna.testing.control_plane.binaries import KUBERNETES_VERSION
 
 Measure = Callable[[Table, bool], None]
 """Fills a table. The flag asks for a smoke run: as little work as possible."""
@@ -83,7 +83,7 @@ def command(
 def _versions(table: Table) -> dict[str, str]:
     """The versions of the peers that the table's rows name, of pysedna, and of what its speed depends on."""
     rows = " ".join(table.rounds)
-    known = peer_programs.versions() | {"kube-apiserver": kubernetes_version().removeprefix("v")}
+    known = peer_programs.versions() | {"kube-apiserver": KUBERNETES_VERSION}
     named = {name: version for name, version in known.items() if re.search(rf"\b{re.escape(name)}\b", rows)}
     return named | {name: metadata.version(name) for name in ("pysedna", "msgspec")}
 

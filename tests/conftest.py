@@ -25,7 +25,8 @@ from informers import NotFoundError
 from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
 from pysedna.localcluster.controllers import setup_nodes
-from pysedna.testing import BinariesMissingError, Cluster, ControlPlane, self_signed
+from pysedna.testing import BinariesMissingError, Cluster, ControlPlane, Settings, self_signed
+from pysedna.testing.control_plane.binaries import cache_folder
 
 pytest_plugins = ["browser", "pysedna.testing.pytest_plugin"]
 
@@ -41,7 +42,9 @@ settings.load_profile("repeatable")
 
 
 def pytest_configure() -> None:
-    """A shell that runs the tests in the background lets them ignore Ctrl-C, and every process that they start."""
+    """Prepare what the processes that tests start inherit: the kubectl of `make kube`, and Ctrl-C."""
+    os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), str(cache_folder(Settings.from_environment()))])
+    # A shell that runs the tests in the background makes them ignore it.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 

@@ -9,7 +9,20 @@ import sys
 
 import click
 
-from pysedna.cli import crds, demo, localcluster, manager, new, qrm, run, simulate, status, validate, webhook
+from pysedna.cli import (
+    crds,
+    demo,
+    install_kube,
+    localcluster,
+    manager,
+    new,
+    qrm,
+    run,
+    simulate,
+    status,
+    validate,
+    webhook,
+)
 
 SIGNALLED = 130
 
@@ -23,6 +36,7 @@ def cli() -> None:
 for _command in (
     crds.command,
     demo.command,
+    install_kube.command,
     localcluster.command,
     manager.command,
     new.command,

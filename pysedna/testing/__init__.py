@@ -6,13 +6,14 @@ The pytest fixtures are in `pysedna.testing.pytest_plugin`.
 from pysedna.testing.certificate import self_signed
 from pysedna.testing.cluster import Cluster
 from pysedna.testing.control_plane.control_plane import ControlPlane
+from pysedna.testing.control_plane.download import install_binaries
 from pysedna.testing.control_plane.install import install_webhooks
 from pysedna.testing.control_plane.settings import Settings
 from pysedna.testing.control_plane.users import User
 from pysedna.testing.errors import (
     BinariesMissingError,
-    BuildError,
     ControlPlaneError,
+    InstallError,
     NotOursError,
     NotRunningError,
     SettingError,
@@ -23,7 +24,7 @@ from pysedna.testing.recording_sink import RecordingSink
 
 __all__ = [
     "BinariesMissingError",
-    "BuildError",
+    "InstallError",
     "Cluster",
     "ControlPlane",
     "ControlPlaneError",
@@ -36,6 +37,7 @@ __all__ = [
     "Settings",
     "StartError",
     "User",
+    "install_binaries",
     "install_webhooks",
     "self_signed",
 ]

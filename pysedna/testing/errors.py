@@ -2,7 +2,7 @@
 
 ControlPlaneError
 ├── BinariesMissingError    a program is not installed; the message says how to get it, and skips tests
-├── BuildError              the programs could not be built; the message has the end of the output
+├── InstallError            the programs could not be downloaded or verified
 ├── StartError              a server did not start; the message has the end of its log
 ├── NotRunningError         the call needs a running control plane
 ├── NotOursError            the call is not allowed on the cluster of USE_EXISTING_CLUSTER
@@ -11,7 +11,7 @@ ControlPlaneError
 
 __all__ = [
     "BinariesMissingError",
-    "BuildError",
+    "InstallError",
     "ControlPlaneError",
     "NotOursError",
     "NotRunningError",
@@ -28,8 +28,8 @@ class BinariesMissingError(ControlPlaneError):
     """A program of the control plane is not installed. The message says how to get it."""
 
 
-class BuildError(ControlPlaneError):
-    """The programs of the control plane could not be built."""
+class InstallError(ControlPlaneError):
+    """The programs of the control plane could not be downloaded or verified."""
 
 
 class StartError(ControlPlaneError):

@@ -1,4 +1,4 @@
-"""Generates `informers/store/builtin/types.json` with the Go program in the folder `types`.
+"""Generates `informers/store/builtin/types.json` with the Go program in the folder `clientgo/types`.
 
 Run `python tests/kube/built_in_types.py` after a change of the program, the list of kinds or the Kubernetes version.
 """
@@ -6,12 +6,12 @@ Run `python tests/kube/built_in_types.py` after a change of the program, the lis
 from __future__ import annotations
 
 import json
-import subprocess
 from pathlib import Path
+
+from go_programs import go
 
 from informers.store.builtin import kinds
 from informers.store.builtin.kinds import BUILT_IN
-from pysedna.testing.build import find_go
 
 FILE = Path(kinds.__file__).with_name("types.json")
 REQUESTS = [
@@ -30,10 +30,12 @@ REQUESTS = [
 
 
 def generated() -> str:
-    """Return the text of the file, with one type per line. Raises GoMissingError."""
+    """Return the text of the file, with one type per line."""
     roots = sorted(["/".join(identity) for identity in BUILT_IN] + REQUESTS)
-    command = [find_go(), "run", "-trimpath", "-buildvcs=false", "./types", *roots]
-    table = json.loads(subprocess.run(command, cwd=Path(__file__).parent, check=True, stdout=subprocess.PIPE).stdout)
+    # Only the OpenAPI documents of this module are read; none of it is compiled.
+    version = go("list", "-m", "-f={{.Version}}", "k8s.io/api").strip().replace("v0.", "v1.")
+    source = json.loads(go("mod", "download", "-json", f"k8s.io/kubernetes@{version}"))["Dir"]
+    table = json.loads(go("run", "-trimpath", "-buildvcs=false", "./types", f"{source}/api/openapi-spec/v3", *roots))
     parts = [
         f"{json.dumps(part)}: {{\n"
         + ",\n".join(f"{json.dumps(name)}: {json.dumps(value)}" for name, value in table[part].items())

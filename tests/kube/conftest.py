@@ -18,10 +18,9 @@ from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 import pytest
+from go_programs import go
 
 from pysedna.testing import ControlPlane
-from pysedna.testing.build import GoMissingError, find_go
-from pysedna.testing.control_plane.binaries import WITHOUT_GO
 from workqueue import (
     AsyncWorkQueue,
     BucketRateLimiter,
@@ -39,7 +38,6 @@ from workqueue.core import Statistics
 from workqueue.metrics import QueueMetrics
 from workqueue.testing import FakeClock
 
-MODULE = Path(__file__).parent / "clientgo"
 UNITS_PER_SECOND = 512
 NANOSECONDS = 10**9 // UNITS_PER_SECOND
 NO_ITEMS = (NOTHING, SHUT_DOWN, NOT_PROCESSING) = ("nothing", "shut down", "not processing")
@@ -57,14 +55,8 @@ def build_program(tmp_path_factory: pytest.TempPathFactory) -> Build:
     folder = tmp_path_factory.mktemp("clientgo")
 
     def build(*command: str, package: str) -> Path:
-        try:
-            go = find_go()
-        except GoMissingError:
-            pytest.skip(f"a program on client-go is to be built: {WITHOUT_GO}")
         path = folder / Path(package).name
-        arguments = [go, *command, "-trimpath", "-buildvcs=false", "-o", str(path), package]
-        done = subprocess.run(arguments, cwd=MODULE, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
+        go(*command, "-trimpath", "-buildvcs=false", "-o", str(path), package)
         return path
 
     return build

@@ -30,8 +30,7 @@ def test_without_the_programs_the_test_skips_and_says_how_to_get_them(tmp_path: 
     absent = str(tmp_path / "absent")
     output = run(tmp_path, XDG_CACHE_HOME=absent, KUBEBUILDER_ASSETS=absent, USE_EXISTING_CLUSTER="false")
     assert "1 skipped" in output
-    assert "pysedna.testing.build" in output
-    assert "go-bin" in output
+    assert "pysedna install-kube" in output
 
 
 @pytest.mark.kube

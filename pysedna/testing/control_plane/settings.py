@@ -30,7 +30,7 @@ class Settings:
     """The settings from the environment variables."""
 
     cache: Path
-    """The cache for built programs, with one folder per hash of go.sum."""
+    """The cache for installed programs, with one folder per version."""
     assets: Path | None = None
     """A folder with the programs, as created by setup-envtest."""
     programs: Mapping[str, Path] = field(default_factory=dict)

@@ -7,10 +7,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from go_programs import go
 
 from pysedna.api import crds
-from pysedna.testing.build import GoMissingError, find_go
-from pysedna.testing.control_plane.binaries import WITHOUT_GO
 
 if TYPE_CHECKING:
     from pysedna.testing import Cluster
@@ -28,14 +27,8 @@ pytestmark = [
 @pytest.fixture(scope="session")
 def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The program, built once for all tests of the session."""
-    try:
-        go = find_go()
-    except GoMissingError:
-        pytest.skip(f"a program on client-go is to be built: {WITHOUT_GO}")
     path = tmp_path_factory.mktemp("clientgo") / "clientgo"
-    command = [go, "build", "-trimpath", "-buildvcs=false", "-o", str(path), "."]
-    done = subprocess.run(command, cwd=MODULE, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stderr
+    go("build", "-trimpath", "-buildvcs=false", "-o", str(path), ".", module=MODULE)
     return path
 
 

@@ -14,14 +14,12 @@ from informer_sessions.clientgo import ClientGo, build
 from informer_sessions.play import play_seeds
 from informer_sessions.server import Server
 
-from pysedna.testing.build import find_go
-
 
 def main(seeds: list[int]) -> int:
     started = time.monotonic()
     failed: list[int] = []
     with tempfile.TemporaryDirectory() as folder:
-        program = build(find_go(), Path(folder))
+        program = build("go", Path(folder))
         with Server() as server, ClientGo(program) as client_go:
             for seed, outcome in zip(seeds, play_seeds(seeds, server, client_go), strict=True):
                 if outcome.wrong:

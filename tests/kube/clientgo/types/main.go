@@ -1,11 +1,13 @@
 // Command types prints the table of the built-in types: what Go's struct tags say about protobuf and JSON, and what
-// the API server's OpenAPI definitions say about apply. The arguments are kinds, such as v1/Pod and apps/v1/Deployment.
+// the API server's OpenAPI definitions say about apply. The arguments are the folder with the OpenAPI v3 documents,
+// and kinds such as v1/Pod and apps/v1/Deployment.
 package main
 
 import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,9 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 	apiregistration "k8s.io/kube-aggregator/pkg/apis/apiregistration/v1"
-	"k8s.io/kube-openapi/pkg/common"
 	"k8s.io/kube-openapi/pkg/validation/spec"
-	"k8s.io/kubernetes/pkg/generated/openapi"
 )
 
 // special are the types whose JSON is not an object with the fields of the struct.
@@ -33,15 +33,14 @@ type table struct {
 	Atomic []string                     `json:"atomic"`
 	Types  map[string]map[string]string `json:"types"`
 
-	definitions map[string]common.OpenAPIDefinition
+	definitions map[string]spec.Schema
 }
 
 func main() {
 	must(apiextensions.AddToScheme(scheme.Scheme))
 	must(apiregistration.AddToScheme(scheme.Scheme))
-	reference := func(path string) spec.Ref { return spec.MustCreateRef(path) }
-	t := table{map[string]string{}, []string{}, map[string]map[string]string{}, openapi.GetOpenAPIDefinitions(reference)}
-	for _, name := range os.Args[1:] {
+	t := table{map[string]string{}, []string{}, map[string]map[string]string{}, readDefinitions(os.Args[1])}
+	for _, name := range os.Args[2:] {
 		slash := strings.LastIndex(name, "/")
 		version, err := schema.ParseGroupVersion(name[:slash])
 		must(err)
@@ -53,6 +52,21 @@ func main() {
 	text, err := json.Marshal(t)
 	must(err)
 	fmt.Println(string(text))
+}
+
+// readDefinitions returns the schemas of all OpenAPI documents in a folder.
+func readDefinitions(folder string) map[string]spec.Schema {
+	files, err := filepath.Glob(filepath.Join(folder, "*.json"))
+	must(err)
+	var merged struct {
+		Components struct{ Schemas map[string]spec.Schema }
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		must(err)
+		must(json.Unmarshal(text, &merged))
+	}
+	return merged.Components.Schemas
 }
 
 func must(err error) {
@@ -87,7 +101,11 @@ func (t *table) name(of reflect.Type) string {
 		}
 		if _, known := t.Types[short]; !known {
 			t.Types[short] = map[string]string{}
-			t.addFields(of, t.Types[short], "")
+			definition := t.definition(of)
+			if definition.Extensions["x-kubernetes-map-type"] == "atomic" {
+				t.Atomic = append(t.Atomic, short)
+			}
+			t.addFields(of, definition, t.Types[short], "")
 		}
 		return short
 	}
@@ -108,11 +126,7 @@ func shortName(of reflect.Type) string {
 
 // addFields adds the fields of a struct. JSON has the fields of an embedded struct in the object around it, but protobuf
 // in a message of its own: their numbers start with the one of that message. Without a number, 0, protobuf omits them.
-func (t *table) addFields(of reflect.Type, fields map[string]string, message string) {
-	definition := t.definition(of)
-	if name := shortName(of); definition.Extensions["x-kubernetes-map-type"] == "atomic" && !slices.Contains(t.Atomic, name) {
-		t.Atomic = append(t.Atomic, name)
-	}
+func (t *table) addFields(of reflect.Type, definition spec.Schema, fields map[string]string, message string) {
 	for field := range of.Fields() {
 		tag, options, _ := strings.Cut(field.Tag.Get("json"), ",")
 		number := "0"
@@ -122,7 +136,7 @@ func (t *table) addFields(of reflect.Type, fields map[string]string, message str
 		switch {
 		case tag == "-":
 		case tag == "" && field.Anonymous:
-			t.addFields(field.Type, fields, number+".")
+			t.addFields(field.Type, definition, fields, number+".")
 		default:
 			words := append([]string{number, t.name(field.Type)}, jsonRules(options, tag, definition)...)
 			fields[tag] = strings.Join(append(words, applyRules(definition.Properties[tag])...), " ")
@@ -139,7 +153,7 @@ func (t *table) definition(of reflect.Type) spec.Schema {
 	if !ok {
 		panic("no OpenAPI definition of " + name)
 	}
-	return found.Schema
+	return found
 }
 
 func jsonRules(options, name string, definition spec.Schema) (words []string) {

@@ -1,0 +1,194 @@
+"""Installs the programs of the control plane, and kubectl, from conda-forge into the cache.
+
+They are Go programs that need no libraries, so no conda environment is created: each package is downloaded, verified
+and unpacked, and only its programs are kept. The cache folder appears in one rename, so it is complete or absent.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import shutil
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_folder, is_program
+from pysedna.testing.control_plane.settings import ASSETS, Settings
+from pysedna.testing.errors import InstallError
+
+if TYPE_CHECKING:
+    from rattler import RepoDataRecord
+
+Progress = Callable[[int, int], None]
+
+
+@dataclass(frozen=True, slots=True)
+class Package:
+    """A conda package, and the programs that are taken from it."""
+
+    name: str
+    version: str
+    programs: tuple[str, ...]
+    sha256: dict[str, str]
+    """The checksum of the tested build, by conda platform. Other platforms use the checksum in the channel's index."""
+
+
+PACKAGES = (
+    Package(
+        "etcd",
+        ETCD_VERSION,
+        ("etcd",),
+        {"linux-64": "0ecaf7feef2caa0eb0d9f7fb5054c40a54d269167020ec870f8697617361e8a4"},
+    ),
+    Package(
+        "kubernetes-server",
+        KUBERNETES_VERSION,
+        ("kube-apiserver", "kube-controller-manager"),
+        {"linux-64": "631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907"},
+    ),
+    Package(
+        "kubernetes-client",
+        KUBERNETES_VERSION,
+        ("kubectl",),
+        {"linux-64": "1d64241b9bc5bd6513094543b98e19ce80918b9df392cee6e001aebaafadcc8e"},
+    ),
+)
+
+_INDEX_SECONDS = 180
+_STALL_SECONDS = 60
+_PROGRESS_SECONDS = 0.1
+_USE_OTHER_PROGRAMS = f"set {ASSETS} to a folder with the programs"
+_CHECK_NETWORK = f"check the network connection and HTTPS_PROXY, or {_USE_OTHER_PROGRAMS}"
+
+
+def install_binaries(
+    settings: Settings | None = None, *, channel: str = "conda-forge", progress: Progress = lambda done, total: None
+) -> Path:
+    """Install etcd, kube-apiserver, kube-controller-manager and kubectl into the cache, and return their folder.
+
+    If they are already there, it needs no network. Of several concurrent calls, one installs and the others wait.
+
+    :param settings: the location of the cache; by default from the environment variables
+    :param channel: the name or URL of conda-forge or a mirror
+    :param progress: is called with the bytes downloaded so far, and the total
+    :raises InstallError: the extra ``kube`` is missing, the channel is unreachable or lacks a package for this
+        platform, or a checksum does not match
+    :raises OSError: the cache cannot be written
+    """
+    folder = cache_folder(settings or Settings.from_environment())
+    if not _is_complete(folder):
+        with _staging_folder(folder.parent) as staging:
+            if not _is_complete(folder):
+                asyncio.run(_install(channel, staging, progress))
+                shutil.rmtree(folder, ignore_errors=True)
+                (staging / "bin").rename(folder)
+    return folder
+
+
+def _is_complete(folder: Path) -> bool:
+    return all(is_program(folder / program) for package in PACKAGES for program in package.programs)
+
+
+@contextmanager
+def _staging_folder(cache: Path) -> Iterator[Path]:
+    """Lock the cache, and yield a temporary folder in it. The kernel releases the lock if the process dies."""
+    import fcntl
+
+    cache.mkdir(parents=True, exist_ok=True)
+    staging = cache / "staging"
+    with (cache / "lock").open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        shutil.rmtree(staging, ignore_errors=True)  # left by a process that was killed
+        (staging / "bin").mkdir(parents=True)
+        try:
+            yield staging
+        finally:
+            shutil.rmtree(staging, ignore_errors=True)
+
+
+async def _install(channel: str, staging: Path, progress: Progress) -> None:
+    try:
+        from rattler.package_streaming import extract
+    except ModuleNotFoundError as error:
+        raise InstallError("installing the control plane needs py-rattler: pip install 'pysedna[kube]'") from error
+
+    records = await _find_builds(channel, staging / "index")
+    archives = [staging / Path(record.file_name).name for record in records]
+    total = sum(record.size or 0 for record in records)
+    for package, record, archive in zip(PACKAGES, records, archives, strict=True):
+        await _download(record, archive, lambda: progress(sum(map(_size, archives)), total))
+        _verify(archive, record.sha256 or b"")
+        extract(archive, staging / package.name)
+        for program in package.programs:
+            (staging / package.name / "bin" / program).rename(staging / "bin" / program)
+        shutil.rmtree(staging / package.name)
+
+
+async def _find_builds(channel: str, index_cache: Path) -> list[RepoDataRecord]:
+    """Look up the build of each of PACKAGES for this platform."""
+    from rattler import Gateway, Subdir
+
+    platform = Subdir.current()
+    specs = [f"{package.name} =={package.version}" for package in PACKAGES]
+    try:
+        async with asyncio.timeout(_INDEX_SECONDS):
+            found = await Gateway(cache_dir=index_cache).query([channel], [platform], specs, recursive=False)
+    except Exception as error:  # the exceptions of py-rattler have no common base
+        raise InstallError(f"cannot read the conda channel ({_reason(error)}): {_CHECK_NETWORK}") from error
+    records = [record for source in found for record in source]
+    return [_select_build(package, records, str(platform)) for package in PACKAGES]
+
+
+def _select_build(package: Package, records: list[RepoDataRecord], platform: str) -> RepoDataRecord:
+    pinned = package.sha256.get(platform)
+    builds = [
+        record
+        for record in records
+        if record.name.normalized == package.name and record.sha256 and pinned in (None, record.sha256.hex())
+    ]
+    if not builds:
+        wanted = f"{package.name} {package.version} for {platform}" + (f" with SHA-256 {pinned}" if pinned else "")
+        raise InstallError(f"the conda channel has no {wanted}: {_USE_OTHER_PROGRAMS}")
+    return max(builds, key=lambda record: record.build_number)
+
+
+async def _download(record: RepoDataRecord, archive: Path, report: Callable[[], None]) -> None:
+    """Download a package. It may take any time as long as data arrives, but not exceed the size in the index."""
+    from rattler import Client
+    from rattler.package_streaming import download_to_path
+
+    download = asyncio.create_task(download_to_path(Client.default_client(), record.url, archive))
+    size, last_growth = 0, time.monotonic()
+    while not download.done():  # after an exception, asyncio.run cancels the task
+        await asyncio.wait([download], timeout=_PROGRESS_SECONDS)
+        if _size(archive) > size:
+            size, last_growth = _size(archive), time.monotonic()
+            report()
+        if record.size and size > record.size:
+            raise InstallError(f"{archive.name}: expected {record.size} bytes, got more")
+        if time.monotonic() - last_growth > _STALL_SECONDS:
+            raise InstallError(f"cannot download {archive.name} (no data for {_STALL_SECONDS} s): {_CHECK_NETWORK}")
+    if error := download.exception():
+        raise InstallError(f"cannot download {archive.name} ({_reason(error)}): {_CHECK_NETWORK}") from error
+
+
+def _verify(archive: Path, sha256: bytes) -> None:
+    with archive.open("rb") as file:
+        actual = hashlib.file_digest(file, "sha256").digest()
+    if actual != sha256:
+        raise InstallError(f"{archive.name}: expected SHA-256 {sha256.hex()}, got {actual.hex()}")
+
+
+def _size(path: Path) -> int:
+    with suppress(FileNotFoundError):
+        return path.stat().st_size
+    return 0
+
+
+def _reason(error: BaseException) -> str:
+    """The root cause, which py-rattler puts on the last line."""
+    return str(error).strip().rpartition("\n")[2].strip().removeprefix("Caused by: ") or "timed out"
