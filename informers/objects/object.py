@@ -26,7 +26,7 @@ from informers.key import ObjectKey
 from informers.objects.client_models import model_builder
 from informers.objects.codec import Codec, is_json
 from informers.objects.source import MemberCache, ObjectSource, decode_members
-from informers.objects.views import MappingView, plain, view
+from informers.objects.views import MappingView, plain, thaw, view
 
 __all__ = ["Object", "OwnerReference", "compress", "memory_size", "remembered", "share_key"]
 
@@ -36,7 +36,7 @@ S = TypeVar("S")
 BROKEN = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 
 _OVERHEAD = 500  # bytes that an object takes besides its JSON
-_EMPTY: Mapping[str, Any] = MappingView({})
+_EMPTY: MappingView[str] = MappingView({})
 _decode_any = msgspec.json.Decoder().decode
 _encode = msgspec.json.Encoder(enc_hook=plain).encode
 
@@ -67,10 +67,8 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     ``obj["spec"]`` decodes that member into read-only views (see `views`), which are kept in a bounded cache. `to_dict`
     and `decode` always return new values.
 
-    Objects are equal and have the same hash if their uid and resourceVersion are equal; without either, an object is
-    equal only to itself. An object is never equal to a dict: compare members or ``to_dict()``. Objects can be pickled
-    and copied. Properties raise MalformedObjectError, naming the object, if a member does not have the type that the
-    API defines.
+    An object is equal to any mapping with the same content. It can be hashed, pickled and copied. Properties raise
+    MalformedObjectError, naming the object, if a member does not have the type that the API defines.
     """
 
     _data: bytes  # the JSON, or what the source's codec compressed it to
@@ -158,6 +156,9 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     def __iter__(self) -> Iterator[str]:
         return iter(self._names())
 
+    def __reversed__(self) -> Iterator[str]:
+        return reversed(self._names())
+
     def __len__(self) -> int:
         return len(self._names())
 
@@ -172,15 +173,27 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         if self is other:
             return True
         if not isinstance(other, Object):
-            return NotImplemented if not isinstance(other, Mapping) else False
-        return bool(self.uid and self.resource_version) and (
-            self.uid == other.uid and self.resource_version == other.resource_version
-        )
+            return self.to_dict() == dict(other) if isinstance(other, Mapping) else NotImplemented
+        if self.resource_version != other.resource_version or self.uid != other.uid or self.key != other.key:
+            return False
+        return self._prefixed() == other._prefixed() or self.to_dict() == other.to_dict()
+
+    def __ne__(self, other: object) -> bool:  # msgspec.Struct has its own, which ignores __eq__
+        return not self == other
 
     def __hash__(self) -> int:
-        if self.uid and self.resource_version:
-            return hash((self.uid, self.resource_version))
-        return object.__hash__(self)
+        return hash((self.key, self.uid, self.resource_version))
+
+    def __or__(self, other: Mapping[str, Any]) -> dict[str, Any]:
+        """The union is a new dict of plain data."""
+        if not isinstance(other, Mapping):
+            return NotImplemented
+        return {**self.to_dict(), **thaw(other)}
+
+    def __ror__(self, other: Mapping[str, Any]) -> dict[str, Any]:
+        if not isinstance(other, Mapping):
+            return NotImplemented
+        return {**thaw(other), **self.to_dict()}
 
     def __repr__(self) -> str:
         try:
@@ -277,9 +290,9 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         return value if isinstance(value, str) else ""
 
     @property
-    def metadata(self) -> Mapping[str, Any]:
+    def metadata(self) -> MappingView[Any]:
         """The metadata, as a read-only view."""
-        metadata: Mapping[str, Any] = self["metadata"]
+        metadata: MappingView[Any] = self["metadata"]
         return metadata
 
     def _of_metadata(self, name: str, expected: type[S] | tuple[type[S], ...], empty: S) -> S:
@@ -296,14 +309,14 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         return self._of_metadata("generation", int, 0)
 
     @property
-    def labels(self) -> Mapping[str, str]:
+    def labels(self) -> MappingView[str]:
         """The labels, as a read-only view; empty if there are none."""
-        return self._of_metadata("labels", Mapping, _EMPTY)
+        return self._of_metadata("labels", MappingView, _EMPTY)
 
     @property
-    def annotations(self) -> Mapping[str, str]:
+    def annotations(self) -> MappingView[str]:
         """The annotations, as a read-only view; empty if there are none."""
-        return self._of_metadata("annotations", Mapping, _EMPTY)
+        return self._of_metadata("annotations", MappingView, _EMPTY)
 
     @property
     def finalizers(self) -> Sequence[str]:

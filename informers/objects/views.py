@@ -8,9 +8,11 @@ content; `thaw` returns a plain copy that can be changed.
 from __future__ import annotations
 
 from collections.abc import ItemsView, Iterator, KeysView, Mapping, Sequence
-from typing import Any, overload
+from typing import Any, TypeVar, overload
 
 __all__ = ["ListView", "MappingView", "plain", "thaw", "view"]
+
+V = TypeVar("V")
 
 
 def view(value: Any) -> Any:
@@ -41,7 +43,7 @@ def plain(value: Any) -> Any:
     raise TypeError(f"cannot encode {type(value).__name__} as JSON")
 
 
-class MappingView(Mapping[str, Any]):
+class MappingView(Mapping[str, V]):
     """A read-only view of a decoded JSON object. Equal to any mapping with the same content; not hashable."""
 
     __slots__ = ("_data",)
@@ -50,10 +52,10 @@ class MappingView(Mapping[str, Any]):
     def __init__(self, data: dict[str, Any]) -> None:
         self._data = data
 
-    def __getitem__(self, key: str) -> Any:
+    def __getitem__(self, key: str) -> V:
         value = self._data[key]
         kind = type(value)
-        return value if kind is str else view(value)
+        return value if kind is str else view(value)  # type: ignore[no-any-return]
 
     def get(self, key: str, default: Any = None) -> Any:
         """Like `dict.get`."""
@@ -61,6 +63,9 @@ class MappingView(Mapping[str, Any]):
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._data)
+
+    def __reversed__(self) -> Iterator[str]:
+        return reversed(self._data)
 
     def __len__(self) -> int:
         return len(self._data)
@@ -72,21 +77,30 @@ class MappingView(Mapping[str, Any]):
         """Like `dict.keys`."""
         return self._data.keys()
 
-    def items(self) -> ItemsView[str, Any]:
+    def items(self) -> ItemsView[str, V]:
         """Like `dict.items`; the values are views."""
         return ItemsView(self)
 
     def __eq__(self, other: object) -> bool:
         if isinstance(other, MappingView):
             return self._data == other._data
-        if isinstance(other, dict):
-            return self._data == other or _equal(self._data, other)
-        return _equal(self._data, other) if isinstance(other, Mapping) else NotImplemented
+        return self._data == dict(other) if isinstance(other, Mapping) else NotImplemented
+
+    def __or__(self, other: Mapping[str, Any]) -> dict[str, Any]:
+        """The union is a new dict of plain data."""
+        if not isinstance(other, Mapping):
+            return NotImplemented
+        return {**self.to_dict(), **thaw(other)}
+
+    def __ror__(self, other: Mapping[str, Any]) -> dict[str, Any]:
+        if not isinstance(other, Mapping):
+            return NotImplemented
+        return {**thaw(other), **self.to_dict()}
 
     def __repr__(self) -> str:
         return repr(self._data)
 
-    def __copy__(self) -> MappingView:
+    def __copy__(self) -> MappingView[V]:
         return self
 
     def __deepcopy__(self, memo: dict[int, Any]) -> dict[str, Any]:
@@ -131,15 +145,15 @@ class ListView(Sequence[Any]):
         if isinstance(other, ListView):
             return self._data == other._data
         if isinstance(other, list):
-            return self._data == other or _equal(self._data, other)
+            return self._data == other
         return NotImplemented
 
     def __add__(self, other: Sequence[Any]) -> list[Any]:
         """Concatenation returns a new list."""
-        return [*self.to_list(), *other]
+        return [*self.to_list(), *map(thaw, other)]
 
     def __radd__(self, other: Sequence[Any]) -> list[Any]:
-        return [*other, *self.to_list()]
+        return [*map(thaw, other), *self.to_list()]
 
     def __repr__(self) -> str:
         return repr(self._data)
@@ -158,12 +172,3 @@ class ListView(Sequence[Any]):
         """Return a plain copy that can be changed."""
         copied: list[Any] = thaw(self)
         return copied
-
-
-def _equal(own: Any, other: Any) -> bool:
-    """Compare decoded data with data that may contain views and other mappings."""
-    if isinstance(own, dict) and isinstance(other, Mapping):
-        return own.keys() == other.keys() and all(_equal(value, other[key]) for key, value in own.items())
-    if isinstance(own, list) and isinstance(other, list | ListView):
-        return len(own) == len(other) and all(map(_equal, own, other))
-    return bool(own == other)

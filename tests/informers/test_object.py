@@ -106,26 +106,6 @@ def test_to_dict_is_fresh_each_time():
     assert obj["spec"] == POD["spec"]
 
 
-def test_equality_and_hash_are_by_uid_and_version():
-    one, same = Object.from_dict(POD), Object.from_dict({**POD, "spec": {}})
-    newer = Object.from_dict({**POD, "metadata": {**POD["metadata"], "resourceVersion": "43"}})
-    assert one == same
-    assert hash(one) == hash(same)
-    assert one != newer
-    assert one != POD
-    assert one != POD
-    assert len({one, same, newer}) == 2
-
-
-@pytest.mark.parametrize("member", ["uid", "resourceVersion"])
-def test_without_uid_or_version_an_object_equals_itself_only(member):
-    metadata = {name: value for name, value in POD["metadata"].items() if name != member}
-    one, other = (Object.from_dict({**POD, "metadata": metadata}) for _ in range(2))
-    assert one == one
-    assert one != other
-    assert len({one, other, one}) == 2
-
-
 def test_kind_and_api_version_come_from_the_resource_where_the_bytes_lack_them():
     bare = {name: value for name, value in POD.items() if name not in ("apiVersion", "kind")}
     obj = Object.from_dict(bare, api_version="v1", kind="Pod")
