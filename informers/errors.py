@@ -35,6 +35,7 @@ InformersError
 ├── SyncError                        a cache did not sync; the message says why
 │   └── SyncTimeout                  within the timeout (also Timeout)
 ├── InformerStopped                  the informer was stopped before or during the call
+│   └── InformerInherited            (also RuntimeError) it runs in the process from which this one was forked
 ├── UnknownIndex                     (also KeyError) no index has this name
 ├── FIFOClosed                       the queue is closed and empty
 └── Timeout                          (also TimeoutError) a wait timed out
@@ -64,6 +65,7 @@ __all__ = [
     "FIFOClosed",
     "ForbiddenError",
     "GoneError",
+    "InformerInherited",
     "InformerStopped",
     "InformersError",
     "InternalError",
@@ -486,6 +488,10 @@ class SyncTimeout(SyncError, Timeout):
 
 class InformerStopped(InformersError):
     """The informer was stopped. A stopped informer cannot be started again or waited for."""
+
+
+class InformerInherited(InformerStopped, RuntimeError):
+    """The informer runs in the process from which this one was forked, so its cache is not updated here."""
 
 
 class UnknownIndex(InformersError, KeyError):

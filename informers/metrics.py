@@ -12,6 +12,8 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from workqueue.fork import after_fork
+
 if TYPE_CHECKING:
     from prometheus_client import CollectorRegistry
     from prometheus_client.metrics_core import Metric
@@ -98,6 +100,10 @@ class PrometheusMetricsProvider:
         self._lock = threading.Lock()
         self._informers: list[Callable[[], Callable[[], InformerStatus] | None]] = []
         self.registry.register(self)
+        after_fork(self, PrometheusMetricsProvider._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
 
     def informer(self, status: Callable[[], InformerStatus]) -> None:
         """Start reporting an informer. Keeps only a weak reference to it."""

@@ -37,6 +37,7 @@ from leaderelection.metrics import MetricsProvider
 from leaderelection.release_watcher import ReleaseWatcher
 from leaderelection.reporter import Reporter, describe
 from workqueue.clock import Clock
+from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -122,6 +123,13 @@ class LeaderElector:
         self._last_error = ""  # of the last attempt; empty if it succeeded
         self._released_at = math.inf  # when to respond to a release that the watcher saw
         self._set_leading(False)
+        after_fork(self, LeaderElector._after_fork)
+
+    def _after_fork(self) -> None:
+        """Forget the parent's term and writes, so that the child neither leads, renews nor releases."""
+        self._changed = threading.Condition()
+        self._core = ElectorCore(self.identity, self.config)
+        self._working = False
 
     # -- status ------------------------------------------------------------------------------------------------------
 

@@ -9,6 +9,7 @@ from enum import StrEnum
 from leaderelection.core import FencingToken, Term
 from leaderelection.errors import FailureReason, NotLeading
 from workqueue.clock import Clock
+from workqueue.fork import after_fork
 
 __all__ = ["ElectionEvent", "EventType", "Leadership"]
 
@@ -57,6 +58,12 @@ class Leadership:
         self._deadline = term.deadline
         self._over = ""
         self._lost = ""
+        after_fork(self, Leadership._after_fork)
+
+    def _after_fork(self) -> None:
+        self.stop = threading.Event()  # the inherited one may be locked
+        self.stop.set()
+        self.end("this process is a forked child of the leader", lost=True)
 
     @property
     def token(self) -> FencingToken:

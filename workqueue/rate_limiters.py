@@ -17,6 +17,7 @@ from collections.abc import Callable, Hashable
 from typing import Generic, Protocol, TypeVar, runtime_checkable
 
 from workqueue.clock import Clock, MonotonicClock
+from workqueue.fork import after_fork
 
 __all__ = [
     "BucketRateLimiter",
@@ -204,6 +205,10 @@ class BucketRateLimiter:
         self._lock = threading.Lock()
         self._since = self._clock.now()
         self._tokens = float(burst)  # at `_since`; negative if tokens were taken in advance
+        after_fork(self, BucketRateLimiter._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
 
     def when(self, item: object, /) -> float:
         """See `RateLimiter.when`."""

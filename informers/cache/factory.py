@@ -18,6 +18,7 @@ from informers.errors import InformerStopped
 from informers.list_watch import ListWatch
 from informers.objects.selectors import FieldSelector, LabelSelector
 from workqueue.clock import Clock, Deadline
+from workqueue.fork import after_fork
 
 __all__ = ["SharedInformerFactory"]
 
@@ -93,6 +94,10 @@ class SharedInformerFactory:
         self._transforms: dict[_Key, Transform | None] = {}
         self._started = False
         self._stopped = False
+        after_fork(self, SharedInformerFactory._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
 
     def informer(
         self,

@@ -250,6 +250,12 @@ class Registration:
             self._pending.clear()
             self._condition.notify_all()
 
+    def disown(self, why: str) -> None:
+        """Like `end`, in a forked child."""
+        self._condition = threading.Condition()
+        self._synced = False
+        self.end(why)
+
     @property
     def threads(self) -> tuple[threading.Thread, ...]:
         """The thread that delivers events, if it was started."""

@@ -14,7 +14,7 @@ from typing import Protocol, cast
 
 import msgspec
 
-from informers.errors import MalformedObjectError, UnknownIndex
+from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
 from informers.key import ObjectKey
 from informers.objects.field import Field
 from informers.objects.object import Object, remembered, share_key
@@ -168,6 +168,7 @@ class Indexer:
         self._indices = {name: _index(name, fn) for name, fn in (indexers or {}).items()}
         self._on_index_error = on_index_error
         self._version = ""
+        self._disowned = ""
 
     @property
     def resource_version(self) -> str:
@@ -219,20 +220,29 @@ class Indexer:
             indices = {name: self._filled(name, index.fn, items) for name, index in self._indices.items()}
             self._items, self._indices, self._version = items, indices, resource_version
 
+    def disown(self, message: str) -> None:
+        """In a forked child, make reads raise `InformerInherited`: the content is frozen, and may be half updated."""
+        self._lock = threading.RLock()
+        self._disowned = message
+
     # ---- reading
 
     def get(self, key: ObjectKey | str) -> Object | None:
         """Return the object with this key, or None."""
+        if self._disowned:  # `_check_owned`, inlined for speed
+            raise InformerInherited(self._disowned)
         # A single dict lookup is atomic, so readers need not wait while a batch is applied.
         return self._items.get(ObjectKey.parse(key) if isinstance(key, str) else key)
 
     def list(self) -> Objects:
         """Return all objects, in the order in which their keys were added."""
+        self._check_owned()
         with self._lock:
             return [*self._items.values()]
 
     def keys(self) -> Keys:
         """Return all keys, in the order in which they were added."""
+        self._check_owned()
         with self._lock:
             return [*self._items]
 
@@ -240,6 +250,7 @@ class Indexer:
         return len(self._items)
 
     def __contains__(self, key: object) -> bool:
+        self._check_owned()
         return key in self._items
 
     # ---- indexes
@@ -278,7 +289,12 @@ class Indexer:
 
     # ---- inside
 
+    def _check_owned(self) -> None:
+        if self._disowned:
+            raise InformerInherited(self._disowned)
+
     def _index(self, name: str) -> _Index:
+        self._check_owned()
         index = self._indices.get(name)
         if index is None:
             known = ", ".join(sorted(self._indices)) or "none"

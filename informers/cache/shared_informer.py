@@ -37,12 +37,21 @@ from informers.cache.reflector_core import ProtocolConfig
 from informers.cache.sink import QueueSink
 from informers.cache.status import InformerStatus, MetricsProvider
 from informers.cache.wait_for_sync import LOG_INTERVAL, ChangeSignal
-from informers.errors import FIFOClosed, InformerStopped, SyncError, SyncTimeout, Timeout, describe_exception
+from informers.errors import (
+    FIFOClosed,
+    InformerInherited,
+    InformerStopped,
+    SyncError,
+    SyncTimeout,
+    Timeout,
+    describe_exception,
+)
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
 from workqueue.clock import Clock, Deadline, MonotonicClock
+from workqueue.fork import after_fork
 
 __all__ = ["SharedInformer"]
 
@@ -123,6 +132,7 @@ class SharedInformer:
         self._synced = False
         self._running = False
         self._stopped = False
+        self._inherited = ""  # in a forked child: the error message
         self._thread: threading.Thread | None = None
         self._changed = ChangeSignal(self._clock)
         self._time_travel = 0
@@ -133,6 +143,23 @@ class SharedInformer:
         self._last_index_error = ""
         if metrics is not None:
             metrics.informer(self.status)
+        after_fork(self, SharedInformer._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.RLock()
+        if not self._running or self._stopped:
+            return
+        self._inherited = (
+            f"the informer for {self.name} was started before this process was forked and is not updated here; "
+            "start a new one, or pass objects to the child as arguments"
+        )
+        self._stopped, self._synced = True, False
+        self._indexer.disown(self._inherited)
+        for registration in self._registrations:
+            registration.disown(self._inherited)
+        self._reflectors = {}
+        self._fifo = DeltaFIFO(self._indexer)
+        self._changed = ChangeSignal(self._clock)
 
     # ---- handlers
 
@@ -193,6 +220,8 @@ class SharedInformer:
 
     def start(self) -> None:
         """Start the threads; does not wait for the cache to sync. Idempotent. Raises `InformerStopped` after `stop`."""
+        if self._inherited:
+            raise InformerInherited(self._inherited)
         with self._lock:
             if self._stopped:
                 raise InformerStopped(f"the informer for {self.name} was stopped and cannot be started again")
@@ -276,7 +305,8 @@ class SharedInformer:
                 self._wait(done, LOG_INTERVAL if left is None else min(left, LOG_INTERVAL), "sync")
                 return
             except InformerStopped as error:
-                raise SyncError(f"{self.name}: the informer was stopped before it had synced") from error
+                message = self._inherited or f"{self.name}: the informer was stopped before it had synced"
+                raise SyncError(message) from error
             except Timeout:
                 reason = self._sync_reason()
                 if left is not None and left <= LOG_INTERVAL:
@@ -370,8 +400,9 @@ class SharedInformer:
             synced=self._synced,
             objects=len(self._indexer),
             queued=len(self._fifo),
-            last_error="; ".join(dict.fromkeys(failure.message for failure in failures if failure is not None)),
-            lag=max(lags) if len(lags) == len(sources) else None,
+            last_error=self._inherited
+            or "; ".join(dict.fromkeys(failure.message for failure in failures if failure is not None)),
+            lag=max(lags) if lags and len(lags) == len(sources) else None,
             time_travel=self._time_travel,
             unreadable=self._unreadable + sum(source.unreadable for source in sources),
             last_unreadable="; ".join(filter(None, unreadable)),

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from informers.objects.direct_zstd import DirectZstd
+from workqueue.fork import after_fork
 
 __all__ = ["Codec", "is_json"]
 
@@ -32,13 +33,17 @@ _LEVEL = 1  # higher levels take longer and save nothing
 class Codec:
     """Compresses JSON objects with a dictionary. Thread-safe."""
 
-    __slots__ = ("_compress", "_dictionary", "_direct")
+    __slots__ = ("__weakref__", "_compress", "_dictionary", "_direct")
 
     def __init__(self, dictionary: Any) -> None:
         compressor = zstd.ZstdCompressor(_LEVEL, zstd_dict=dictionary)
         self._compress = compressor.compress
         self._dictionary = dictionary
         self._direct = DirectZstd.create(dictionary.dict_content, _LEVEL)
+        after_fork(self, Codec._after_fork)
+
+    def _after_fork(self) -> None:
+        self._compress = zstd.ZstdCompressor(_LEVEL, zstd_dict=self._dictionary).compress  # it has a lock
 
     @classmethod
     def create(cls, examples: Sequence[bytes]) -> Codec | None:

@@ -17,6 +17,7 @@ from weakref import WeakValueDictionary
 
 from informers.objects.codec import Codec
 from informers.objects.object import Object, compress, memory_size
+from workqueue.fork import after_fork
 
 __all__ = ["Compress", "Compression"]
 
@@ -35,6 +36,11 @@ class Compression:
         self._kinds: WeakValueDictionary[Hashable, _Kind] = WeakValueDictionary()
         self._newest: deque[tuple[_Kind, Sequence[Object], int]] = deque()
         self._bytes = 0
+        after_fork(self, Compression._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
+        self._bytes = sum(size for _, _, size in self._newest)
 
     def for_kind(self, name: Hashable) -> Compress:
         """Return the function to call with new objects. Those of the same `name` share a dictionary."""
@@ -63,6 +69,10 @@ class _Kind:
         self._codec: Codec | None = None
         self._waiting: list[Object] = []
         self._bytes = 0
+        after_fork(self, _Kind._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
 
     def compress(self, objects: Sequence[Object], size: int) -> None:
         with self._lock:

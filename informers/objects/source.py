@@ -11,6 +11,7 @@ from cachetools import LRUCache
 
 from informers.objects.codec import Codec
 from informers.objects.field import PartField
+from workqueue.fork import after_fork
 
 __all__ = ["MemberCache", "ObjectSource", "decode_members"]
 
@@ -26,10 +27,16 @@ class MemberCache:
     cannot be reused while its entry exists. Objects larger than the limit are not cached.
     """
 
-    __slots__ = ("_entries", "_lock")
+    __slots__ = ("__weakref__", "_entries", "_lock")
 
     def __init__(self, max_bytes: int = 4 << 20) -> None:
         self._entries: LRUCache[int, _Entry] = LRUCache(max_bytes, getsizeof=_entry_size)
+        self._lock = threading.Lock()
+        after_fork(self, MemberCache._after_fork)
+
+    def _after_fork(self) -> None:
+        if self._lock.locked():  # the entries may be half updated
+            self._entries = LRUCache(self._entries.maxsize, getsizeof=_entry_size)
         self._lock = threading.Lock()
 
     def members(self, data: bytes, codec: Codec | None = None) -> dict[str, Any]:
@@ -65,7 +72,7 @@ class ObjectSource:
     never change afterwards, because existing objects depend on them.
     """
 
-    __slots__ = ("_lock", "api_version", "cache", "codec", "field", "kind")
+    __slots__ = ("__weakref__", "_lock", "api_version", "cache", "codec", "field", "kind")
 
     def __init__(self, api_version: str = "", kind: str = "", cache: MemberCache | None = None) -> None:
         self.api_version = api_version
@@ -73,6 +80,10 @@ class ObjectSource:
         self.cache = MemberCache() if cache is None else cache
         self.codec: Codec | None = None
         self.field: PartField | None = None
+        self._lock = threading.Lock()
+        after_fork(self, ObjectSource._after_fork)
+
+    def _after_fork(self) -> None:
         self._lock = threading.Lock()
 
     def defaults(self) -> dict[str, str]:

@@ -17,6 +17,7 @@ import msgspec
 from informers.errors import ApiError, KindNotFoundError, MalformedResponseError, ServiceUnavailableError
 from informers.rest.request import ResourceInfo, group_path
 from workqueue.clock import Deadline
+from workqueue.fork import after_fork
 
 __all__ = ["Discovery"]
 
@@ -73,6 +74,10 @@ class Discovery:
         self._fetch = fetch
         self._lock = threading.Lock()
         self._known: dict[tuple[str, str, str], ResourceInfo] = {}
+        after_fork(self, Discovery._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """Find a resource by kind or by plural. Raises KindNotFoundError, and the errors of `fetch`."""

@@ -19,6 +19,7 @@ from informers.rest.decoder import Malformed, ObjectDecoder
 from informers.transport.chunked import Dechunker
 from informers.transport.connection import Exchange
 from informers.transport.gunzip import Gunzip, is_gzip
+from workqueue.fork import after_fork
 
 __all__ = ["HttpWatchStream", "Lines"]
 
@@ -116,6 +117,10 @@ class HttpWatchStream(WatchStream):
         exchange.drain = True  # a batch of events costs much less than each of them alone
         if seconds is not None:
             exchange.deadline = time.monotonic() + seconds + _GRACE
+        after_fork(self, HttpWatchStream._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
 
     @property
     def closed(self) -> bool:

@@ -45,6 +45,7 @@ from informers.store.strategic_merge import strategic_merge
 from informers.testing.fake_stream import FakeStream
 from informers.transport.connection import Cancellation
 from workqueue.clock import Clock
+from workqueue.fork import after_fork
 
 __all__ = ["Action", "FakeBackend"]
 
@@ -120,6 +121,10 @@ class FakeBackend:
             self.store.register(kind, hooks(kind, self.store))
         for obj in present:
             self.store.restore(self._kinds[obj["apiVersion"], obj["kind"]], [obj])
+        after_fork(self, FakeBackend._after_fork)
+
+    def _after_fork(self) -> None:
+        self.changed = threading.Condition()
 
     def _identified(self, obj: Json, version: int) -> Json:
         """Return an initial object with the fields that a server would set, unless the test has set them."""

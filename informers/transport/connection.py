@@ -23,6 +23,7 @@ import urllib3
 from urllib3.exceptions import ConnectTimeoutError, NameResolutionError, NewConnectionError
 
 from informers.transport.chunked import Dechunker
+from workqueue.fork import after_fork, disown_socket
 
 __all__ = [
     "Cancellation",
@@ -136,7 +137,12 @@ def track(pool: urllib3.PoolManager) -> Exchanges:
         connections = type("TrackedConnection", (_Tracked, pools.ConnectionCls), {"exchanges": exchanges})
         classes[scheme] = type(pools.__name__, (pools,), {"ConnectionCls": connections})
     pool.pool_classes_by_scheme = classes
+    after_fork(pool, _forget_connections)
     return exchanges
+
+
+def _forget_connections(pool: urllib3.PoolManager) -> None:
+    pool.pools = type(pool.pools)()  # `clear` would need a lock that another thread may have held
 
 
 class _Tracked:
@@ -203,6 +209,7 @@ class _Tracked:
             super().connect()  # type: ignore[misc]
         finally:
             self._connecting = False
+        after_fork(getattr(self.sock, "socket", self.sock), disown_socket)
         if (exchange := self.exchanges.current) is not None:
             exchange.attach(self.sock)
 

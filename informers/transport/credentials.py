@@ -14,6 +14,7 @@ from dataclasses import replace
 
 from informers.errors import ConfigError, InformersError
 from informers.transport.config import Endpoint, Source
+from workqueue.fork import after_fork
 
 __all__ = ["Credentials"]
 
@@ -42,6 +43,11 @@ class Credentials:
         self._running: _Loading | None = None
         self._not_before: dict[type[InformersError], float] = {}  # by kind of failure
         self._logged = ""
+        after_fork(self, Credentials._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
+        self._running = None  # its thread is gone
 
     @property
     def endpoint(self) -> Endpoint:

@@ -14,6 +14,7 @@ import urllib3
 from informers.errors import ConfigError, InformersError
 from informers.transport.config import SOCKET_OPTIONS, Endpoint, Server, header, make_endpoint, read_file
 from informers.transport.tls import Certificates
+from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
     from kubernetes.client import ApiClient
@@ -33,6 +34,10 @@ class ApiClientSource:
         self._configuration = copy.deepcopy(api_client.configuration)
         if self._configuration.socket_options is None:
             self._configuration.socket_options = SOCKET_OPTIONS
+        self._lock = threading.Lock()
+        after_fork(self, ApiClientSource._after_fork)
+
+    def _after_fork(self) -> None:
         self._lock = threading.Lock()
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:

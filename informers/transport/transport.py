@@ -46,6 +46,7 @@ from informers.transport.error_mapping import translate, unexpected_answer
 from informers.transport.gunzip import gunzip, is_gzip
 from informers.transport.server_warnings import parse_warnings, warning_logger
 from workqueue.clock import Clock, MonotonicClock
+from workqueue.fork import after_fork
 from workqueue.rate_limiters import BucketRateLimiter
 
 __all__ = [
@@ -141,6 +142,11 @@ class Transport:
         self._in_flight: set[Exchange] = set()
         self._closed = False
         self._here = threading.local()  # its `cancellation` applies to the requests of this thread
+        after_fork(self, Transport._after_fork)
+
+    def _after_fork(self) -> None:
+        self._condition = threading.Condition()
+        self._in_flight = set()
 
     @property
     def server(self) -> str:

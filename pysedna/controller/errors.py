@@ -19,10 +19,21 @@ once.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 
 class ControllerError(Exception):
     """Base class of the exceptions of this package."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Bypass the constructors, whose arguments differ from `args`. An error that cannot be unpickled hangs a Pool.
+        return (_restore, (type(self), self.args), self.__dict__)
+
+
+def _restore(cls: type[ControllerError], args: tuple[Any, ...]) -> ControllerError:
+    error = cls.__new__(cls)
+    error.args = args
+    return error
 
 
 class TerminalError(ControllerError):

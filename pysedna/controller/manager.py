@@ -43,6 +43,7 @@ from pysedna.controller.signals import on_signals
 from pysedna.controller.watches import Watch, own_key
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
 from workqueue.clock import Deadline
+from workqueue.fork import after_fork
 from workqueue.metrics import PrometheusMetricsProvider as QueueMetrics
 
 if TYPE_CHECKING:
@@ -126,6 +127,10 @@ class Manager:
             self._checks["healthz"]["leader-election"] = self._campaign.check
         self._pages: dict[str, Page] = {}
         self._http = HealthServer(http, self._checks, self.registry, self._pages) if http is not None else None
+        after_fork(self, Manager._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
 
     @property
     def http_address(self) -> str | None:

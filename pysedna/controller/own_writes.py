@@ -12,8 +12,9 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from itertools import islice
 
-from informers import InformerStopped, Object, ObjectKey, SharedInformer, Timeout
+from informers import InformerInherited, InformerStopped, Object, ObjectKey, SharedInformer, Timeout
 from informers.objects.resource_version import is_number
+from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
 Kind = tuple[str, str]
@@ -31,6 +32,10 @@ class OwnWrites:
         self._lock = threading.Lock()
         self._waits: dict[ObjectKey, list[Wait]] = {}  # those of the oldest key come first
         self._late = False
+        after_fork(self, OwnWrites._after_fork)
+
+    def _after_fork(self) -> None:
+        self._lock = threading.Lock()
 
     def __len__(self) -> int:
         """Return the number of keys with writes that have not been seen."""
@@ -83,7 +88,10 @@ class OwnWrites:
 def _wait_for(cache: SharedInformer, target: ObjectKey, stored: Object | None, uid: str) -> Wait | None:
     """Return the function that waits until `cache` shows a write; None if there is nothing to wait for."""
     if stored is None:
-        cached = cache.indexer.get(target)
+        try:
+            cached = cache.indexer.get(target)
+        except InformerInherited:
+            return None
         gone = uid or (cached.uid if cached is not None else "")
         return (lambda timeout: cache.wait_for_deletion(target, gone, timeout)) if gone else None
     if not is_number(stored.resource_version):

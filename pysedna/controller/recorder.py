@@ -23,6 +23,7 @@ from informers.objects.timestamps import rfc3339
 from pysedna.controller.arguments import expect
 from pysedna.controller.event_correlator import MESSAGE_LIMIT, Correlator, Occurrence, Write, involved_object
 from pysedna.controller.metrics import EventMetrics
+from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
     from informers import Client
@@ -78,11 +79,19 @@ class EventBroadcaster:
         self._flush_until = 0.0
         self._recent: deque[tuple[float, Occurrence]] = deque(maxlen=RECENT)
         self._thread = threading.Thread(target=self._run, name="events", daemon=True)
+        self._inherited = False
+        after_fork(self, EventBroadcaster._after_fork)
+
+    def _after_fork(self) -> None:
+        self._inherited = self._thread.ident is not None
 
     def submit(self, what: Occurrence) -> None:
         """Queue an event. If the queue is full or the broadcaster is stopping, drop it, which is counted and logged."""
         message = what.message[:MESSAGE_LIMIT]
         self._recent.append((time.time(), replace(what, message=message) if message != what.message else what))
+        if self._inherited:
+            _log.warning("dropped the event %s: a forked child of the manager cannot record events", what.reason)
+            return
         if self._stopping.is_set():
             self._drop(what, "the recorder is stopping")
             return

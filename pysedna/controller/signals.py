@@ -2,16 +2,24 @@
 
 A Python signal handler runs between two instructions of the main thread, which may hold any lock at that moment, so the
 callback must not take one; a manager passes the `put` of a `SimpleQueue`, which is reentrant.
+
+A forked child gets the previous handlers back, or it would survive the SIGTERM with which `multiprocessing` ends its
+workers. The signals are blocked during the fork, because Python discards those that reach the child before it runs.
 """
 
 from __future__ import annotations
 
+import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
+
+# Module state, because signal handlers belong to the process.
+_restorers: list[Callable[[], None]] = []  # one per active `on_signals`
+_masks: dict[int, set[int]] = {}  # the signal masks of the threads that are forking
 
 
 @contextmanager
@@ -36,10 +44,36 @@ def on_signals(notify: Callable[[str], object]) -> Iterator[None]:
         restore(signal.SIGINT)
         notify(signal.Signals(number).name)
 
+    def restore_all() -> None:
+        for number in SIGNALS:
+            restore(number)
+
+    _restorers.append(restore_all)
     for number in SIGNALS:
         signal.signal(number, handle)
     try:
         yield
     finally:
-        for number in SIGNALS:
-            restore(number)
+        if restore_all in _restorers:  # not in a forked child
+            restore_all()
+            _restorers.remove(restore_all)
+
+
+def _block() -> None:
+    if _restorers:
+        _masks[threading.get_ident()] = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+
+
+def _unblock() -> None:
+    if (mask := _masks.pop(threading.get_ident(), None)) is not None:
+        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
+
+def _reset_in_child() -> None:
+    while _restorers:
+        _restorers.pop()()
+    _unblock()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=_block, after_in_parent=_unblock, after_in_child=_reset_in_child)

@@ -78,9 +78,11 @@ class LocalCluster:
         self._kubeconfig: Path | None = None
         self._controllers: threading.Thread | None = None
         self._stop_controllers = threading.Event()
+        self._pid: int | None = None  # of the process that started it
 
     def start(self) -> None:
         """Start the cluster, and block until the API server listens. Raises `LocalClusterError`."""
+        self._pid = os.getpid()
         access = None
         if self._process_names:
             self._process_nodes = ProcessNodes(self._process_names, self._process_options)
@@ -115,6 +117,8 @@ class LocalCluster:
 
     def stop(self, timeout: float | None = None) -> bool:
         """Stop the cluster and remove the kubeconfig. False if a thread is still running after `timeout` seconds."""
+        if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
+            return True
         stopped = True
         if self._controllers is not None:
             self._stop_controllers.set()

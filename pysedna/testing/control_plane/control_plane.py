@@ -53,6 +53,7 @@ class ControlPlane:
         self._servers: Servers | None = None
         self._client: Client | None = None
         self._users: list[User] = []
+        self._pid: int | None = None  # of the process that started it
 
     def start(self) -> None:
         """Start the servers and block until they are ready, about ten seconds.
@@ -61,6 +62,7 @@ class ControlPlane:
         """
         if self._folder is not None:
             raise RuntimeError("the control plane is already started")
+        self._pid = os.getpid()
         settings = self._settings
         programs = {} if settings.use_existing_cluster else find_binaries(settings, self._programs())
         self._folder = self._make_folder()
@@ -86,6 +88,8 @@ class ControlPlane:
 
         `timeout` is ignored: killing is fast. It exists for compatibility with `Cluster`.
         """
+        if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
+            return True
         if self._client is not None:
             if self._settings.use_existing_cluster:
                 for user in self._users:
