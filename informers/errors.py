@@ -50,6 +50,7 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from informers.key import ObjectKey
+from informers.redaction import redact
 
 __all__ = [
     "AlreadyExistsError",
@@ -502,9 +503,9 @@ class UnknownIndex(InformersError, KeyError):
 
 
 def describe_exception(error: BaseException) -> str:
-    """Return the type and message of an exception. Never raises, even if the exception's own `__str__` does."""
+    """Return the type and the redacted message of an exception. Never raises, even if its `__str__` does."""
     try:
         text = str(error)
     except Exception:  # noqa: BLE001 - `__str__` may be user code
         text = "(its message cannot be formatted)"
-    return f"{type(error).__name__}: {text}"
+    return f"{type(error).__name__}: {redact(text)}"

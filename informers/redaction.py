@@ -80,8 +80,11 @@ _HARMLESS_PHRASES = (
     r"a valid config key must consist of alphanumeric characters, '-', '_' or '\.'",
     r"name or generateName is required|must be specified for an update|field not declared in schema",
     r"(?:json: )?cannot unmarshal \w{1,10} into Go struct field [\w.]{1,253} of type [\w.\[\]]+",
+    r"cannot convert \w{1,10} to \w{1,10}\b|unrecognized type: \w{1,10}$",
     r"illegal base64 data at input byte \d+|failed to create typed patch object|expected (?:string|map|list)",
     rf'strict decoding error|(?:unknown|duplicate) field "{_NAME}"',
+    # What msgspec says when it decodes one.
+    r"^Expected `[\w |]+`(?:, got `\w+`)?|^Object missing required field `[\w.-]+`|at `\$[\w.\[\]-]*`$",
 )
 _HARMLESS = re.compile(f"({'|'.join(_HARMLESS_PHRASES)})")
 _SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")

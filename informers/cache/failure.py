@@ -22,6 +22,7 @@ from informers.errors import (
     TransportError,
     describe_exception,
 )
+from informers.redaction import redact
 
 
 class FailureKind(Enum):
@@ -92,7 +93,7 @@ def classify(error: BaseException) -> Failure:
     if not isinstance(error, ApiError | TransportError):
         return Failure(FailureKind.OTHER, describe_exception(error))
     # A connection fails for every kind alike, so the message does not name the request.
-    message = (error.message if isinstance(error, TransportError) else str(error)) or type(error).__name__
+    message = redact(error.message if isinstance(error, TransportError) else str(error)) or type(error).__name__
     if isinstance(error, KindNotFoundError):
         return Failure(FailureKind.NOT_FOUND, message)
     if isinstance(error, ApiError):

@@ -16,11 +16,13 @@ from informers.cache.event import Event, EventType, Reason
 from informers.cache.pending_events import SYNCED, Batch, Pending
 from informers.errors import SyncError, SyncTimeout, describe_exception
 from informers.objects.object import Object
+from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline
 
 __all__ = ["EventHandler", "HandlerStatistics", "Registration"]
 
 _log = logging.getLogger(__name__)
+_log.addFilter(redact_record)
 
 OTHER_HANDLERS_TIMEOUT = 1.0
 """Seconds that a handler waits for other handlers to end, because they may be waiting for it."""

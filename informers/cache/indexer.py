@@ -18,6 +18,7 @@ from informers.errors import InformerInherited, MalformedObjectError, UnknownInd
 from informers.key import ObjectKey
 from informers.objects.field import Field
 from informers.objects.object import Object, remembered, share_key
+from informers.redaction import brief_repr
 
 __all__ = [
     "FieldIndex",
@@ -88,7 +89,7 @@ class _Index:
         found = tuple(values)
         for value in found:
             if not isinstance(value, str):
-                raise TypeError(f"index function {self.name!r} returned {value!r}, expected a string")
+                raise TypeError(f"index function {self.name!r} returned {brief_repr(value)}, expected a string")
         return found if len(found) < 2 else tuple(dict.fromkeys(found))
 
     def _move(self, key: ObjectKey, before: tuple[str, ...], values: tuple[str, ...]) -> None:

@@ -21,11 +21,13 @@ from informers.cache.status import ReflectorCounters, ReflectorStatus
 from informers.key import ObjectKey
 from informers.list_watch import ListWatch, StreamedLists, WatchEvent, WatchStream
 from informers.objects.object import Object
+from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline, MonotonicClock
 
 __all__ = ["Reflector", "Sink"]
 
 _log = logging.getLogger(__name__)
+_log.addFilter(redact_record)
 
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 

@@ -50,12 +50,14 @@ from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
+from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline, MonotonicClock
 from workqueue.fork import after_fork
 
 __all__ = ["SharedInformer"]
 
 _log = logging.getLogger(__name__)
+_log.addFilter(redact_record)
 
 _MIN_RESYNC = 1.0
 

@@ -27,6 +27,7 @@ from informers.objects.client_models import model_builder
 from informers.objects.codec import Codec, is_json
 from informers.objects.source import MemberCache, ObjectSource, decode_members
 from informers.objects.views import MappingView, plain, thaw, view
+from informers.redaction import brief_repr, redact_secret_message
 
 __all__ = ["Object", "OwnerReference", "compress", "memory_size", "remembered", "share_key"]
 
@@ -256,7 +257,15 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             return msgspec.json.decode(self._prefixed(), type=type)
         except (*BROKEN, ValueError) as error:
             name = type if get_origin(type) else getattr(type, "__name__", type)
+            if self._is_secret():  # the error may quote a value
+                raise MalformedObjectError(f"{self!r} as {name}: {redact_secret_message(str(error))}") from None
             raise MalformedObjectError(f"{self!r} as {name}: {error}") from error
+
+    def _is_secret(self) -> bool:
+        try:
+            return self.kind == "Secret"
+        except MalformedObjectError:
+            return self.source.kind == "Secret"
 
     def _prefixed(self) -> bytes:
         """Return the JSON with the defaults added at the front, where the object's own members override them."""
@@ -300,7 +309,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         if value is None:
             return empty
         if not isinstance(value, expected):
-            raise MalformedObjectError(f"{self!r}: metadata.{name} has the wrong type: {value!r}")
+            raise MalformedObjectError(f"{self!r}: metadata.{name} has the wrong type: {brief_repr(value)}")
         return value
 
     @property

@@ -20,6 +20,7 @@ from informers.key import ObjectKey
 from informers.list_watch import ObjectList, WatchEvent
 from informers.objects.object import BROKEN, Object, build
 from informers.objects.source import MemberCache, ObjectSource
+from informers.redaction import redact, redact_status
 from informers.rest import deep_json
 from informers.rest.fast_decoder import COMMON, ListMeta, PageOf, maker
 
@@ -243,7 +244,9 @@ def _listed(
 def _event_error(line: bytes | bytearray | memoryview) -> ApiError:
     status: Any = _decode_any(_decode_loose_event(line).object)
     code = status.get("code")
-    return ApiError.from_status(status, http_status=code if type(code) is int else 500, verb="watch")
+    return ApiError.from_status(
+        redact_status(status, redact), http_status=code if type(code) is int else 500, verb="watch"
+    )
 
 
 def _malformed_event(line: bytes | bytearray | memoryview, error: Exception) -> Malformed:
@@ -281,4 +284,8 @@ def _why(error: Exception) -> str:
 
 
 def _begins(body: bytes) -> str:
-    return f"begins {body[:80].decode(errors='replace')!r}" if body else "is empty"
+    """Describe an invalid response. Only a web page or plain words are quoted: other text may be part of a Secret."""
+    text = body[:4096].decode(errors="replace").strip()
+    if text.startswith("<") or text.replace(" ", "").isalpha():
+        return f"begins {redact(text)[:80]!r}"
+    return f"begins {text[:1]!r} and has {len(body)} bytes" if body else "is empty"

@@ -101,7 +101,7 @@ class Request:
     name: str = ""
     subresource: str = ""
     query: Mapping[str, str] = field(default_factory=dict)
-    body: bytes | None = None
+    body: bytes | None = field(default=None, repr=False)
     content_type: str = "application/json"
     accept: str = "application/json"
     about: ObjectKey | None = None

@@ -28,6 +28,7 @@ from informers.errors import (
 from informers.key import ObjectKey
 from informers.list_watch import Outage, StreamedLists, WatchStream
 from informers.objects.timestamps import rfc3339
+from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Request, ResourceInfo
 from informers.store import DeleteOptions, Event, Json, ResourceType, Store, Stored, invalid
@@ -216,8 +217,7 @@ class FakeBackend:
             try:
                 body = self._answer(request, self.kind(request.info.api_version, request.info.kind))
             except ApiError as error:
-                error.verb, error.resource, error.key = request.verb, request.resource, request.key
-                raise
+                raise _client_error(error, request) from None
             if failure is not None:
                 raise failure.error
             return body
@@ -461,3 +461,13 @@ def _success(kind: ResourceType, key: ObjectKey) -> bytes:
     return msgspec.json.encode(
         {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details}
     )
+
+
+def _client_error(error: ApiError, request: Request) -> ApiError:
+    """Turn an error of the store into what a real client raises: it names the request and quotes no secrets."""
+    is_secret = request.is_write and is_secret_path(request.path)
+    status = redact_status(error.to_status(), redact_secret_message if is_secret else redact)
+    error.message, error.details = status["message"], status.get("details", {})
+    error.args = (error.message,)
+    error.verb, error.resource, error.key = request.verb, request.resource, request.key
+    return error

@@ -15,9 +15,10 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC
 from email.utils import parsedate_to_datetime
+from functools import partial
 from typing import Any
 from urllib.parse import urlencode, urlsplit
 
@@ -39,6 +40,7 @@ from informers.errors import (
     UnauthorizedError,
 )
 from informers.key import ObjectKey
+from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status, redact_url
 from informers.transport.config import Endpoint, Source
 from informers.transport.connection import Cancellation, Exchange
 from informers.transport.credentials import Credentials
@@ -61,6 +63,7 @@ _MAX_ATTEMPTS = 10
 _MIN_RETRY_WAIT = 0.1
 _LONGEST_RETRY_WAIT = 86_400.0  # one day; a header may ask for any time
 _CANCELLATION_POLL = 0.25
+_LONGEST_ERROR_PAGE = 65_536
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,8 +76,8 @@ class Call:
     resource: str = ""
     key: ObjectKey | None = None
     query: Mapping[str, str] | None = None
-    body: bytes | None = None
-    headers: Mapping[str, str] | None = None
+    body: bytes | None = field(default=None, repr=False)
+    headers: Mapping[str, str] | None = field(default=None, repr=False)
 
     @property
     def is_write(self) -> bool:
@@ -296,7 +299,7 @@ class Transport:
             response = self._send(endpoint, exchange, call, url)
             exchange.answered = True
             status = response.status
-            self._report_warnings(call, exchange.warnings)
+            self._report_warnings(endpoint, call, exchange.warnings)
             if stream and status == 200:
                 kept = True
                 exchange.deadline = None
@@ -307,7 +310,7 @@ class Transport:
                 body = self._decompress(call, body)
             if 200 <= status < 300 and not stream:
                 return body
-            raise _refusal(call, response, body, self.server)
+            raise _refusal(endpoint, call, response, body, self.server)
         except InformersError as raised:
             error = raised
             raise
@@ -368,11 +371,11 @@ class Transport:
                 maybe_applied=call.is_write,
             ) from None
 
-    def _report_warnings(self, call: Call, headers: Sequence[bytes]) -> None:
+    def _report_warnings(self, endpoint: Endpoint, call: Call, headers: Sequence[bytes]) -> None:
         for header in headers:
             for text in parse_warnings(header):
                 try:
-                    self._on_warning(text)
+                    self._on_warning(_redact_response(endpoint, call, text))
                 except Exception:  # noqa: BLE001 - an error in the hook must not affect the request
                     _log.exception("on_warning raised an exception for %s %s", call.method, call.path)
 
@@ -422,17 +425,26 @@ def _asked_wait(error: ApiError, attempt: int, deadline: float | None) -> float 
     return wait if left is None or wait < left else None
 
 
-def _refusal(call: Call, response: Any, body: bytes, server: str) -> RequestError:
+def _redact_response(endpoint: Endpoint, call: Call, text: str) -> str:
+    """Return text from a response without secrets. Admission may quote the object of a write, a proxy any header."""
+    headers = {**endpoint.headers(), **(call.headers or {})}
+    tokens = [value.rpartition(" ")[2] for name, value in headers.items() if name.lower() == "authorization"]
+    if call.is_write and is_secret_path(call.path):
+        text = redact_secret_message(text)
+    return redact(text, tokens)
+
+
+def _refusal(endpoint: Endpoint, call: Call, response: Any, body: bytes, server: str) -> RequestError:
     """Return the error for an unsuccessful response."""
     status: int = response.status
     if status < 400:
-        error = unexpected_answer(status, response.headers.get("Location", ""), server)
+        error = unexpected_answer(status, redact_url(response.headers.get("Location", "")), server)
         error.verb, error.resource, error.key, error.maybe_applied = call.verb, call.resource, call.key, call.is_write
         return error
     retry_after = _retry_after(response.headers.get("Retry-After", ""), time.time())
     refused = status < 500 or (status == 503 and retry_after is not None)
     return ApiError.from_status(
-        _status_body(body, status, response.reason),
+        _status_body(body, status, response.reason, partial(_redact_response, endpoint, call)),
         http_status=status,
         retry_after=retry_after,
         maybe_applied=call.is_write and not refused,
@@ -458,14 +470,14 @@ def _retry_after(header: str, now: float) -> float | None:
     return min(max(0.0, until - now), _LONGEST_RETRY_WAIT)
 
 
-def _status_body(body: bytes, status: int, phrase: str | None) -> Mapping[str, Any]:
+def _status_body(body: bytes, status: int, phrase: str | None, redact_text: Callable[[str], str]) -> Mapping[str, Any]:
     try:
         decoded = msgspec.json.decode(body)
     except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
         decoded = None
     if isinstance(decoded, dict) and decoded.get("kind") == "Status":
-        return {**decoded, "code": status}
-    text = " ".join(body[:300].decode(errors="replace").split())
+        return {**redact_status(decoded, redact_text), "code": status}
+    text = redact_text(" ".join(body[:_LONGEST_ERROR_PAGE].decode(errors="replace").split()))[:300]
     return {"message": text or phrase or f"the server returned status {status}", "code": status}
 
 

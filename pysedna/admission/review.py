@@ -10,6 +10,7 @@ from typing import Any, Literal
 import msgspec
 
 from informers.errors import ApiError
+from informers.redaction import brief_repr
 from pysedna.admission.json_patch import difference
 
 __all__ = ["Handler", "Kind", "Request", "Resource", "Response", "User", "allow", "decode", "deny", "encode", "patch"]
@@ -68,6 +69,11 @@ class Request(msgspec.Struct, frozen=True, rename="camel"):
     options: Json | None = None
     """The CreateOptions, UpdateOptions or DeleteOptions."""
 
+    def __repr__(self) -> str:
+        """Name the object without showing it: it may be a Secret."""
+        key = "/".join(filter(None, (self.namespace, self.name)))
+        return f"<Request {self.uid}: {self.operation} {self.kind.kind} {key} by {self.user.name}>"
+
 
 @dataclass(frozen=True, slots=True)
 class Response:
@@ -108,7 +114,7 @@ def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
     Only a webhook in a MutatingWebhookConfiguration may change objects.
     """
     if not isinstance(changed, dict):
-        raise TypeError(f"changed: expected the whole object as a dict, got {changed!r}")
+        raise TypeError(f"changed: expected the whole object as a dict, got {brief_repr(changed)}")
     return Response(allowed=True, object=changed, warnings=warnings)
 
 

@@ -32,7 +32,9 @@ class Failure(click.ClickException):
 
     def show(self, file: object = None) -> None:
         """Print `error: ...` to stderr; `file` is ignored."""
-        click.echo(f"error: {' '.join(self.message.split())}", err=True)
+        from informers.redaction import redact
+
+        click.echo(f"error: {' '.join(redact(self.message).split())}", err=True)
 
 
 def log_level_option(command: F) -> F:
@@ -127,7 +129,11 @@ def print_yaml(documents: Iterable[object]) -> None:
 
 def set_up_logging(level: str, *, format: str = LOG_FORMAT, datefmt: str | None = None, as_json: bool = False) -> None:
     """Log to stderr, at `level` and above, in this format or as one JSON object per line."""
+    from informers.redaction import redact_record
+
     logging.basicConfig(level=level.upper(), format=format, datefmt=datefmt, stream=sys.stderr)
+    for handler in logging.getLogger().handlers:
+        handler.addFilter(redact_record)
     if as_json:
         from pythonjsonlogger.msgspec import MsgspecFormatter
 

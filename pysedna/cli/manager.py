@@ -47,7 +47,9 @@ def _lease(context: click.Context, option: click.Parameter, value: str) -> str:
 
 def _url(context: click.Context, option: click.Parameter, value: str | None) -> str | None:
     if value and not re.match(r"https?://[^/]", value):
-        raise click.BadParameter(f"{value!r} is not an http:// or https:// URL.")
+        from informers.redaction import redact_url
+
+        raise click.BadParameter(f"{redact_url(value)!r} is not an http:// or https:// URL.")
     return value
 
 

@@ -15,6 +15,7 @@ from typing import Any
 
 from informers import Object, YAMLError, yaml
 from informers.errors import ApiError, KindNotFoundError
+from informers.redaction import redact
 from informers.testing import FakeClient
 from pysedna.api import API_VERSION, KINDS, crds
 from pysedna.jobs import JobOptions
@@ -52,7 +53,7 @@ def problems(text: str) -> Iterator[Mistake]:
                 continue
             what = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}".strip()
             mistakes = {(document.line(*start, *_split(path, obj)), f"{path}: {said}") for path, said in _problems(obj)}
-            yield from (Mistake(line, f"{what}: {said}") for line, said in sorted(mistakes))
+            yield from (Mistake(line, f"{what}: {redact(said)}") for line, said in sorted(mistakes))
 
 
 def _objects(document: Any) -> list[tuple[yaml.FieldPath, Any]]:

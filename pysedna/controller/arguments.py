@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
+from informers.redaction import brief_repr
+
 KIND = 'a pair (api_version, kind) such as ("apps/v1", "Deployment")'
 
 
 def expect(valid: object, argument: str, expected: str, value: object) -> None:
     """Raise TypeError with the argument's name, the expected type and the value unless `valid` is true."""
     if not valid:
-        raise TypeError(f"{argument}: expected {expected}, got {value!r:.100}")
+        raise TypeError(f"{argument}: expected {expected}, got {brief_repr(value)}")
 
 
 def is_kind(value: object) -> bool:

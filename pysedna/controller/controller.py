@@ -18,6 +18,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from informers import Event, InformersError, InformerStopped, ObjectKey, Registration, SharedInformer, Timeout
+from informers.errors import describe_exception
+from informers.redaction import redact_record
 from pysedna.controller.arguments import expect
 from pysedna.controller.context import Context, Gate, RunLog
 from pysedna.controller.errors import Cancelled, NotLeading, TemporaryError, TerminalError
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
     from pysedna.controller.event_loop import EventLoop
 
 _log = logging.getLogger(__name__)
+_log.addFilter(redact_record)
 _CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last writes, and when it tries again
 _ABANDONED = Decision(Verdict.ABANDONED)
 _REQUESTS = 32  # requests of async reconciles that can be under way, besides one per worker
@@ -281,7 +284,7 @@ class Controller:
             return
         with self._lock:
             self._failures += 1
-            self._last_error = f"{type(error).__name__}: {error}"
+            self._last_error = describe_exception(error)
         expected = isinstance(error, InformersError | TemporaryError | TerminalError) or decision.overrun
         reference = "" if expected else self._tracebacks.reference(error)
         what = "failed and will not be retried" if decision.terminal else "failed and will be retried"

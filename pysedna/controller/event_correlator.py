@@ -16,6 +16,8 @@ from typing import Any
 
 from cachetools import LRUCache
 
+from informers.redaction import brief_repr
+
 MEMORY = 4096
 SIMILAR_LIMIT = 10
 SIMILAR_WINDOW = 600.0
@@ -142,7 +144,7 @@ def involved_object(obj: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
         "uid": metadata.get("uid"),
     }
     if not fields["name"] or not fields["kind"]:
-        raise ValueError(f"obj: expected an object with a kind and a metadata.name, got {obj!r:.100}")
+        raise ValueError(f"obj: expected an object with a kind and a metadata.name, got {brief_repr(obj)}")
     # No resourceVersion: otherwise the events of a changing object would never be grouped.
     return tuple(sorted((k, str(v)) for k, v in fields.items() if v))
 

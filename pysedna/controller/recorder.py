@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 from informers import ObjectKey
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
 from informers.objects.timestamps import rfc3339
+from informers.redaction import redact
 from pysedna.controller.arguments import expect
 from pysedna.controller.event_correlator import MESSAGE_LIMIT, Correlator, Occurrence, Write, involved_object
 from pysedna.controller.metrics import EventMetrics
@@ -50,12 +51,13 @@ class EventRecorder:
         """Record an event about `obj`: an `informers.Object`, or a dict with apiVersion, kind and metadata.
 
         Never blocks. `type` is "Normal" or "Warning", `reason` a CamelCase word for programs, `message` a sentence for
-        people. Raises ValueError for any other type, and for an object without kind or name.
+        people, from which credentials are removed (`informers.redaction`). Raises ValueError for any other type, and
+        for an object without kind or name.
         """
         expect(isinstance(obj, Mapping), "obj", "an informers.Object or a dict", obj)
         if type not in TYPES:
             raise ValueError(f"type must be {' or '.join(TYPES)}, not {type!r}")
-        self._submit(Occurrence(self.component, involved_object(obj), type, reason, message))
+        self._submit(Occurrence(self.component, involved_object(obj), type, reason, redact(message)))
 
 
 class EventBroadcaster:

@@ -13,10 +13,12 @@ import threading
 from collections.abc import Callable
 from typing import Protocol
 
+from informers.redaction import redact_record
 from pysedna.controller.errors import Cancelled, ManagerStopped
 from workqueue.clock import Deadline
 
 _log = logging.getLogger(__name__)
+_log.addFilter(redact_record)
 
 
 class Stage(enum.Enum):

@@ -11,10 +11,11 @@ import hmac
 import json
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from informers import Client
+from informers.redaction import redact
 from pysedna.edge.errors import Refused
 
 _NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
@@ -26,7 +27,7 @@ class Credentials:
     """What a client presents. `certificate` is None if TLS has not verified one (see `ssl.SSLSocket.getpeercert`)."""
 
     node: str
-    token: str = ""
+    token: str = field(default="", repr=False)
     certificate: Mapping[str, Any] | None = None
 
     @classmethod
@@ -105,7 +106,8 @@ class ServiceAccountTokens:
         )
         status = json.loads(answer).get("status") or {}
         if not status.get("authenticated"):
-            raise Refused(f"{credentials.node}: invalid token: {status.get('error') or 'not authenticated'}")
+            reason = redact(status.get("error") or "not authenticated", [credentials.token])
+            raise Refused(f"{credentials.node}: invalid token: {reason}")
         user = status.get("user") or {}
         if user.get("username") != f"system:serviceaccount:{self.account}":
             raise Refused(f"{credentials.node}: the token is for {user.get('username')!r}, not for {self.account}")

@@ -12,7 +12,7 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Any, NamedTuple
 
@@ -64,12 +64,12 @@ class EdgeObject:
     """
 
     key: Key
-    content: bytes
+    content: bytes = field(repr=False)
     identity: str = ""
     secret: bool = False
     needs: Memory = Memory.UNKNOWN
-    rehearsal: bytes | None = None
-    parting: bytes | None = None
+    rehearsal: bytes | None = field(default=None, repr=False)
+    parting: bytes | None = field(default=None, repr=False)
 
 
 def edge_object(obj: Object) -> EdgeObject:

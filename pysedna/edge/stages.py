@@ -12,6 +12,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeAlias
 
+from informers.redaction import redact
+
 Condition: TypeAlias = Mapping[str, Any]
 
 TRAIN, EVAL, DEPLOY = "Train", "Eval", "Deploy"
@@ -61,7 +63,7 @@ def put(
 ) -> list[Condition]:
     """Return the conditions with a new last one. `now`: the time as RFC 3339."""
     times = {"lastHeartbeatTime": now, "lastTransitionTime": now}
-    new = {"type": type, "status": "True", "stage": stage, **times, "reason": reason, "message": message}
+    new = {"type": type, "status": "True", "stage": stage, **times, "reason": reason, "message": redact(message)}
     if data:
         new["data"] = json.dumps(data, sort_keys=True)
     kept = [one for one in conditions if state([one]) != (stage, type)]

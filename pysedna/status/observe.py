@@ -6,7 +6,6 @@ more than `LIMIT` characters.
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
@@ -15,6 +14,7 @@ from msgspec.structs import replace
 
 from informers import Object
 from informers.objects.timestamps import unix_time
+from informers.redaction import redact
 from pysedna.edge import stages
 from pysedna.jobs.children import labels
 from pysedna.jobs.children.pod_state import PodState, failure, pod_state, pod_trouble, restarts
@@ -43,8 +43,6 @@ _STATES: Mapping[PodState, WorkerState] = {
     PodState.SUCCEEDED: "succeeded",
     PodState.FAILED: "failed",
 }
-_CREDENTIALS = re.compile(r"(?<=://)[^\s\"']*@")
-_QUERY = re.compile(r"(://[^\s\"'?]*)\?[^\s\"']*")  # where presigned URLs have their signature
 
 Warnings = Mapping[str, tuple[str, str]]
 """Reason and message of the latest warning about each pod, by its uid."""
@@ -52,7 +50,7 @@ Warnings = Mapping[str, tuple[str, str]]
 
 def clean(message: object) -> str:
     """A message without the credentials that URLs in it may contain, and not too long."""
-    text = _QUERY.sub(r"\1", _CREDENTIALS.sub("", str(message or "")))
+    text = redact(str(message or ""))
     return text if len(text) <= LIMIT else text[: LIMIT - 3] + "..."
 
 

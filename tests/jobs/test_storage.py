@@ -143,7 +143,7 @@ def test_an_index_file_on_the_node_is_read_by_the_init_container_only() -> None:
         ("s3://bucket/../../etc/x", r"'\.\.'"),
         ("s3:///x", "no bucket"),
         ("https:///x", "no host"),
-        ("http://[bad", "Invalid IPv6 URL"),
+        ("http://[bad", "has an invalid host"),
     ],
 )
 def test_a_url_that_cannot_work_is_a_problem_that_names_it(url: str, says: str) -> None:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from informers import Object
+from informers.redaction import redact_url
 from pysedna.api import Dataset, Model
 from pysedna.api.errors import InvalidResource
 from pysedna.jobs.children import problems
@@ -110,7 +111,7 @@ def _source(one: Input, found: Found) -> Source | Problem:
     if not secret or not needs_credential(url, indirect=source.indirect):
         return source
     if secret not in found.secrets:
-        return Problem(problems.SECRET_NOT_FOUND, f'Secret "{secret}" with the keys for {url} not found')
+        return Problem(problems.SECRET_NOT_FOUND, f'Secret "{secret}" with the keys for {redact_url(url)} not found')
     opened = credential(secret, found.secrets[secret])
     if isinstance(opened, Problem):
         return opened

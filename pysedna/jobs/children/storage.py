@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import SplitResult, urlsplit
 
+from informers.redaction import redact_url
 from pysedna.jobs.children.environment import Variable, secret_variable, variables
 from pysedna.jobs.children.problems import CREDENTIAL_CLASH, INVALID_URL, SECRET_INVALID, Problem
 
@@ -94,7 +95,7 @@ def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Prob
     if "://" in endpoint:
         return Problem(
             SECRET_INVALID,
-            f"annotation {ENDPOINT_ANNOTATION} of Secret {secret}: expected HOST[:PORT], got {endpoint!r}; "
+            f"annotation {ENDPOINT_ANNOTATION} of Secret {secret}: expected HOST[:PORT], got {redact_url(endpoint)!r}; "
             f'for http, set {HTTPS_ANNOTATION} to "0"',
         )
     scheme = "http" if annotations.get(HTTPS_ANNOTATION) == "0" else "https"
@@ -164,8 +165,8 @@ def _initializer(
 def _place(source: Source) -> _Place | Problem:
     try:
         url = urlsplit(source.url)
-    except ValueError as error:
-        return _invalid(source, str(error))
+    except ValueError:  # its message may quote the password
+        return _invalid(source, "has an invalid host, or special characters that are not percent-encoded")
     if ".." in url.path.split("/"):
         return _invalid(source, "must not contain '..'")
     if not url.scheme:
@@ -198,7 +199,8 @@ def _host_place(source: Source) -> _Place | Problem:
 
 
 def _download_path(url: SplitResult) -> str:
-    return posixpath.normpath(f"{DOWNLOADS}/{url.netloc}{url.path}")
+    host = url.netloc.rpartition("@")[2]  # workers log this path
+    return posixpath.normpath(f"{DOWNLOADS}/{host}{url.path}")
 
 
 def _folder(path: str) -> str:
@@ -210,7 +212,7 @@ def _mark(source: Source) -> str:
 
 
 def _invalid(source: Source, why: str) -> Problem:
-    return Problem(INVALID_URL, f"{source.variable}: invalid URL {source.url!r}: {why}")
+    return Problem(INVALID_URL, f"{source.variable}: invalid URL {redact_url(source.url)!r}: {why}")
 
 
 def _credentials(sources: Iterable[Source]) -> list[Variable] | Problem:

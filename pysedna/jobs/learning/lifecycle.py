@@ -43,7 +43,7 @@ from pysedna.jobs.learning.rounds import Facts, seconds_left, step
 from pysedna.jobs.learning.workers import INFERENCE
 from pysedna.jobs.reconcile.actions import Action, Patch
 from pysedna.jobs.reconcile.attempts import FIRST_DELAY
-from pysedna.jobs.reconcile.conditions import Note, Said, shortened
+from pysedna.jobs.reconcile.conditions import Note, Said, status_message
 from pysedna.jobs.reconcile.diff import deletions, names_taken, pod_actions
 from pysedna.jobs.reconcile.lifecycle import Plan
 from pysedna.jobs.reconcile.observed import Observed, old_workers
@@ -252,5 +252,5 @@ def explained(conditions: Sequence[Condition], problem: Problem | None) -> list[
         return list(conditions)
     changed = {name: value for name, value in last.items() if name not in ("reason", "message")}
     if problem is not None:
-        changed |= {"reason": problem.reason, "message": shortened(problem.message)}
+        changed |= {"reason": problem.reason, "message": status_message(problem.message)}
     return [*before, changed]

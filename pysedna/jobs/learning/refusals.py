@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeAlias
 
+from informers.redaction import redact_url
 from pysedna.api import IncrementalLearningJobSpec, LifelongLearningJobSpec
 from pysedna.edge import stages
 from pysedna.edge.stages import models_of, state
@@ -24,7 +25,8 @@ def check(job: Job[Any]) -> Problem | None:
     spec: LearningSpec = job.spec
     output = spec.output_dir
     if not re.match(r"/+[^/]|s3://[^/]", output):
-        return _invalid("outputDir", f"must be a directory of the node, such as /output, or an s3 URL, got {output!r}")
+        expected = "a directory of the node, such as /output, or an s3 URL"
+        return _invalid("outputDir", f"must be {expected}, got {redact_url(output)!r}")
     if output.startswith("s3:") and not spec.credential_name:
         return _invalid("credentialName", f"must name the Secret with the keys for {output}")
     return None

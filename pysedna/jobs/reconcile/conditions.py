@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from informers.redaction import redact
 from pysedna import controller
 from pysedna.jobs.children.problems import Problem
 
@@ -63,7 +64,7 @@ def set_condition(
     observed_generation: int | None = None,
 ) -> list[Condition]:
     """The conditions with one of them set; older ones of the same type are removed. Long messages are shortened."""
-    message = shortened(message)
+    message = status_message(message)
     old = find(conditions, type)
     kept = [condition for condition in conditions if condition is old or condition.get("type") != type]
     result: list[Condition] = []
@@ -88,7 +89,7 @@ def clear(conditions: Sequence[Condition], type: str, *, now: str) -> list[Condi
 
 def warn(conditions: Sequence[Condition], type: str, *, reason: str, message: str, now: str) -> Said:
     """Set a condition that reports a problem, with an event unless it said the same before."""
-    message = shortened(message)
+    message = status_message(message)
     old = find(conditions, type) or {}
     known = (old.get("status"), old.get("reason"), old.get("message")) == ("True", reason, message)
     changed = set_condition(conditions, type, True, now=now, reason=reason, message=message)
@@ -102,8 +103,12 @@ def pending(conditions: Sequence[Condition], problem: Problem | None, *, now: st
     return warn(conditions, PENDING, reason=problem.reason, message=problem.message, now=now)
 
 
-def shortened(message: str) -> str:
-    """A server may quote a whole spec for each of many workers. A status of that size would be refused."""
+def status_message(message: str) -> str:
+    """Return a message that is fit for a status: without credentials, and of limited length.
+
+    A server may quote a whole spec for each of many workers. A status of that size would be refused.
+    """
+    message = redact(message)
     return message if len(message) <= MESSAGE_LIMIT else message[: MESSAGE_LIMIT - 3] + "..."
 
 

@@ -15,7 +15,7 @@ from informers import NotFoundError, Object
 from informers.errors import ConflictError
 from pysedna.controller import BoundResource, EventRecorder
 from pysedna.jobs.children.problems import Problem
-from pysedna.jobs.reconcile.conditions import Condition, Note, shortened
+from pysedna.jobs.reconcile.conditions import Condition, Note, status_message
 
 TRIES = 5
 
@@ -37,7 +37,7 @@ def why(problem: Problem | None) -> dict[str, Any]:
     """The fields that say why a job does not run; they are removed when it does."""
     if problem is None:
         return {"reason": None, "message": None}
-    return {"reason": problem.reason, "message": shortened(problem.message)}
+    return {"reason": problem.reason, "message": status_message(problem.message)}
 
 
 def patch_of(change: StatusChange, status: Mapping[str, Any], resource_version: str) -> dict[str, Any] | None:

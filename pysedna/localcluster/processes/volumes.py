@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from pysedna.localcluster.processes.environment import Json, Read, data_of, expanded, field_of
@@ -23,7 +23,7 @@ class Volume:
     """
 
     path: Path
-    files: Mapping[str, tuple[bytes, int]] | None = None
+    files: Mapping[str, tuple[bytes, int]] | None = field(default=None, repr=False)
     host_path: tuple[str, str] | None = None
 
 
