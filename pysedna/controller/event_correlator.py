@@ -2,8 +2,8 @@
 
 It follows client-go's correlator: an identical event increments the count of the existing one; from the tenth different
 message of a group within ten minutes on, they become one event "(combined from similar events)"; and one source may
-write a burst of 25 events per object, then one every five minutes. All state is in LRU maps of 4096 entries, so memory
-is bounded. Time (`now` in monotonic seconds, and the timestamps) is an argument.
+write a burst of 25 events per object and type, then one every five minutes. All state is in LRU maps of 4096 entries,
+so memory is bounded. Time (`now` in monotonic seconds, and the timestamps) is an argument.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ class Correlator:
         self._buckets: LRUCache[tuple[object, ...], _Bucket] = LRUCache(memory)
 
     def correlate(self, what: Occurrence, *, now: float, stamp: str, suffix: str) -> Write | None:
-        """Return what to write for `what`, or None if its source is rate limited for this object.
+        """Return what to write for `what`, or None if its source is rate limited for this object and type.
 
         `stamp` is the current time in the API's format; `suffix` makes the name of a new event unique.
         """
@@ -117,7 +117,7 @@ class Correlator:
         return COMBINED + what.message, group_key
 
     def _admit(self, what: Occurrence, now: float) -> bool:
-        key = (what.component, what.involved)
+        key = (what.component, what.involved, what.type)
         bucket = self._buckets.get(key)
         if bucket is None:
             bucket = _Bucket(SPAM_BURST, now)

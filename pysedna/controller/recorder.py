@@ -61,7 +61,7 @@ class EventRecorder:
 
 
 class EventBroadcaster:
-    """Writes the events that recorders submit. Call `start` and `stop` only once."""
+    """Writes the events that recorders submit, and queues up to `size` per type. Call `start` and `stop` only once."""
 
     def __init__(
         self,
@@ -73,7 +73,8 @@ class EventBroadcaster:
     ) -> None:
         self._events = client.resource("v1", "Event")
         self._metrics = metrics
-        self._queue: queue.Queue[Occurrence | None] = queue.Queue(size)
+        self._queue: queue.Queue[Occurrence | None] = queue.Queue()
+        self._slots = {type: threading.Semaphore(size) for type in TYPES}  # Normal events cannot crowd out warnings
         self._correlator = Correlator()
         self._rng = rng if rng is not None else random.Random()
         self._stopping = threading.Event()
@@ -99,9 +100,9 @@ class EventBroadcaster:
             return
         if self._queue.empty():
             self._dropping = False
-        try:
-            self._queue.put_nowait(what)
-        except queue.Full:
+        if self._slots[what.type].acquire(blocking=False):
+            self._queue.put(what)
+        else:
             self._drop(what, "the queue is full")
 
     def recent(self) -> list[tuple[float, Occurrence]]:
@@ -116,10 +117,7 @@ class EventBroadcaster:
         """Write the queued events for up to `timeout` seconds, then stop. False if some were not written."""
         self._flush_until = time.monotonic() + timeout
         self._stopping.set()
-        try:
-            self._queue.put_nowait(None)  # wakes the thread, which is already awake if the queue is full
-        except queue.Full:
-            _log.debug("the event queue was full at shutdown")
+        self._queue.put(None)  # wakes the thread
         if self._thread.ident is not None:
             self._thread.join(timeout + 0.5)
         return self._queue.empty() and not self._thread.is_alive()
@@ -131,6 +129,7 @@ class EventBroadcaster:
             what = self._queue.get()
             if what is None:
                 continue
+            self._slots[what.type].release()
             try:
                 self._handle(what)
             except Exception:  # noqa: BLE001 - one bad event must not end all later ones

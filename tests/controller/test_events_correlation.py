@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from pysedna.controller.event_correlator import COMBINED, Correlator, Occurrence, Write, event_name, involved_object
@@ -114,6 +116,12 @@ def test_a_source_may_say_25_things_at_once_about_an_object_then_one_each_five_m
     assert record(occurrence(), now=299) is None
     assert record(occurrence(), now=301) is not None
     assert record(occurrence(), now=302) is None
+
+
+def test_normal_events_do_not_use_up_the_budget_of_warnings() -> None:
+    record = Recorded()
+    for type in ("Normal", "Warning"):
+        assert sum(record(replace(occurrence(), type=type)) is not None for _ in range(30)) == 25
 
 
 def test_another_source_or_object_is_not_held_back() -> None:

@@ -101,7 +101,7 @@ def test_an_event_that_is_gone_is_written_afresh(
     eventually(lambda: events(cluster, namespace) == [("Normal", "Seen", "x", 2)])
 
 
-def test_a_full_queue_drops_events_without_blocking_and_warns_once(
+def test_a_full_queue_drops_events_of_that_type_without_blocking_and_warns_once(
     subject: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     registry = CollectorRegistry()
@@ -110,6 +110,7 @@ def test_a_full_queue_drops_events_without_blocking_and_warns_once(
         recorder = EventRecorder("tester", broadcaster.submit)
         for number in range(10):
             recorder.event(subject, "Normal", "Flood", str(number))
+        recorder.event(subject, "Warning", "DiskFull", "is not dropped")
     assert registry.get_sample_value("pysedna_events_total", {"result": "dropped"}) == 7
     warnings = [record.getMessage() for record in caplog.records if record.levelname == "WARNING"]
     assert len(warnings) == 1
