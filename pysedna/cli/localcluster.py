@@ -2,7 +2,6 @@
 
 import os
 import shlex
-import shutil
 import signal
 import sys
 from pathlib import Path
@@ -144,7 +143,9 @@ def _commands(images: tuple[str, ...]) -> dict[str, list[str]]:
 
 
 def _copy(kubeconfig: str, target: Path) -> None:
+    from informers.private_files import write_private
+
     try:
-        shutil.copyfile(kubeconfig, target)
+        write_private(target, Path(kubeconfig).read_text())
     except OSError as error:
         raise Failure(f"cannot write --kubeconfig-out {target}: {error.strerror}") from error

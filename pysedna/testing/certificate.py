@@ -6,6 +6,8 @@ import ipaddress
 import subprocess
 from pathlib import Path
 
+from informers.private_files import trusted_path, write_private
+
 __all__ = ["self_signed"]
 
 
@@ -15,7 +17,7 @@ def self_signed(folder: Path, *hosts: str) -> tuple[Path, Path]:
     Needs the program `openssl`. Clients can trust the certificate itself.
     """
     names = ",".join(f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in hosts)
-    certificate, key = folder / "tls.crt", folder / "tls.key"
+    certificate, key = trusted_path(folder / "tls.crt"), write_private(folder / "tls.key", "")
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
     files = ["-keyout", str(key), "-out", str(certificate)]
     subject = ["-subj", "/CN=test", "-addext", f"subjectAltName={names}"]

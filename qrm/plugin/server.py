@@ -150,12 +150,13 @@ class PluginServer:
     def _listen(self) -> grpc.Server:
         if len(bytes(self.socket)) > _LONGEST_PATH:
             raise QrmError(f"the path of a socket can have at most {_LONGEST_PATH} bytes")
-        self.socket.parent.mkdir(parents=True, exist_ok=True)
+        self.socket.parent.mkdir(0o755, parents=True, exist_ok=True)
         self.socket.unlink(missing_ok=True)  # left by a process that was killed
         pool = ThreadPoolExecutor(_THREADS, thread_name_prefix="plugin")
         server = grpc.server(pool, self._handlers, maximum_concurrent_rpcs=_MOST_CALLS)
         self._server = server, pool
         server.add_insecure_port(f"unix:{self.socket}")
+        self.socket.chmod(0o600)  # callers are not authenticated
         return server
 
     def _close(self) -> None:

@@ -12,6 +12,7 @@ from typing import IO
 
 import msgspec
 
+from informers.private_files import make_trusted_folder, trusted_path
 from qrm.errors import QrmError
 from qrm.plugin.memory import Allocation, Pods
 
@@ -38,10 +39,11 @@ class StateFile:
         A damaged file is renamed to `*.damaged`, and the state begins empty.
 
         :raises QrmError: another process uses the file
-        :raises OSError: the file cannot be read
+        :raises OSError: the file cannot be read, or another user could have written it
         """
-        self.path.parent.mkdir(parents=True, exist_ok=True)
-        lock = self.path.with_name(f"{self.path.name}.lock").open("wb")
+        make_trusted_folder(self.path.parent)
+        trusted_path(self.path)
+        lock = _create(self.path.with_name(f"{self.path.name}.lock"))
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -75,7 +77,7 @@ class StateFile:
             raise OSError(errno.EBADF, "the state file is closed", str(self.path))
         document = msgspec.json.encode(pods)
         unfinished = self.path.with_name(f"{self.path.name}.unfinished")
-        with unfinished.open("wb") as file:
+        with _create(unfinished) as file:
             file.write(_checksum(document) + b"\n" + document)
             file.flush()
             os.fsync(file.fileno())
@@ -91,6 +93,10 @@ class StateFile:
         if self._lock is not None:
             self._lock.close()
             self._lock = None
+
+
+def _create(path: Path) -> IO[bytes]:
+    return open(path, "wb", opener=lambda name, flags: os.open(name, flags | os.O_NOFOLLOW, 0o600))
 
 
 def _checksum(document: bytes) -> bytes:

@@ -16,8 +16,9 @@ from typing import Any
 import pytest
 
 from informers import Client, ObjectKey
+from informers.private_files import write_private
 from pysedna.testing import ControlPlane
-from pysedna.testing.control_plane.credentials import for_user, write_private
+from pysedna.testing.control_plane.credentials import for_user
 from qrm import Pod, QrmError
 from qrm.demo.sandbox import MIB, Sandbox
 

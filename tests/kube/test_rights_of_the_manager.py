@@ -18,6 +18,7 @@ import pytest
 
 from informers import Client, NotFoundError, Object, ObjectKey, yaml
 from informers.errors import ForbiddenError
+from informers.private_files import write_private
 from pysedna.api import KINDS, crds
 from pysedna.controller import Manager, owner_reference
 from pysedna.demo import story as demo
@@ -28,7 +29,7 @@ from pysedna.demo.run import WATCHED
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.status.manager_view import ManagerView
 from pysedna.testing import BinariesMissingError, ControlPlane
-from pysedna.testing.control_plane.credentials import for_user, write_private
+from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.ports import free_ports
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]

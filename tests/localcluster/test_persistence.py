@@ -204,7 +204,7 @@ def test_a_directory_is_refused(tmp_path: Path) -> None:
 
 
 def test_a_missing_folder_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(StateFileError, match="unable to open"):
+    with pytest.raises(StateFileError, match="No such file or directory"):
         StateFile(tmp_path / "nowhere" / "state")
 
 

@@ -2,15 +2,19 @@
 
 It uses a write-ahead log, so a killed process loses no acknowledged write. An existing file is first opened read-only.
 If it is damaged, belongs to another program or has another layout, it is refused and not changed.
+
+The file contains Secrets, and pods that process nodes would run. So it is private, and is refused if another user
+could have written it.
 """
 
 import sqlite3
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 
 import msgspec
 
+from informers.private_files import trusted_path
 from informers.store import Event, Json
 from pysedna.localcluster.errors import StateFileError
 
@@ -29,14 +33,28 @@ class StateFile:
     def __init__(self, path: str | Path, *, first_version: int = 1) -> None:
         self._path = Path(path).absolute()
         self.path = str(self._path)
-        fresh = not self._path.exists() or self._path.stat().st_size == 0
-        if not fresh:
-            self._inspect()
+        try:
+            self._path = trusted_path(self._path)
+            with suppress(FileExistsError):
+                self._path.touch(0o600, exist_ok=False)  # SQLite gives its other files the same mode
+            files = self._trusted_files()
+            fresh = self._path.is_file() and self._path.stat().st_size == 0
+            if not fresh:
+                self._inspect()
+            for file in filter(Path.exists, files):
+                file.chmod(0o600)
+        except OSError as error:
+            raise StateFileError(self.path, f"cannot be used: {error.strerror}") from error
         try:
             self._database = sqlite3.connect(self._path, isolation_level=None, check_same_thread=False, timeout=0)
             self._open(first_version if fresh else None)
         except sqlite3.Error as error:
             raise self._refused(error) from error
+        try:
+            self._trusted_files()  # in a folder such as /tmp, another user may have created the log meanwhile
+        except OSError as error:
+            self.close()
+            raise StateFileError(self.path, f"cannot be used: {error.strerror}") from error
         self.version = self._database.execute("SELECT version FROM state").fetchone()[0]
         """The newest resource version in the file when it was opened."""
 
@@ -64,6 +82,10 @@ class StateFile:
 
     def close(self) -> None:
         self._database.close()
+
+    def _trusted_files(self) -> list[Path]:
+        """Return the paths of the database and of the files that SQLite reads with it. Raises PermissionError."""
+        return [trusted_path(f"{self._path}{suffix}") for suffix in ("", "-wal", "-shm", "-journal")]
 
     def _open(self, first_version: int | None) -> None:
         # Exclusive, so that a second server on the same file fails with "database is locked".

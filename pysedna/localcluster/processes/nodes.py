@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from informers import ObjectKey
+from informers.private_files import make_trusted_folder
 from informers.store.builtin.addresses import NODES, loopback_address
 from pysedna.controller import Manager
 from pysedna.localcluster.errors import FolderError
@@ -89,12 +90,11 @@ def private_folder(path: str | Path | None) -> Path:
     """Create a folder that only its owner can use, by default a temporary one. Raises FolderError."""
     if path is None:
         return Path(tempfile.mkdtemp(prefix="pysedna-nodes-"))
-    folder = Path(path).absolute()
     try:
-        make_folder(folder)
+        folder = make_trusted_folder(path)
         status = folder.stat()
     except OSError as error:
-        raise FolderError(f"cannot create the folder {folder}: {error.strerror}") from error
+        raise FolderError(f"cannot use the folder {path}: {error.strerror}") from error
     if status.st_uid != os.getuid():
         raise FolderError(f"the folder {folder} belongs to user {status.st_uid}, and not to {os.getuid()}")
     if status.st_mode & 0o077:

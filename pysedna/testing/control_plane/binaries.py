@@ -11,6 +11,7 @@ import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from informers.private_files import trusted_path
 from pysedna.testing.control_plane.settings import ASSETS, PROGRAMS, Settings, variable
 from pysedna.testing.errors import BinariesMissingError
 
@@ -24,7 +25,7 @@ def cache_folder(settings: Settings) -> Path:
 
 
 def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Mapping[str, Path]:
-    """The path of each program. Raises BinariesMissingError."""
+    """The path of each program. Raises BinariesMissingError, and PermissionError for a cache of another user."""
     found: dict[str, Path] = {}
     missing: list[str] = []
     for name in programs:
@@ -45,8 +46,10 @@ def _find(name: str, settings: Settings) -> Path | None:
         if not is_program(path):
             raise BinariesMissingError(f"{variable(name)}={path}: not an executable file")
         return path
-    folders = [*([settings.assets] if settings.assets else []), cache_folder(settings)]
-    return next((folder / name for folder in folders if is_program(folder / name)), None)
+    if settings.assets and is_program(settings.assets / name):
+        return settings.assets / name
+    cached = cache_folder(settings) / name
+    return trusted_path(cached) if is_program(cached) else None
 
 
 def is_program(path: Path) -> bool:

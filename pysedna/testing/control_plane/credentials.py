@@ -18,15 +18,6 @@ _P256 = bytes.fromhex("a00a06082a8648ce3d030107")
 _P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 
 
-def write_private(path: Path, text: str) -> Path:
-    """Write a file atomically, readable by its owner only."""
-    unfinished = path.with_name(f".{path.name}.unfinished")
-    with open(unfinished, "w", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
-        file.write(text)
-    unfinished.replace(path)
-    return path
-
-
 def signing_key() -> str:
     """Generate a P-256 key in PEM format, with which the API server signs service account tokens."""
     scalar = (secrets.randbelow(_P256_ORDER - 1) + 1).to_bytes(32, "big")

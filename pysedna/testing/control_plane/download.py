@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from informers.private_files import make_trusted_folder
 from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_folder, is_program
 from pysedna.testing.control_plane.settings import ASSETS, Settings
 from pysedna.testing.errors import InstallError
@@ -98,12 +99,12 @@ def _staging_folder(cache: Path) -> Iterator[Path]:
     """Lock the cache, and yield a temporary folder in it. The kernel releases the lock if the process dies."""
     import fcntl
 
-    cache.mkdir(parents=True, exist_ok=True)
+    make_trusted_folder(cache)  # its programs will run as this user
     staging = cache / "staging"
     with (cache / "lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         shutil.rmtree(staging, ignore_errors=True)  # left by a process that was killed
-        (staging / "bin").mkdir(parents=True)
+        make_trusted_folder(staging / "bin")
         try:
             yield staging
         finally:
@@ -124,7 +125,7 @@ async def _install(channel: str, staging: Path, progress: Progress) -> None:
         _verify(archive, record.sha256 or b"")
         extract(archive, staging / package.name)
         for program in package.programs:
-            (staging / package.name / "bin" / program).rename(staging / "bin" / program)
+            (staging / package.name / "bin" / program).rename(staging / "bin" / program).chmod(0o755)
         shutil.rmtree(staging / package.name)
 
 

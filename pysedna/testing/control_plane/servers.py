@@ -10,8 +10,9 @@ import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from informers.private_files import write_private
 from pysedna.testing.control_plane import etcd
-from pysedna.testing.control_plane.credentials import admin_token_file, kubeconfig, signing_key, write_private
+from pysedna.testing.control_plane.credentials import admin_token_file, kubeconfig, signing_key
 from pysedna.testing.control_plane.fetch import fetch
 from pysedna.testing.control_plane.ports import free_ports
 from pysedna.testing.control_plane.process import Server

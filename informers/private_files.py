@@ -1,0 +1,93 @@
+"""Files that other users of the machine can neither read nor replace: state, keys and kubeconfigs. POSIX only.
+
+The rule is that of OpenSSH's `StrictModes`: a file is only as safe as the folders and links that lead to it. Once they
+are checked, no other user can change them, so the path may be opened later, or by another program.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import tempfile
+from pathlib import Path
+
+__all__ = ["make_trusted_folder", "trusted_path", "write_private"]
+
+_MAX_LINKS = 40  # as in Linux
+
+
+def trusted_path(path: str | Path) -> Path:
+    """Resolve a path that only this user and root can change.
+
+    The path need not exist. In a folder such as /tmp, another user may then create it: check again after creating it.
+
+    :raises PermissionError: the file, or a folder or link on the way, belongs to or is writable by another user
+    """
+    resolved, remaining, links = Path("/"), list(Path(path).absolute().parts[1:]), 0
+    while remaining:
+        entry = Path(os.path.normpath(resolved / remaining.pop(0)))
+        try:
+            status = entry.lstat()
+        except FileNotFoundError:
+            resolved = entry
+            continue
+        _check(entry, status, is_parent=bool(remaining))
+        if not stat.S_ISLNK(status.st_mode):
+            resolved = entry
+        elif (links := links + 1) <= _MAX_LINKS:
+            remaining[:0] = entry.readlink().parts
+        else:
+            raise OSError(errno.ELOOP, os.strerror(errno.ELOOP), str(path))
+    return resolved
+
+
+def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
+    user = os.geteuid()
+    if status.st_uid not in (user, 0, os.stat("/").st_uid):  # in a user namespace, root appears under another number
+        raise PermissionError(errno.EACCES, f"{path} belongs to user {status.st_uid}, and not to {user}")
+    if stat.S_ISLNK(status.st_mode) or (is_parent and status.st_mode & stat.S_ISVTX):
+        return  # in a sticky folder, others cannot replace our entries
+    if status.st_mode & stat.S_IWOTH or (status.st_mode & stat.S_IWGRP and not _is_private_group(status.st_gid)):
+        raise PermissionError(errno.EACCES, f"other users can write to {path}: chmod go-w it, or use another path")
+
+
+def _is_private_group(group: int) -> bool:
+    """Whether this is root's group, or the one named after this user. Systems with such groups use the umask 002."""
+    import grp
+    import pwd
+
+    try:
+        return group == 0 or grp.getgrgid(group).gr_name == pwd.getpwuid(os.geteuid()).pw_name
+    except KeyError:  # users of containers often have no name
+        return group == os.getegid()
+
+
+def make_trusted_folder(path: str | Path) -> Path:
+    """Create a folder and its parents with mode 0700, unless they exist. Return its resolved path.
+
+    :raises OSError: it cannot be created, or is not a `trusted_path`
+    """
+    folder = trusted_path(path)
+    for part in [*reversed(folder.parents), folder]:
+        part.mkdir(mode=0o700, exist_ok=True)
+    return trusted_path(folder)
+
+
+def write_private(path: str | Path, content: str) -> Path:
+    """Create or replace a file atomically, with mode 0600. Return its resolved path.
+
+    :raises OSError: it cannot be written, or is not a `trusted_path`
+    """
+    target = trusted_path(path)
+    if target.exists() and not target.is_file():
+        raise OSError(errno.EINVAL, f"{target} is not a regular file")
+    descriptor, unfinished = tempfile.mkstemp(prefix=f".{target.name}.", dir=target.parent)
+    try:
+        with open(descriptor, "w", encoding="utf-8") as file:
+            file.write(content)
+        os.replace(unfinished, target)
+    except BaseException:
+        Path(unfinished).unlink(missing_ok=True)
+        raise
+    return target
