@@ -84,6 +84,8 @@ class Failure:
 
 _TOO_LARGE_CAUSE = "ResourceVersionTooLarge"
 _TOO_LARGE_PHRASE = "Too large resource version"
+# An API server whose etcd is older than 3.4.31 or 3.5.13 accepts a streamed list, and then sends this as a 500.
+_OLD_ETCD_PHRASE = "RequestWatchProgress is disabled"
 
 
 def classify(error: BaseException) -> Failure:
@@ -136,6 +138,8 @@ _BY_STATUS = {
 def _api_kind(error: ApiError) -> FailureKind:
     if _is_too_large(error):
         return FailureKind.TOO_LARGE
+    if _OLD_ETCD_PHRASE in error.message:
+        return FailureKind.UNSUPPORTED
     return _BY_REASON.get(error.reason) or _BY_STATUS.get(error.status, FailureKind.OTHER)
 
 

@@ -394,9 +394,10 @@ class ReflectorCore:
 
     def _initial_failed(self, now: float, failure: Failure, requested: RequestWatch, established: bool) -> None:
         kind = failure.kind
-        if kind is FailureKind.UNSUPPORTED and not established:
+        if kind is FailureKind.UNSUPPORTED:
+            # Many healthy servers cannot stream lists, so this does not count as a failure.
             self.watch_list = False
-            self._list_instead(failure)
+            self._list_instead(self.failure)
         elif kind in (FailureKind.EXPIRED, FailureKind.TOO_LARGE) and requested.resource_version != _CONSISTENT:
             self._unavailable = True
             self._pause_for(now, failure, failure.retry_after or 0.0)

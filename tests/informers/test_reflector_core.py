@@ -234,11 +234,22 @@ def test_the_streamed_list_is_complete_at_the_annotated_bookmark_and_the_stream_
     assert core.next(10) == RequestWatch("61", 300, False, None)
 
 
-@pytest.mark.parametrize("error", [InvalidError("sendInitialEvents is forbidden"), BadRequestError("unknown")], ids=str)
-def test_a_server_without_watch_list_is_listed_at_once_and_for_ever(error):
+@pytest.mark.parametrize(
+    ("error", "in_stream"),
+    [
+        (InvalidError("sendInitialEvents is forbidden"), False),
+        (BadRequestError("unknown"), False),
+        (InternalError("the required storage feature RequestWatchProgress is disabled"), True),
+    ],
+    ids=str,
+)
+def test_a_server_without_watch_list_is_listed_at_once_and_for_ever_without_a_failure(error, in_stream):
     core = protocol()
     core.next(0)
+    if in_stream:
+        core.opened(0)
     core.failed(0, error)
+    assert core.failure is None
     assert isinstance(core.next(0), RequestList)
     core.page(0, "1", None)
     core.next(0)
