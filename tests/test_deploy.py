@@ -36,6 +36,8 @@ USER = 65532  # as in the Dockerfile
 
 def render(folder: Path) -> list[dict[str, Any]]:
     """The objects of a kustomization, without the definitions of kinds."""
+    if shutil.which("kubectl") is None:
+        pytest.skip("no kubectl on the PATH")
     done = subprocess.run(["kubectl", "kustomize", str(folder)], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     documents = done.stdout.split("\n---\n")

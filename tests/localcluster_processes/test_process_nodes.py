@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 import time
@@ -119,6 +120,7 @@ def test_a_container_without_a_command_says_why_it_does_not_run(pods: Any) -> No
     assert "nginx cannot say what to run: give the container a command" in waiting["message"]
 
 
+@pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")
 def test_kubectl_reads_logs_and_runs_commands(pods: Any) -> None:
     volume = {"name": "x", "downwardAPI": {"items": [{"path": "name", "fieldRef": {"fieldPath": "metadata.name"}}]}}
     mount = {"volumeMounts": [{"name": "x", "mountPath": "/x"}]}
