@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -14,6 +15,7 @@ ROOT = Path(__file__).parents[2]
 
 
 @pytest.mark.slow
+@pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")
 def test_a_reader_can_train_a_model_and_use_it(tmp_path: Path) -> None:
     text = (ROOT / "docs/federated-learning.md").read_text()
     blocks = [re.sub(r"^\. venv.*\n", "", block, flags=re.M) for block in re.findall(r"```\n(.*?)```", text, re.DOTALL)]

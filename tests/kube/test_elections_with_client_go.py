@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import secrets
+import shutil
 import subprocess
 import threading
 from collections.abc import Callable, Iterator
@@ -109,6 +110,8 @@ class Election:
 
     def kubectl(self, *arguments: str) -> None:
         """Run kubectl in the namespace of the Lease."""
+        if shutil.which("kubectl") is None:
+            pytest.skip("no kubectl on the PATH")
         command = ["kubectl", "--kubeconfig", self._plane.kubeconfig, "--namespace", self.key.namespace, *arguments]
         subprocess.run(command, check=True, capture_output=True, timeout=PATIENCE)
 

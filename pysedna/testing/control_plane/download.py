@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import re
 import shutil
 import time
 from collections.abc import Callable, Iterator
@@ -138,8 +139,8 @@ async def _find_builds(channel: str, index_cache: Path) -> list[RepoDataRecord]:
     try:
         async with asyncio.timeout(_INDEX_SECONDS):
             found = await Gateway(cache_dir=index_cache).query([channel], [platform], specs, recursive=False)
-    except Exception as error:  # the exceptions of py-rattler have no common base
-        raise InstallError(f"cannot read the conda channel ({_reason(error)}): {_CHECK_NETWORK}") from error
+    except Exception as error:  # noqa: BLE001 - the exceptions of py-rattler have no common base
+        raise InstallError(f"cannot read the conda channel ({_reason(error)}): {_CHECK_NETWORK}") from None
     records = [record for source in found for record in source]
     return [_select_build(package, records, str(platform)) for package in PACKAGES]
 
@@ -174,7 +175,7 @@ async def _download(record: RepoDataRecord, archive: Path, report: Callable[[], 
         if time.monotonic() - last_growth > _STALL_SECONDS:
             raise InstallError(f"cannot download {archive.name} (no data for {_STALL_SECONDS} s): {_CHECK_NETWORK}")
     if error := download.exception():
-        raise InstallError(f"cannot download {archive.name} ({_reason(error)}): {_CHECK_NETWORK}") from error
+        raise InstallError(f"cannot download {archive.name} ({_reason(error)}): {_CHECK_NETWORK}") from None
 
 
 def _verify(archive: Path, sha256: bytes) -> None:
@@ -191,5 +192,6 @@ def _size(path: Path) -> int:
 
 
 def _reason(error: BaseException) -> str:
-    """The root cause, which py-rattler puts on the last line."""
-    return str(error).strip().rpartition("\n")[2].strip().removeprefix("Caused by: ") or "timed out"
+    """The root cause, which py-rattler puts on the last line, without URLs: that of a mirror may contain a token."""
+    cause = str(error).strip().rpartition("\n")[2].strip().removeprefix("Caused by: ")
+    return re.sub(r"( for url)? ?\S*://\S*", "", cause) or "timed out"

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 MODULE = Path(__file__).parent / "clientgo"
 
-# as the real control plane, the program needs Go: both clusters are left to `make test-kube`
+# The program needs Go, so both clusters are left to `make test-kube`
 pytestmark = [
     pytest.mark.kube,
     pytest.mark.slow,

@@ -1,0 +1,195 @@
+"""`pysedna install-kube`, against a conda channel on the loopback interface whose programs are scripts."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import subprocess
+import sys
+import tarfile
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from pysedna.cli import cli
+from pysedna.testing import BinariesMissingError, InstallError, Settings, install_binaries
+from pysedna.testing.control_plane import download
+from pysedna.testing.control_plane.binaries import find_binaries
+from pysedna.testing.control_plane.download import PACKAGES, Package
+
+PLATFORM = str(pytest.importorskip("rattler").Subdir.current())
+LAST = f"{PACKAGES[-1].name}-{PACKAGES[-1].version}-0.tar.bz2"
+
+
+def archive_of(package: Package) -> bytes:
+    data = io.BytesIO()
+    with tarfile.open(fileobj=data, mode="w:bz2") as archive:
+        for program in (*package.programs, "unwanted"):
+            script = f"#!/bin/sh\necho {program}\n".encode()
+            entry = tarfile.TarInfo(f"bin/{program}")
+            entry.size, entry.mode = len(script), 0o755
+            archive.addfile(entry, io.BytesIO(script))
+    return data.getvalue()
+
+
+class Channel(ThreadingHTTPServer):
+    """Serves `index` and `files`. While `flowing` is not set, the request for the last package gets no response."""
+
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.url = f"http://127.0.0.1:{self.server_port}/channel"
+        self.files, self.index, self.requests = {}, {}, []
+        self.flowing, self.stalled = threading.Event(), threading.Event()
+        self.flowing.set()
+        for package in PACKAGES:
+            name = f"{package.name}-{package.version}-0.tar.bz2"
+            data = self.files[name] = archive_of(package)
+            self.index[name] = {
+                "name": package.name,
+                "version": package.version,
+                "build": "0",
+                "build_number": 0,
+                "size": len(data),
+                "sha256": hashlib.sha256(data).hexdigest(),
+            }
+
+
+class Handler(BaseHTTPRequestHandler):
+    server: Channel
+
+    def do_GET(self) -> None:
+        channel, name = self.server, self.path.rpartition("/")[2]
+        channel.requests.append(name)
+        if name == LAST and not channel.flowing.is_set():
+            channel.stalled.set()
+            channel.flowing.wait()
+            return
+        body = json.dumps({"packages": channel.index}).encode() if name == "repodata.json" else channel.files.get(name)
+        self.send_response(200 if body else 404)
+        self.end_headers()
+        self.wfile.write(body or b"")
+
+    def do_HEAD(self) -> None:
+        self.send_error(404)
+
+    def log_message(self, format: str, *args: object) -> None:
+        """Keep stderr for the command."""
+
+
+@pytest.fixture
+def channel(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Channel]:
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+    monkeypatch.setattr(download, "PACKAGES", [replace(package, sha256={}) for package in PACKAGES])
+    with Channel() as server:
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        yield server
+        server.flowing.set()
+        server.shutdown()
+        thread.join()
+
+
+def cached() -> list[str]:
+    return sorted(path.name for path in Settings.from_environment().cache.rglob("*") if path.is_file())
+
+
+def assert_fails(channel: str, message: str) -> str:
+    with pytest.raises(InstallError, match=message) as caught:
+        install_binaries(channel=channel)
+    assert cached() == ["lock"]
+    return str(caught.value)
+
+
+def test_the_command_keeps_only_the_programs_and_prints_their_folder(channel: Channel) -> None:
+    result = CliRunner().invoke(cli, ["install-kube", "--channel", channel.url])
+    assert cached() == ["etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "lock"]
+    assert subprocess.check_output([Path(result.stdout.strip(), "kubectl")]) == b"kubectl\n"
+
+
+def test_progress_rises_to_the_size_of_all_packages(channel: Channel) -> None:
+    reports = []
+    install_binaries(channel=channel.url, progress=lambda *report: reports.append(report))
+    total = sum(map(len, channel.files.values()))
+    assert reports == sorted(reports)
+    assert reports[-1] == (total, total)
+
+
+def test_concurrent_and_later_installations_download_once(channel: Channel) -> None:
+    with ThreadPoolExecutor() as pool:
+        folders = set(pool.map(lambda _: install_binaries(channel=channel.url), range(3)))
+    assert folders == {install_binaries(channel="http://127.0.0.1:1")}
+    assert channel.requests.count(LAST) == 1
+
+
+def test_a_deleted_program_is_installed_again(channel: Channel) -> None:
+    (install_binaries(channel=channel.url) / "etcd").unlink()
+    assert (install_binaries(channel=channel.url) / "etcd").exists()
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [(b"other", "expected SHA-256"), (bytes(9999), r"expected \d+ bytes"), (None, "cannot download.*404")],
+    ids=["changed", "too large", "missing"],
+)
+def test_a_bad_package_installs_nothing(channel: Channel, content: bytes | None, message: str) -> None:
+    channel.files[LAST] = content
+    assert_fails(channel.url, message)
+
+
+def test_the_index_cannot_override_a_pinned_checksum(channel: Channel) -> None:
+    download.PACKAGES[0].sha256[PLATFORM] = "ab" * 32
+    assert_fails(channel.url, "has no etcd .* with SHA-256 abab")
+
+
+def test_a_platform_without_a_package_is_named_with_the_alternative(channel: Channel) -> None:
+    del channel.index[LAST]
+    assert_fails(channel.url, f"has no kubernetes-client .* for {PLATFORM}: set KUBEBUILDER_ASSETS")
+
+
+def test_an_unreachable_channel_is_reported_with_the_cause(channel: Channel) -> None:
+    assert_fails("http://127.0.0.1:1", "Connection refused.*check the network")
+
+
+def test_errors_do_not_show_the_credentials_of_a_mirror(channel: Channel) -> None:
+    del channel.files[LAST]
+    assert "hunter2" not in assert_fails(channel.url.replace("//", "//me:hunter2@") + "/t/hunter2/main", "404")
+
+
+def test_a_stalled_download_is_given_up(channel: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(download, "_STALL_SECONDS", 0.3)
+    channel.flowing.clear()
+    with pytest.raises(InstallError, match="no data for"):
+        install_binaries(channel=channel.url)
+
+
+def test_without_py_rattler_the_extra_is_named(channel: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "rattler.package_streaming", None)
+    assert_fails(channel.url, r"pysedna\[kube\]")
+
+
+@pytest.mark.slow
+def test_a_killed_installation_is_not_used_and_does_not_block_the_next(channel: Channel) -> None:
+    script = f"""
+from {download.__name__} import PACKAGES, install_binaries
+for package in PACKAGES:
+    package.sha256.clear()
+install_binaries(channel={channel.url!r})
+"""
+    settings = Settings(cache=Settings.from_environment().cache)
+    channel.flowing.clear()
+    with subprocess.Popen([sys.executable, "-c", script]) as process:
+        stalled = channel.stalled.wait(120)
+        process.kill()
+    assert stalled
+    with pytest.raises(BinariesMissingError):
+        find_binaries(settings, ["etcd"])
+    channel.flowing.set()
+    assert install_binaries(channel=channel.url) == find_binaries(settings)["etcd"].parent
