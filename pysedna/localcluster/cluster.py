@@ -227,9 +227,10 @@ def _process_names(processes: bool | Sequence[str], nodes: Sequence[str]) -> lis
 
 
 def _first_version() -> int:
-    """The first resource version of a new cluster: the milliseconds since 1970.
+    """The first resource version of a new cluster: the microseconds since 1970.
 
     So a cluster that replaces another one on the same port is ahead of all versions that clients remember. Their
-    watches expire and they list again, instead of waiting until the new cluster reaches those versions.
+    watches expire and they list again, instead of waiting until the new cluster reaches those versions. A write
+    takes much longer than a microsecond, so the versions of a cluster never overtake the clock.
     """
-    return time.time_ns() // 1_000_000
+    return time.time_ns() // 1000
