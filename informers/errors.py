@@ -5,8 +5,8 @@ InformersError
 │   ├── BadRequestError              400
 │   ├── UnauthorizedError            401
 │   ├── ForbiddenError               403
-│   ├── NotFoundError                404, confirmed by the API server itself
-│   │   └── KindNotFoundError        the server does not serve this kind (yet: a CRD may be installed later)
+│   ├── NotFoundError                404, the API server says that the object does not exist
+│   ├── KindNotFoundError            404, the kind, version or subresource is not served; its objects may exist
 │   ├── MethodNotAllowedError        405
 │   ├── NotAcceptableError           406
 │   ├── ConflictError                409, the object has changed: read it again, then retry
@@ -270,8 +270,13 @@ class NotFoundError(ApiError):
     default_status, default_reason = 404, "NotFound"
 
 
-class KindNotFoundError(NotFoundError):
-    """The server does not serve this kind, according to its discovery documents."""
+class KindNotFoundError(ApiError):
+    """The server does not serve this kind, version or subresource, according to its discovery documents.
+
+    It is not a `NotFoundError`, because the objects may still exist, for example in another version.
+    """
+
+    default_status, default_reason = 404, "KindNotFound"
 
 
 class MethodNotAllowedError(ApiError):

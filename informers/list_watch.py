@@ -154,7 +154,7 @@ class ListWatch(Protocol):
         `resource_version` "" requests the latest state, "0" any state, and any other value a state that is not older
         (or, with `resource_version_match`, exactly that one). Raises `ApiError` for an error response (`ExpiredError`
         if the version or token is too old) and `TransportError` if no complete response arrives. `KindNotFoundError`
-        means that the kind does not exist; if that lasts, the cache is emptied.
+        means that the kind is not served; the cache keeps its objects.
         """
         ...
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
-from informers.errors import AlreadyExistsError, ConflictError, KindNotFoundError, NotFoundError
+from informers.errors import AlreadyExistsError, ConflictError, NotFoundError
 from informers.key import ObjectKey, as_key
 from informers.rest.wait_until import retry_on_conflict
 from leaderelection.core import version_number
@@ -73,8 +73,6 @@ def fenced_update(
         write, outdated = (resource.create, AlreadyExistsError) if stored is None else (resource.replace, NotFoundError)
         try:
             return write(draft)
-        except KindNotFoundError:
-            raise
         except outdated as error:
             raise ConflictError(error.message) from error  # so that it is read and tried again
 
@@ -84,8 +82,6 @@ def fenced_update(
 def _read(resource: Writes, key: ObjectKey) -> Object | None:
     try:
         return resource.get(key)
-    except KindNotFoundError:
-        raise
     except NotFoundError:
         return None
 

@@ -51,6 +51,7 @@ _REASONS: tuple[tuple[type[InformersError], FailureReason], ...] = (
     (ForbiddenError, FailureReason.FORBIDDEN),
     (UnauthorizedError, FailureReason.FORBIDDEN),
     (NotFoundError, FailureReason.NOT_FOUND),
+    (KindNotFoundError, FailureReason.NOT_FOUND),
     (ConflictError, FailureReason.CONFLICT),
     (TooManyRequestsError, FailureReason.THROTTLED),
     (RequestTimeout, FailureReason.TIMEOUT),
@@ -122,8 +123,6 @@ class LeaseLock:
         with self._errors():
             try:
                 return _record(self._leases.get(self.key, timeout=timeout))
-            except KindNotFoundError:
-                raise
             except NotFoundError:
                 return None
 
@@ -154,8 +153,6 @@ class LeaseLock:
         with self._errors():
             try:
                 return _record(self._leases.replace(lease, timeout=timeout))
-            except KindNotFoundError:
-                raise
             except (ConflictError, NotFoundError) as error:
                 raise LockConflict(f"{self} was changed or deleted in the meantime") from error
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Sequence
 from informers.cache.delta_fifo import Delta, DeltaType
 from informers.cache.failure import Failure
 from informers.cache.reflector_core import ProtocolConfig, ReflectorCore
-from informers.cache.reflector_steps import ClearSink, RequestList, RequestWatch, Verdict, Wait
+from informers.cache.reflector_steps import RequestList, RequestWatch, Verdict, Wait
 from informers.cache.sink import EVENT_TYPES, Sink, runs
 from informers.cache.status import ReflectorCounters, ReflectorStatus
 from informers.key import ObjectKey
@@ -199,8 +199,6 @@ class Reflector:
             return "stopped"
         if not self._threads:
             return "new"
-        if self._core.gone:
-            return "gone"
         return "waiting" if self._waiting else self._core.phase.value
 
     # ---- the requesting thread
@@ -233,12 +231,6 @@ class Reflector:
                 self._list(step)
             case RequestWatch():
                 self._watch(step)
-            case ClearSink():
-                _log.warning(
-                    "%s: the server no longer serves this kind; removing its objects from the cache", self.name
-                )
-                self._collected, self._kept = {}, set()
-                self._fill("")
 
     def _pause(self, seconds: float) -> None:
         with self._condition:

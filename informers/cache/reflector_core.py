@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 
 from informers.cache.backoff import Backoff, BackoffConfig
 from informers.cache.failure import Failure, FailureKind, classify
-from informers.cache.reflector_steps import ClearSink, Phase, RequestList, RequestWatch, Step, Verdict, Wait
+from informers.cache.reflector_steps import Phase, RequestList, RequestWatch, Step, Verdict, Wait
 from informers.errors import describe_exception
 from informers.list_watch import Outage
 from informers.objects.resource_version import is_older
@@ -31,8 +31,7 @@ class ProtocolConfig:
     A watch requests a random timeout from the range `watch_timeout` and may take `watch_grace` longer. Once bookmarks
     were received, it may be silent for `min_silence`, or for three times the longest gap so far if that is more. A
     streamed list may be silent for `initial_silence` and take `initial_total`. A watch that ends within `short_watch`
-    without any event counts as a failure. A kind that was listed before and is not found for `gone_after` is considered
-    deleted.
+    without any event counts as a failure.
 
     `backoff` sets the waits between retries. They are limited to `not_found_cap` while a kind does not exist, and to
     `resume_cap` before a watch is resumed. They do not apply while connections are refused; see `Outage`.
@@ -47,7 +46,6 @@ class ProtocolConfig:
     initial_silence: float = 30.0
     initial_total: float = 300.0
     short_watch: float = 1.0
-    gone_after: float = 10.0
     not_found_cap: float = 5.0
     resume_cap: float = 10.0
     max_retry_after: float = 300.0
@@ -63,8 +61,7 @@ class ReflectorCore:
     """The list-and-watch state of one source. Not thread-safe.
 
     `version` is the resourceVersion of the last response that was applied, as sent by the server ("" before the first
-    one). `gone` is True if the kind was listed before and no longer exists. `opened_at` is when the current watch was
-    opened. These may be read from other threads.
+    one). `opened_at` is when the current watch was opened. Both may be read from other threads.
     """
 
     def __init__(self, config: ProtocolConfig, random: Callable[[], float], outage: Outage | None = None) -> None:
@@ -76,7 +73,6 @@ class ReflectorCore:
         self.phase = Phase.LISTING
         self.failure: Failure | None = None
         self.snapshots = 0
-        self.gone = False
         self.watch_list = config.watch_list
         self.opened_at: float | None = None
         self._wait_until: float | None = None
@@ -90,8 +86,6 @@ class ReflectorCore:
         self._cut_short = 0  # number of consecutive streamed lists that ended early
         self._snapshot_at: float | None = None
         self._listed_version = ""  # of the last complete list
-        self._not_found_since: float | None = None
-        self._forget = False
         # The open stream
         self._collecting = False
         self._synthetic = False  # the stream starts with the current objects, whose versions are not in order
@@ -114,9 +108,6 @@ class ReflectorCore:
     def next(self, now: float) -> Step:
         """Return the next step. If called again before the step is finished, returns the same kind of step."""
         self.opened_at = None
-        if self._forget:
-            self._forget = False
-            return ClearSink()
         if self._wait_until is not None:
             if now >= self._wait_until and self.failure and self.failure.kind is FailureKind.REFUSED:
                 self._wait_until = now + self._outage.take_turn(now, self._refused_pause())
@@ -184,11 +175,9 @@ class ReflectorCore:
         self.version = self._listed_version = version
         self.snapshots += 1
         self.failure = None
-        self.gone = False
         self._snapshot_at = self._last_sign = now
         self._continue = None
         self._unavailable = self._unpaged = self._list_once = False
-        self._not_found_since = None
 
     def _refuse_stale(self, now: float, version: str) -> None:
         self._continue = None
@@ -355,8 +344,6 @@ class ReflectorCore:
         failure = classify(error)
         established = self.opened_at is not None
         requested = self._requested
-        if failure.kind is not FailureKind.NOT_FOUND:
-            self._not_found_since = None
         if failure.kind is not FailureKind.REFUSED and not established:
             self._outage.over()
         if isinstance(requested, RequestList):
@@ -390,7 +377,7 @@ class ReflectorCore:
         else:
             if not kind.is_passing:
                 self._continue = None  # otherwise the same page is requested again, as its token is still valid
-            self._lost(now, failure)
+            self._pause(now, failure)
 
     def _initial_failed(self, now: float, failure: Failure, requested: RequestWatch, established: bool) -> None:
         kind = failure.kind
@@ -407,7 +394,7 @@ class ReflectorCore:
         elif established:
             self._initial_cut(now, True, failure)
         else:
-            self._lost(now, failure)
+            self._pause(now, failure)
             # A proxy may fail only for streamed lists, so every third attempt requests a normal one.
             may_be_the_stream = kind in (FailureKind.CONNECTION, FailureKind.UNAVAILABLE, FailureKind.OTHER)
             self._list_once = may_be_the_stream and self._backoff.failures % 3 == 2
@@ -441,17 +428,7 @@ class ReflectorCore:
             self._backoff.next(now)  # counts the failure without waiting
             self.failure = failure
         else:
-            self._lost(now, failure)
-
-    def _lost(self, now: float, failure: Failure) -> None:
-        """Back off. If the kind was not found for `gone_after` seconds, consider it deleted."""
-        if failure.kind is FailureKind.NOT_FOUND:
-            if self._not_found_since is None:
-                self._not_found_since = now
-            elif self.version and now - self._not_found_since >= self._config.gone_after:
-                self.version = ""
-                self._forget = self.gone = True
-        self._pause(now, failure)
+            self._pause(now, failure)
 
     def _pause(self, now: float, failure: Failure | None, *, cap: float | None = None) -> None:
         if failure is not None and failure.kind is FailureKind.NOT_FOUND:

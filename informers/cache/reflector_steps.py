@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum
 
-__all__ = ["RequestList", "RequestWatch", "ClearSink", "Phase", "Step", "Verdict", "Wait"]
+__all__ = ["RequestList", "RequestWatch", "Phase", "Step", "Verdict", "Wait"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,12 +36,7 @@ class RequestWatch:
     resource_version_match: str | None
 
 
-@dataclass(frozen=True, slots=True)
-class ClearSink:
-    """The server no longer serves the kind: empty the sink."""
-
-
-Step = Wait | RequestList | RequestWatch | ClearSink
+Step = Wait | RequestList | RequestWatch
 
 
 class Verdict(Enum):

@@ -419,7 +419,7 @@ class SharedInformer:
     def _state(self, states: Sequence[str]) -> str:
         if self._stopped:
             return "stopped"
-        order = ("new", "gone", "waiting", "listing", "streaming", "watching")
+        order = ("new", "waiting", "listing", "streaming", "watching")
         return min(states, key=lambda state: order.index(state) if state in order else len(order))
 
     def _all_registrations(self) -> list[Registration]:

@@ -23,9 +23,8 @@ __all__ = [
 class ReflectorStatus:
     """A snapshot of a reflector. Ages are in seconds, and None for events that have not happened yet.
 
-    `state` is "new", "listing", "streaming" (receiving the list on a watch), "watching", "waiting" (before a retry),
-    "gone" (the server no longer serves the kind) or "stopped". `connected_age` is the age of the current watch,
-    or None.
+    `state` is "new", "listing", "streaming" (receiving the list on a watch), "watching", "waiting" (before a retry)
+    or "stopped". `connected_age` is the age of the current watch, or None.
 
     `lag` is the time since the source last confirmed that the sink is up to date: by a list, an event, a bookmark, or
     by accepting or ending a watch. With a healthy API server it stays below about a minute, or below the duration of a
@@ -67,8 +66,8 @@ class ReflectorStatus:
 class InformerStatus:
     """A snapshot of an informer.
 
-    `state` is "new", "stopped", or the worst state of its sources (see `ReflectorStatus.state`; "gone" is worse than
-    "waiting", and that is worse than the others). `lag` is the highest lag of its sources, None until all of them were
+    `state` is "new", "stopped", or the worst state of its sources (see `ReflectorStatus.state`; "waiting" is worse
+    than the others). `lag` is the highest lag of its sources, None until all of them were
     listed. `last_error` has the current failures, "" if there are none. `time_travel` counts events that were older
     than the cache.
 

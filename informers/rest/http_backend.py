@@ -113,20 +113,27 @@ class HttpBackend:
 
         Load balancers, and proxies in front of aggregated API servers, also return 404 while no server is available. So
         a 404 means that an object does not exist only if the response names the object, and that a kind does not exist
-        only if discovery confirms it.
+        only if discovery confirms it. The 404 for a subresource that a custom resource lacks names the object too.
         """
-        if isinstance(error, NotFoundError) and error.details.get("name"):
+        if _names_object(error) and _serves(request.info, request.subresource):
             return error
         self._discovery.forget(request.info)
         info = request.info
         about: dict[str, Any] = {"verb": request.verb, "resource": request.resource, "key": request.key}
         try:
-            served = self._discovery.resolve(info.api_version, plural=info.plural, timeout=timeout) == info
+            current = self._discovery.resolve(info.api_version, plural=info.plural, timeout=timeout)
         except KindNotFoundError:
             served = False
         except RequestError as failure:
             _log.debug("%s: discovery failed after a 404 for %s: %s", self.server, request.resource, failure)
             served = True  # nothing proves the opposite
+        else:
+            if not _serves(current, request.subresource):
+                message = f"the server does not serve {info.plural}/{request.subresource} in {info.api_version}"
+                return KindNotFoundError(message, **about)
+            if _names_object(error):
+                return error
+            served = current == info
         if served:
             message = f"status 404, which discovery does not confirm: {error.message}"
             return ServiceUnavailableError(message, maybe_applied=error.maybe_applied, **about)
@@ -150,6 +157,14 @@ class HttpBackend:
     def close(self) -> None:
         """See `Backend.close`."""
         self._transport.close()
+
+
+def _names_object(error: ApiError) -> bool:
+    return isinstance(error, NotFoundError) and bool(error.details.get("name"))
+
+
+def _serves(info: ResourceInfo, subresource: str) -> bool:
+    return not subresource or subresource.partition("/")[0] in info.subresources
 
 
 def _call(request: Request) -> Call:

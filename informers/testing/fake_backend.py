@@ -333,7 +333,7 @@ class FakeBackend:
 
     def _subresource(self, kind: ResourceType, name: str) -> str | None:
         if name and name not in kind.subresources:
-            raise NotFoundError("the server could not find the requested resource", details={"name": name})
+            raise KindNotFoundError(f"the server does not serve {kind.plural}/{name} in {kind.api_version}")
         return name or None
 
     def _list(self, request: Request, kind: ResourceType, render: Callable[[Stored], bytes]) -> bytes:

@@ -99,6 +99,6 @@ class EdgeLayer:
                 try:
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace)
                     existing |= {Key(kind.lower(), one.namespace, one.name) for one in found}
-                except KindNotFoundError:
-                    continue
+                except KindNotFoundError:  # its objects may still exist, so the nodes must keep them
+                    existing |= {key for record in ledger.values() for key in record if key.kind == kind.lower()}
         return existing

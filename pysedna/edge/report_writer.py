@@ -13,7 +13,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeAlias
 
-from informers import NotFoundError, ObjectKey
+from informers import KindNotFoundError, NotFoundError, ObjectKey
 from informers.errors import ApiError, ConflictError
 from pysedna.api.common import API_VERSION
 from pysedna.controller import Context, Controller, Manager, TerminalError, rfc3339
@@ -89,7 +89,7 @@ class ReportWriter:
         except NotFoundError:
             pass
         except ApiError as error:
-            if error.retriable or isinstance(error, ConflictError) or error.status in (401, 403):
+            if error.retriable or isinstance(error, ConflictError | KindNotFoundError) or error.status in (401, 403):
                 raise
             self._done(key, reports)
             raise TerminalError(f"the API server rejects a report: {error}") from error

@@ -85,7 +85,7 @@ def _leader(client: Client, key: ObjectKey, now: float) -> Leader:
     """Who leads, from the Lease. Unknown if that does not exist: the managers may use another one."""
     try:
         lease = client.resource("coordination.k8s.io/v1", "Lease").get(key)
-    except (ForbiddenError, NotFoundError):
+    except (ForbiddenError, KindNotFoundError, NotFoundError):
         return Leader()
     spec = lease.get("spec") or {}
     renewed = unix_time(spec.get("renewTime"), now)

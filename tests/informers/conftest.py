@@ -76,7 +76,7 @@ def no_stray_threads(living_threads: Callable[[], list[str]]) -> Iterator[None]:
     assert living_threads() == []
 
 
-FAST = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, gone_after=0.0, not_found_cap=0.01)
+FAST = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, not_found_cap=0.01)
 
 
 @pytest.fixture

@@ -184,7 +184,7 @@ def test_status_and_the_rest_are_written_apart():
     status = foos.patch("ns/f", {"spec": {"a": 2}, "status": {"ready": False}}, subresource="status")
     assert (status["status"], status["spec"], status.generation) == ({"ready": False}, {"a": 1}, 2)
     assert "status" not in foos.create({"metadata": {"name": "g", "namespace": "ns"}, "status": {"ready": True}})
-    with pytest.raises(NotFoundError):
+    with pytest.raises(KindNotFoundError):
         foos.get("ns/f", subresource="scale")
 
 

@@ -13,7 +13,7 @@ from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster, ControlPlane
 
 PATIENCE = 30.0
-FAST = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.1), gone_after=0.2, not_found_cap=0.05)
+FAST = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.1), not_found_cap=0.05)
 
 
 @pytest.fixture

@@ -228,20 +228,20 @@ def test_a_kind_that_does_not_exist_yet_is_waited_for(source, informers):
     assert len(informer.lister.list()) == 2
 
 
-def test_a_kind_that_was_deleted_empties_the_cache_and_comes_back(source, informers, recorder, pod):
+def test_the_objects_of_a_kind_that_is_not_served_are_kept_until_a_list_lacks_them(source, informers, recorder, pod):
     informer = informers(source)
     informer.add_event_handler(on_event=recorder)
     informer.start()
     recorder.wait(2)
     source.fail_next("watch", KindNotFoundError("no such kind"), times=10**6)
     source.drop_watches()
-    recorder.wait(4)
-    assert recorder.lines()[2:] == ["delete a@1 relist unknown", "delete b@2 relist unknown"]
-    assert informer.status().state == "gone"
-    assert informer.has_synced()
-    source.clear_failures()
-    recorder.wait(6)
+    source.wait_for_requests("watch", 10)
     assert len(informer.lister.list()) == 2
+    assert "no such kind" in informer.status().last_error
+    source.delete(pod("a").key)
+    source.clear_failures()
+    recorder.wait(3)
+    assert recorder.lines()[2:] == ["delete a@1 relist unknown"]
 
 
 # ---- life

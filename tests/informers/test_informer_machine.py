@@ -113,7 +113,7 @@ class Session:
         self.source = kind([pod("a"), pod("b", app="x")], watch_list=server, clock=self.clock)
         protocol = ProtocolConfig(
             page_size=page_size, prefer_stale=stale, watch_list=watch_list,
-            backoff=BackoffConfig(base=0.2, cap=1.0), short_watch=0.5, not_found_cap=1.0, gone_after=1.0,
+            backoff=BackoffConfig(base=0.2, cap=1.0), short_watch=0.5, not_found_cap=1.0,
             watch_timeout=(10.0, 20.0), watch_grace=2.0, min_silence=6.0, initial_silence=3.0, initial_total=20.0,
         )  # fmt: skip
         self.informer = SharedInformer(
@@ -121,7 +121,6 @@ class Session:
         )
         self.watchers: list[Watcher] = []
         self.faults = 0
-        self.kind_was_lost = False
         for watcher in (Watcher(), Watcher(max_pending=1), Watcher("x", 2), Watcher(raises=True)):
             self.join(watcher)
         self.informer.start()
@@ -152,7 +151,6 @@ class Session:
 
     def drop(self, error: Exception | None) -> None:
         self.faults += 1
-        self.kind_was_lost |= isinstance(error, KindNotFoundError)
         self.source.drop_watches(error)
 
     def stall(self) -> None:
@@ -161,7 +159,6 @@ class Session:
 
     def fail(self, verb: str, error: Exception, times: int) -> None:
         self.faults += 1
-        self.kind_was_lost |= isinstance(error, KindNotFoundError)
         self.source.fail_next(verb, error, times)  # type: ignore[arg-type]
 
     def inject(self, fault: Fault) -> None:
@@ -207,7 +204,7 @@ class Session:
             assert watcher.shows(self.source), (watcher.checker.shown, there, watcher.registration.statistics())
             lost = {obj.uid for obj in watcher.checker.unknown_deletes}
             assert self.faults or not lost, "nothing was missed: the final states were all seen"
-            assert self.kind_was_lost or not lost & {obj.uid for obj in there.values()}, "it was there all the time"
+            assert not lost & {obj.uid for obj in there.values()}, "it was there all the time"
         assert status.internal_errors == 0
         assert self.informer.has_synced()
 

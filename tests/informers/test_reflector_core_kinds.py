@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import pytest
-
-from informers import ProtocolConfig, errors
+from informers import ProtocolConfig
 from informers.cache.failure import FailureKind
-from informers.cache.reflector_core import ClearSink, ReflectorCore, RequestList, RequestWatch, Verdict, Wait
-from informers.errors import ConnectionRefused, KindNotFoundError, RequestError
+from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch, Verdict, Wait
+from informers.errors import KindNotFoundError
 
 
 def watching() -> ReflectorCore:
@@ -33,53 +31,16 @@ def test_a_kind_that_does_not_exist_yet_is_waited_for_at_a_bounded_pace():
     core, now = ReflectorCore(ProtocolConfig(), random=lambda: 0.0), 0.0
     for _ in range(20):
         before = now
-        step, now = next_request(core, now)
-        assert not isinstance(step, ClearSink)
+        _, now = next_request(core, now)
         assert now - before <= 5
         core.failed(now, KindNotFoundError("no such kind"))
     assert core.failure.kind is FailureKind.NOT_FOUND
 
 
-def test_a_kind_that_stays_away_is_forgotten_once_and_comes_back():
-    core, now, forgotten = watching(), 1.0, 0
-    core.failed(now, KindNotFoundError("no such kind"))
-    while now < 60:
-        step = core.next(now)
-        if isinstance(step, ClearSink):
-            forgotten += 1
-            assert now >= 10
-        elif isinstance(step, Wait):
-            now += step.seconds
-        else:
-            core.failed(now, KindNotFoundError("no such kind"))
-    assert forgotten == 1
-    assert core.gone
-    step, now = next_request(core, now)
+def test_a_kind_that_comes_back_is_listed_again():
+    core = watching()
+    core.failed(1.0, KindNotFoundError("no such kind"))
+    step, now = next_request(core, 1.0)
     assert isinstance(step, RequestList)
     assert core.page(now, "90", None) is Verdict.SNAPSHOT
-    assert not core.gone
-
-
-def test_404_between_other_failures_forgets_nothing():
-    core, now = watching(), 1.0
-    for attempt in range(60):
-        core.failed(now, KindNotFoundError("no such kind") if attempt % 2 else ConnectionRefused("nobody"))
-        step, now = next_request(core, now)
-        assert not isinstance(step, ClearSink)
-
-
-OTHER_FAILURES = [
-    kind("no")
-    for kind in (getattr(errors, name) for name in errors.__all__)
-    if issubclass(kind, RequestError) and kind is not KindNotFoundError
-]
-
-
-@pytest.mark.parametrize("error", OTHER_FAILURES, ids=lambda error: type(error).__name__)
-def test_no_other_failure_empties_the_cache_however_long_it_lasts(error):
-    core, now = watching(), 1.0
-    while now < 600:
-        core.failed(now, error)
-        step, now = next_request(core, now)
-        assert not isinstance(step, ClearSink)
-    assert core.version == "10"
+    assert core.failure is None

@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from informers import ProtocolConfig
-from informers.cache.reflector_core import ClearSink, Phase, ReflectorCore, RequestList, RequestWatch, Verdict, Wait
+from informers.cache.reflector_core import Phase, ReflectorCore, RequestList, RequestWatch, Verdict, Wait
 from informers.errors import (
     ConnectionRefused,
     ConnectionReset,
@@ -86,7 +86,7 @@ def run(core: ReflectorCore, server: Server, until: float, now: float = 0.0) -> 
         step = core.next(now)
         if isinstance(step, Wait):
             now += step.seconds
-        elif not isinstance(step, ClearSink):
+        else:
             # Pages of one list may follow each other at once; only a server without end could use that.
             pages = pages + 1 if isinstance(step, RequestList) and step.continue_ else 0
             if pages > 3:

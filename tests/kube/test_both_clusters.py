@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from informers import Client, ObjectKey
+from informers import Client, KindNotFoundError, ObjectKey, SharedInformer
 from informers.errors import ConnectionReset, ExpiredError, InvalidError
 from pysedna.testing import Cluster
 
@@ -132,3 +132,29 @@ def test_pods_run_on_simulated_nodes(cluster: Cluster, namespace: str, nodes: tu
     pod = pods.wait_until(key, lambda one: one is not None and one["status"]["phase"] == "Running", timeout=WAIT)
     assert pod is not None
     assert pod["spec"]["nodeName"] in nodes
+
+
+def test_a_subresource_that_a_definition_lacks_is_not_a_missing_object(
+    cluster: Cluster, namespace: str, installed: dict[str, Any]
+) -> None:
+    parts = cluster.client.resource(f"{installed['spec']['group']}/v1", "Part")
+    part = parts.create({"metadata": {"name": "a", "namespace": namespace}})
+    with pytest.raises(KindNotFoundError, match="does not serve parts/status"):
+        parts.patch(part.key, {"status": {}}, subresource="status")
+
+
+def test_a_cache_sees_the_objects_go_when_their_definition_is_deleted(
+    cluster: Cluster, namespace: str, definition: dict[str, Any]
+) -> None:
+    cluster.install_crds([definition])
+    parts = cluster.client.resource(f"{definition['spec']['group']}/v1", "Part")
+    informer = SharedInformer(parts.list_watch())
+    informer.start()
+    try:
+        informer.wait_for_sync(WAIT)
+        part = parts.create({"metadata": {"name": "a", "namespace": namespace}})
+        informer.wait_for(part, WAIT)
+        cluster.client.resource(definition["apiVersion"], definition["kind"]).delete(definition["metadata"]["name"])
+        informer.wait_for_deletion(part.key, part.uid, WAIT)
+    finally:
+        informer.stop()

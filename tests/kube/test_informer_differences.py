@@ -155,12 +155,6 @@ CASES = {
         asked_here=["list ''", "watch '101'", "watch '101'"],
         asked_there=["list '0' limit=500", "watch '101'", "list '101'", "watch '101'"],
     ),
-    "the kind is gone for a while": Case(
-        acts=(FIRST_LIST, LOST, *[Act(answer="404")] * 4),
-        here=["add a-1@101 initial", "delete a-1@101 unknown", "add a-1@101"],
-        there=["add a-1@101 initial", "update a-1@101 was a-1@101"],
-        protocol={"gone_after": 0.0},
-    ),
 }  # fmt: skip
 
 BEHAVIOURS = (

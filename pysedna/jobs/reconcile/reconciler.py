@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Generic, TypeVar
 
-from informers import NotFoundError, Object, ObjectKey
+from informers import KindNotFoundError, NotFoundError, Object, ObjectKey
 from informers.errors import ForbiddenError, InformersError
 from pysedna.api.common import Base
 from pysedna.controller import Context, EventRecorder, Result
@@ -181,7 +181,7 @@ class JobReconciler(Generic[S]):
             name = names.autoscaler_name(workload_name(job, worker, DEPLOYMENT))
             try:
                 found.append(resource.get(ObjectKey(job.namespace, name)))
-            except (NotFoundError, ForbiddenError):
+            except (NotFoundError, KindNotFoundError, ForbiddenError):
                 continue
         return found
 

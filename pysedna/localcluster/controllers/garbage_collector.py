@@ -159,6 +159,9 @@ class GarbageCollector:
             else:
                 self._process_dependent(item)
         except InformersError as error:
+            if item.kind not in self._caches:  # the kind was deleted, or the cache of another version took over
+                self._queue.forget(item)
+                return
             level = logging.DEBUG if isinstance(error, ConflictError) else logging.WARNING
             _log.log(level, "garbage collection of %s %s failed, will be retried: %s", item.kind[1], item.key, error)
             self._queue.add_rate_limited(item)
@@ -237,8 +240,6 @@ class GarbageCollector:
         key = ObjectKey(dependent.namespace if namespaced else "", reference.name)
         try:
             live = self._client.resource(*kind).get(key)
-        except KindNotFoundError:
-            raise
         except NotFoundError:
             live = None
         if live is None or live.uid != reference.uid:

@@ -1,7 +1,7 @@
 """Caches of the metadata of all objects, one per kind. They follow the kinds that the server serves.
 
 Discovery finds the kinds, again whenever a CustomResourceDefinition changes and every 30 seconds. Each kind that can be
-listed, watched and deleted gets an informer; when a kind is removed, its objects are reported as deleted.
+listed, watched and deleted gets an informer; when its definition is deleted, its objects are reported as deleted.
 """
 
 from __future__ import annotations
@@ -45,6 +45,10 @@ class KindCaches:
         self._definitions: LRUCache[tuple[str, str], str] = LRUCache(4096)
         self._deleted: set[str] = set()
         self._stopped = False
+
+    def __contains__(self, kind: Kind) -> bool:
+        with self._lock:
+            return kind in self._informers
 
     def refresh(self) -> None:
         """Discover the kinds, start informers for new ones and stop those of removed ones. Raises InformersError."""

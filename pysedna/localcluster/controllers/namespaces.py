@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from informers import Event, Lister, Object, ObjectKey
-from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError
+from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, KindNotFoundError, NotFoundError
 from informers.objects.timestamps import unix_time
 from pysedna.controller import Context, Manager, Result, Watch
 from pysedna.localcluster.controllers.metadata_caches import CRD
@@ -72,8 +72,9 @@ class Namespaces:
                     empty = False
                     if obj.deletion_timestamp is None:
                         self._delete(resource, obj)
-            except NotFoundError as error:
+            except KindNotFoundError as error:
                 context.log.debug("the server no longer serves %s: %s", info.kind, error)
+                self._discovered, empty = None, False  # its objects may be served in another version
             if info.kind == "Pod" and not empty:
                 return False
         return empty

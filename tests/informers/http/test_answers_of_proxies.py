@@ -12,7 +12,7 @@ import pytest
 from informers import BackoffConfig, ProtocolConfig, SharedInformer
 
 # A kind that is missing is taken for deleted at the second answer that says so.
-QUICK = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), gone_after=0.0, not_found_cap=0.01)
+QUICK = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), not_found_cap=0.01)
 PODS = "/api/v1/pods"
 RESOURCES = {
     "kind": "APIResourceList",

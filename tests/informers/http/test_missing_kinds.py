@@ -86,3 +86,36 @@ def test_an_object_is_missing_only_if_the_server_names_it(serve, connect, answer
     with pytest.raises(error) as caught:
         foos.get("ns/a")
     assert type(caught.value) is error
+
+
+FOO = {"metadata": {"name": "a", "namespace": "ns", "resourceVersion": "1"}}
+VERBS = {
+    "get": lambda foos: foos.get("ns/a"),
+    "list": lambda foos: foos.list(),
+    "watch": lambda foos: foos.watch(),
+    "create": lambda foos: foos.create(FOO),
+    "replace": lambda foos: foos.replace(FOO),
+    "patch": lambda foos: foos.patch("ns/a", {}),
+    "apply": lambda foos: foos.apply(FOO, field_manager="test"),
+    "delete": lambda foos: foos.delete("ns/a"),
+    "delete_collection": lambda foos: foos.delete_collection(namespace="ns"),
+    "wait_until": lambda foos: foos.wait_until("ns/a", lambda foo: foo is None),
+}
+
+
+@pytest.mark.parametrize("call", VERBS.values(), ids=VERBS)
+def test_a_kind_that_is_not_served_never_looks_like_a_missing_object(serve, connect, call):
+    api = Api(SERVED)
+    foos = connect(serve(api)).resource("x.io/v1", "Foo")
+    foos.info()
+    api.answers = {"/apis": groups()}
+    with pytest.raises(KindNotFoundError) as caught:
+        call(foos)
+    assert not isinstance(caught.value, NotFoundError)
+
+
+def test_a_subresource_that_is_not_served_does_not_look_like_a_missing_object(serve, connect):
+    answers = {f"{VERSION}/namespaces/ns/foos/a/status": status(404, "NotFound", name="a", kind="foos")}
+    foos = connect(serve(Api(SERVED | answers))).resource("x.io/v1", "Foo")
+    with pytest.raises(KindNotFoundError, match="does not serve foos/status"):
+        foos.patch("ns/a", {}, subresource="status")
