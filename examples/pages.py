@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from informers import ObjectKey
-from pysedna.controller import Context, Manager, crd, create_or_update, owner_reference
+from pysedna.controller import Context, Manager, crd, create_or_update
 from pysedna.localcluster import LocalCluster
 
 PAGE, CONFIG_MAP = ("example.com/v1", "Page"), ("v1", "ConfigMap")
@@ -31,11 +31,10 @@ def reconcile(key: ObjectKey, context: Context) -> None:
     spec = page.decode(Page).spec
 
     def render(config_map: dict[str, Any]) -> None:
-        config_map["metadata"]["ownerReferences"] = [owner_reference(page)]
         config_map["data"] = {"index.html": f"<h1>{spec.title}</h1><p>{spec.text}</p>"}
 
     config_map = {"metadata": {"name": key.name, "namespace": key.namespace}}
-    _, outcome = create_or_update(context.client.resource(*CONFIG_MAP), config_map, render)
+    _, outcome = create_or_update(context.client.resource(*CONFIG_MAP), config_map, render, owner=page)
     print(f"{key}: {outcome}", flush=True)
 
 

@@ -378,6 +378,7 @@ class FakeBackend:
         force = request.query.get("force") == "true"
         obj = _object(request, kind, applied(kind, old, _body(request), self._writer(request), force=force))
         if current is None:
+            obj["metadata"].pop("resourceVersion", None)  # a precondition only if the object exists
             return self.store.create(kind, obj, namespace=request.namespace, dry_run=dry_run)
         return self.store.update(kind, key, obj, subresource=subresource, dry_run=dry_run)
 

@@ -20,6 +20,7 @@ from pysedna.controller.errors import (
     LeadershipLost,
     ManagerStopped,
     NotLeading,
+    OwnershipConflict,
     RunnableFailed,
     ShutdownTimeout,
     TemporaryError,
@@ -27,7 +28,15 @@ from pysedna.controller.errors import (
 )
 from pysedna.controller.expectations import Expectations, UIDExpectations
 from pysedna.controller.manager import Manager
-from pysedna.controller.ownership import create_or_update, ensure_finalizer, owner_reference, owners, remove_finalizer
+from pysedna.controller.ownership import (
+    apply_child,
+    create_or_update,
+    ensure_finalizer,
+    owner_reference,
+    owners,
+    remove_finalizer,
+    set_controller_reference,
+)
 from pysedna.controller.pods import PodControl, is_pod_active, rank_for_deletion
 from pysedna.controller.predicates import (
     Predicate,
@@ -72,6 +81,7 @@ __all__ = [
     "Manager",
     "ManagerStopped",
     "NotLeading",
+    "OwnershipConflict",
     "PodControl",
     "Predicate",
     "Reconcile",
@@ -87,6 +97,7 @@ __all__ = [
     "all_of",
     "annotation_changed",
     "any_of",
+    "apply_child",
     "create_or_update",
     "crd",
     "ensure_finalizer",
@@ -106,5 +117,6 @@ __all__ = [
     "rfc3339",
     "rule",
     "set_condition",
+    "set_controller_reference",
     "slow_start_batch",
 ]

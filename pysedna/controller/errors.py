@@ -3,6 +3,7 @@
     ControllerError
     ├── TerminalError           raised by a reconcile: do not retry until the object changes
     ├── TemporaryError          raised by a reconcile: an expected failure, retry later
+    │   └── OwnershipConflict   an object with the name of a child does not belong to the owner
     ├── Cancelled               the manager is stopping, or the reconcile timed out
     ├── NotLeading              this manager is not the leader, so the reconcile may not act
     ├── DuplicateName           the manager already has a controller of that name
@@ -45,6 +46,10 @@ class TemporaryError(ControllerError):
 
     The key is retried with backoff as after any other error, but logged in one line, without a traceback.
     """
+
+
+class OwnershipConflict(TemporaryError):
+    """An object with the name of a child has another controller, or may not be adopted. It was not changed."""
 
 
 class Cancelled(ControllerError):

@@ -1,6 +1,8 @@
-"""Owner references, finalizers, and `create_or_update` for child objects.
+"""Owner references, finalizers, and the functions that write child objects.
 
 Owners are matched by API group and kind, not by version, so children keep their owner when its API gets a new version.
+An object is deleted with its owner, so an existing object gets a new owner only with `adopt=True`, and never a new
+controller in place of another one.
 """
 
 from __future__ import annotations
@@ -8,10 +10,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Literal, Protocol
 
-from informers import NotFoundError, Object, ObjectKey
+from informers import NotFoundError, Object, ObjectKey, retry_on_conflict
 from pysedna.controller.arguments import KIND, expect, is_kind
+from pysedna.controller.errors import OwnershipConflict
 
 Outcome = Literal["created", "updated", "unchanged"]
+
+# etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
+# conflict if the object exists, and creates it otherwise.
+_ONLY_IF_ABSENT = "1"
 
 
 class Writes(Protocol):
@@ -21,6 +28,7 @@ class Writes(Protocol):
     def create(self, obj: Any) -> Object: ...
     def replace(self, obj: Any) -> Object: ...
     def patch(self, key: ObjectKey | str, patch: Any) -> Object: ...
+    def apply(self, obj: Any, *, field_manager: str, force: bool = False) -> Object: ...
 
 
 def api_group(api_version: str) -> str:
@@ -31,6 +39,9 @@ def api_group(api_version: str) -> str:
 def owner_reference(owner: Object, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
     """Return the entry for `metadata.ownerReferences` that makes an object a child of `owner`.
 
+    It does not see the child, so it checks nothing about it. Prefer `apply_child`, `create_or_update` or
+    `set_controller_reference`.
+
     Raises ValueError if `owner` lacks a field that a reference needs; only an object read from a server has a uid.
     """
     expect(isinstance(owner, Object), "owner", "an informers.Object", owner)
@@ -39,6 +50,61 @@ def owner_reference(owner: Object, *, controller: bool = True, block_owner_delet
     if missing:
         raise ValueError(f"{owner.key} cannot be an owner: it has no {', '.join(missing)}")
     return {**fields, "controller": controller, "blockOwnerDeletion": block_owner_deletion}
+
+
+def set_controller_reference(child: dict[str, Any], owner: Object, *, adopt: bool = False) -> None:
+    """Make `owner` the controller of `child`, and keep its other owners. Sends no request.
+
+    The checks are those of controller-runtime's ``SetControllerReference``. As there, a reference with the group, kind
+    and name of `owner` is replaced, whatever its uid.
+
+    :param child: a new object, or a copy of a stored one (which has a uid); changed in place
+    :param owner: an object that was read from the server or a cache
+    :param adopt: whether to take a stored object that has no controller
+    :raises OwnershipConflict: `child` has another controller, or would have to be adopted
+    :raises ValueError: `owner` has no uid, or is in a namespace that is not that of `child`
+    """
+    ours = owner_reference(owner)
+    expect(isinstance(child, dict) and isinstance(child.get("metadata"), dict), "child", "a dict with metadata", child)
+    if owner.namespace and owner.namespace != child["metadata"].get("namespace"):
+        raise ValueError(
+            f"{owner.kind} {owner.key} cannot own {_describe(child)}: "
+            f"an owner in a namespace can only own objects in that namespace"
+        )
+    _check_owner(child, ours, adopt=adopt or not child["metadata"].get("uid"))
+    references = [ours if _is_same_owner(other, ours) else other for other in _references(child)]
+    child["metadata"]["ownerReferences"] = references if ours in references else [*references, ours]
+
+
+def _check_owner(child: Mapping[str, Any], wanted: Mapping[str, Any], *, adopt: bool) -> None:
+    """Raise OwnershipConflict unless `child` may get the reference `wanted`."""
+    present, owner = _references(child), f"{wanted.get('kind')} {wanted.get('name')}"
+    for other in present:
+        if wanted.get("controller") and other.get("controller") and not _is_same_owner(other, wanted):
+            raise OwnershipConflict(
+                f"{owner} cannot control {_describe(child)}: it is already controlled by "
+                f"{other['kind']} {other['name']} ({other['apiVersion']}); use another name"
+            )
+    if not adopt and not any(_is_same_owner(other, wanted) for other in present):
+        raise OwnershipConflict(
+            f"{_describe(child)} already exists and does not belong to {owner}: "
+            "use another name, or pass adopt=True to take it over"
+        )
+
+
+def _references(obj: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    return list(obj["metadata"].get("ownerReferences") or ())
+
+
+def _is_same_owner(a: Mapping[str, Any], b: Mapping[str, Any]) -> bool:
+    same_group = api_group(a.get("apiVersion", "")) == api_group(b.get("apiVersion", ""))
+    return same_group and a.get("kind") == b.get("kind") and a.get("name") == b.get("name")
+
+
+def _describe(obj: Mapping[str, Any]) -> str:
+    metadata = obj["metadata"]
+    key = ObjectKey(metadata.get("namespace") or "", metadata.get("name") or metadata.get("generateName") or "")
+    return f"{obj.get('kind') or 'the object'} {key}"
 
 
 def owners(
@@ -65,35 +131,94 @@ def owners(
     return map_to_owners
 
 
+def apply_child(
+    resource: Writes, desired: Mapping[str, Any], *, owner: Object, field_manager: str, adopt: bool = False
+) -> Object:
+    """Create or change a child of `owner` with a forced server-side apply; returns the stored object.
+
+    It reads the object first, and applies only to the version that it has checked. So it needs the verbs get, create
+    and patch.
+
+    :param resource: the kind of the child; in a reconcile, from `context.client`
+    :param desired: the name and namespace of the child, and all fields that the controller sets
+    :param owner: becomes the controller of the child, see `set_controller_reference`
+    :param field_manager: the name under which the server records these fields
+    :param adopt: whether to take an existing object that has no controller
+    :raises OwnershipConflict: the object has another controller, or would have to be adopted
+    :raises ValueError: `owner` has no uid, or is in a namespace that is not that of the child
+    :raises ConflictError: the object was changed during each of several attempts
+    """
+    _expect_resource(resource)
+    template = _template(desired)
+    draft = template.to_dict()
+    set_controller_reference(draft, owner, adopt=True)
+
+    def attempt() -> Object:
+        current = _find(resource, template.key)
+        if current is not None:
+            _check_owner(current, owner_reference(owner), adopt=adopt)
+        draft["metadata"]["resourceVersion"] = _ONLY_IF_ABSENT if current is None else current.resource_version
+        return resource.apply(draft, field_manager=field_manager, force=True)
+
+    return retry_on_conflict(attempt)
+
+
 def create_or_update(
-    resource: Writes, desired: Mapping[str, Any], mutate: Callable[[dict[str, Any]], None]
+    resource: Writes,
+    desired: Mapping[str, Any],
+    mutate: Callable[[dict[str, Any]], None],
+    *,
+    owner: Object | None = None,
+    adopt: bool = False,
 ) -> tuple[Object, Outcome]:
     """Create an object or update the existing one; returns the stored object and what was done.
 
-    `desired` names the object (metadata.name and namespace) and is the template for a new one. `mutate` changes a dict
-    in place, a copy of the stored object or, if there is none, of `desired`; it must be idempotent. If it returns
-    a new object instead, TypeError is raised. Sends one read, and one write if something changed. A concurrent write
-    raises ConflictError or AlreadyExistsError: let the reconcile be retried.
+    Sends one read, and one write if something changed. Without `owner`, the owner references that `desired` has or
+    that `mutate` sets are checked against the existing object.
+
+    :param resource: the kind of the object; in a reconcile, from `context.client`
+    :param desired: names the object (metadata.name and namespace), and is the template for a new one
+    :param mutate: changes a dict in place, a copy of the stored object or else of `desired`; must be idempotent
+    :param owner: becomes the controller of the object, see `set_controller_reference`
+    :param adopt: whether an existing object may get a new owner
+    :raises OwnershipConflict: the object has another controller, or would have to be adopted
+    :raises ValueError: `owner` has no uid, or is in a namespace that is not that of the object
+    :raises TypeError: `mutate` returned a new object
+    :raises ConflictError: or AlreadyExistsError, after a concurrent write; let the reconcile be retried
     """
     _expect_resource(resource)
-    metadata = desired.get("metadata") if isinstance(desired, Mapping) else None
-    named = isinstance(metadata, Mapping) and metadata.get("name")
-    expect(named, "desired", "an object with a metadata.name", desired)
+    template = _template(desired)
     expect(callable(mutate), "mutate", "a function", mutate)
-    template = Object.from_dict(desired)
-    try:
-        current = resource.get(template.key)
-    except NotFoundError:
-        current = None
-    if current is None:  # outside of the except block, so that an exception of `mutate` is not chained to NotFoundError
-        draft = template.to_dict()
-        _mutate(draft, mutate)
+    current = _find(resource, template.key)
+    if current is not None and owner is not None:
+        _check_owner(current, owner_reference(owner), adopt=adopt)
+    draft = (template if current is None else current).to_dict()
+    _mutate(draft, mutate)
+    if owner is not None:
+        set_controller_reference(draft, owner, adopt=True)
+    if current is None:
         return resource.create(draft), "created"
-    before, changed = current.to_dict(), current.to_dict()
-    _mutate(changed, mutate)
-    if changed == before:
+    if owner is None:
+        for reference in (*_references(template), *_references(draft)):
+            _check_owner(current, reference, adopt=adopt)
+    if draft == current.to_dict():
         return current, "unchanged"
-    return resource.replace(changed), "updated"
+    # `mutate` may have replaced the metadata, but the write must replace the version that was checked.
+    draft["metadata"]["resourceVersion"] = current.resource_version
+    return resource.replace(draft), "updated"
+
+
+def _template(desired: Mapping[str, Any]) -> Object:
+    metadata = desired.get("metadata") if isinstance(desired, Mapping) else None
+    expect(isinstance(metadata, Mapping) and metadata.get("name"), "desired", "an object with a metadata.name", desired)
+    return Object.from_dict(desired)
+
+
+def _find(resource: Writes, key: ObjectKey) -> Object | None:
+    try:
+        return resource.get(key)
+    except NotFoundError:
+        return None
 
 
 def _mutate(draft: dict[str, Any], mutate: Callable[[dict[str, Any]], object]) -> None:

@@ -5,7 +5,7 @@ from typing import Annotated, Any
 
 import msgspec
 from informers import Object, ObjectKey
-from pysedna.controller import Context, Manager, crd, owner_reference, rfc3339, set_condition
+from pysedna.controller import Context, Manager, apply_child, crd, rfc3339, set_condition
 
 PLAN, DEPLOYMENT = ("example.com/v1", "BackupPlan"), ("apps/v1", "Deployment")
 
@@ -50,7 +50,7 @@ def setup(manager: Manager) -> None:
         if plan is None or plan.deletion_timestamp:
             return  # Kubernetes deletes the Deployment together with its owner
         deployments = context.client.resource(*DEPLOYMENT)
-        deployment = deployments.apply(deployment_of(plan), field_manager="backups", force=True)
+        deployment = apply_child(deployments, deployment_of(plan), owner=plan, field_manager="backups")
         conditions = conditions_of(plan, deployment, now=rfc3339(time.time()))
         if conditions != plan.get("status", {}).get("conditions"):
             context.client.resource(*PLAN).patch(key, {"status": {"conditions": conditions}}, subresource="status")
@@ -78,7 +78,7 @@ def deployment_of(plan: Object) -> dict[str, Any]:
         {"name": "backups", "persistentVolumeClaim": {"claimName": "backups"}},
     ]
     return {
-        "metadata": {"name": plan.name, "namespace": plan.namespace, "ownerReferences": [owner_reference(plan)]},
+        "metadata": {"name": plan.name, "namespace": plan.namespace},
         "spec": {
             "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": {"containers": [container], "volumes": volumes}},

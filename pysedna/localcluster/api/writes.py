@@ -103,6 +103,7 @@ class Writes:
         if subresource is not None or self._store.find(kind.resource, key) is not None:
             return await self._update(kind, key, subresource, options, applied), False
         obj = applied(None)
+        obj["metadata"].pop("resourceVersion", None)  # a precondition only if the object exists
         if obj["metadata"].setdefault("name", key.name) != key.name:
             text = f"the name of the object ({obj['metadata']['name']}) does not match the name on the URL ({key.name})"
             raise BadRequestError(text)
