@@ -36,7 +36,8 @@ class Gunzip:
 
     def feed(self, *pieces: bytes) -> None:
         """Add compressed bytes."""
-        for data in map(memoryview, pieces):
+        for piece in pieces:
+            data = memoryview(piece)
             self._input.extend(data[start : start + _PIECE] for start in range(0, len(data), _PIECE))
 
     def read(self, size: int) -> bytes:
