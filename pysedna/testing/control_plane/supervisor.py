@@ -28,6 +28,7 @@ def main(parent: int, folder: str, command: list[str]) -> int:
     ended_read, ended_write = os.pipe()
     signal.set_wakeup_fd(_nonblocking(ended_write))
     signal.signal(signal.SIGCHLD, lambda *_: None)
+    signal.pthread_sigmask(signal.SIG_SETMASK, [])  # the signals that PARENT has blocked are inherited
     lost = _watch_parent(parent)
     process = _start(command)
     os.write(1, b"%d\n" % process.pid)
