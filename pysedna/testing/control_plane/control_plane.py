@@ -38,18 +38,21 @@ class ControlPlane:
         folder: str | Path | None = None,
         controllers: Sequence[str] = CONTROLLERS,
         api_server_args: Sequence[str] = (),
+        etcd_tls: tuple[Path, Path] | None = None,
         settings: Settings | None = None,
     ) -> None:
         """Without `settings`, the environment variables are read. Raises SettingError.
 
         `folder`: where to keep data and logs, by default a temporary folder. `controllers`: the names of controllers of
         kube-controller-manager, which is not needed if there are none. `api_server_args`: additional flags for
-        kube-apiserver.
+        kube-apiserver. `etcd_tls`: a certificate for 127.0.0.1 and its key, as `self_signed` returns them, which etcd
+        then requires of its clients. Without them, all users of this machine can read and write etcd.
         """
         self._settings = settings if settings is not None else Settings.from_environment()
         self._folder_wanted = None if folder is None else Path(folder)
         self._controllers = tuple(controllers)
         self._api_server_args = tuple(api_server_args)
+        self._etcd_tls = etcd_tls
         self._folder: Path | None = None
         self._servers: Servers | None = None
         self._client: Client | None = None
@@ -75,6 +78,7 @@ class ControlPlane:
                     temporary=self._folder_wanted is None,
                     controllers=self._controllers,
                     api_server_args=self._api_server_args,
+                    etcd_tls=self._etcd_tls,
                     start_timeout=settings.start_timeout,
                     stop_timeout=settings.stop_timeout,
                 )
@@ -202,6 +206,10 @@ class ControlPlane:
         several lost connections; this does not wait for them. Raises StartError.
         """
         self._own("restart the API server").restart_api_server()
+
+    def restart_controllers(self) -> None:
+        """Restart kube-controller-manager without waiting for it, so that its garbage collector finds new kinds."""
+        self._own("restart the controllers").restart_controllers()
 
     def kill_api_server(self) -> None:
         """Kill the API server. Connections are refused until `restart_api_server`."""

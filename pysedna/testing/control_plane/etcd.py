@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import base64
 import json
+import ssl
+from pathlib import Path
 from typing import Any
 
 from pysedna.testing.control_plane.fetch import RefusedError, fetch
@@ -12,28 +14,39 @@ _SECONDS = 10.0
 _PROBE_SECONDS = 3.0
 _OUT_OF_RANGE = 11  # gRPC's code for a revision that is already compacted
 
+KeyPair = tuple[Path, Path]
+"""The files of a self-signed certificate and its key, which both etcd and its clients use."""
 
-def is_member(url: str, name: str) -> bool:
+
+def is_member(url: str, name: str, tls: KeyPair | None = None) -> bool:
     """Whether the etcd with this name listens there, and not another one. Raises OSError."""
-    members = _ask(url, "/v3/cluster/member/list", {}, timeout=_PROBE_SECONDS).get("members", [])
+    members = _ask(url, tls, "/v3/cluster/member/list", {}, timeout=_PROBE_SECONDS).get("members", [])
     return any(member.get("name") == name for member in members)
 
 
-def compact(url: str) -> int:
+def compact(url: str, tls: KeyPair | None = None) -> int:
     """Drop all revisions before the current one, and return that one. Raises OSError.
 
     It first creates a revision, so that all resource versions known to clients are dropped.
     """
     key = base64.b64encode(b"pysedna/compacted").decode()
-    revision = _ask(url, "/v3/kv/put", {"key": key, "value": ""})["header"]["revision"]
+    revision = _ask(url, tls, "/v3/kv/put", {"key": key, "value": ""})["header"]["revision"]
     try:
-        _ask(url, "/v3/kv/compaction", {"revision": revision, "physical": True})
+        _ask(url, tls, "/v3/kv/compaction", {"revision": revision, "physical": True})
     except RefusedError as error:
         if json.loads(error.body).get("code") != _OUT_OF_RANGE:
             raise
     return int(revision)
 
 
-def _ask(url: str, path: str, body: dict[str, Any], *, timeout: float = _SECONDS) -> dict[str, Any]:
-    answer: dict[str, Any] = json.loads(fetch(url + path, body=json.dumps(body).encode(), timeout=timeout))
+def _ask(
+    url: str, tls: KeyPair | None, path: str, body: dict[str, Any], *, timeout: float = _SECONDS
+) -> dict[str, Any]:
+    context = None
+    if tls is not None:
+        context = ssl.create_default_context(cafile=tls[0])
+        context.load_cert_chain(*tls)
+    answer: dict[str, Any] = json.loads(
+        fetch(url + path, body=json.dumps(body).encode(), context=context, timeout=timeout)
+    )
     return answer

@@ -49,6 +49,7 @@ class Servers:
         api_server_args: Sequence[str],
         start_timeout: float,
         stop_timeout: float,
+        etcd_tls: tuple[Path, Path] | None = None,
     ) -> None:
         self._programs = programs
         self._folder = folder
@@ -56,6 +57,8 @@ class Servers:
         self._api_server_args = tuple(api_server_args)
         self._start_timeout = start_timeout
         self._stop_timeout = stop_timeout
+        self._etcd_tls = etcd_tls
+        self._etcd_scheme = "http" if etcd_tls is None else "https"
         self._token = secrets.token_urlsafe(32)
         self._ports: Sequence[int] = ()
         self.etcd, self.api_server, self.controller_manager = (
@@ -105,7 +108,7 @@ class Servers:
         name = f"etcd-{secrets.token_hex(8)}"
         shutil.rmtree(self._folder / "etcd", ignore_errors=True)
         self.etcd.start(self._etcd_command(name))
-        self.etcd.wait_until(lambda: etcd.is_member(self._etcd_url, name), timeout=self._start_timeout)
+        self.etcd.wait_until(lambda: etcd.is_member(self._etcd_url, name, self._etcd_tls), timeout=self._start_timeout)
         self.api_server.start(self._api_server_command())
         self.api_server.wait_until(self._api_is_ready, timeout=self._start_timeout)
         self._write_kubeconfig()
@@ -138,21 +141,25 @@ class Servers:
                 self.api_server.kill()
                 if _PORT_TAKEN not in error.log or time.monotonic() >= deadline:
                     raise
-        if self._controllers:  # after several lost connections they would wait for up to half a minute
+        self.restart_controllers()  # after several lost connections they would wait for up to half a minute
+
+    def restart_controllers(self) -> None:
+        """Restart kube-controller-manager, if there is one, without waiting for it."""
+        if self._controllers:
             self.controller_manager.kill()
             self.controller_manager.start(self._controller_manager_command())
 
     def compact(self) -> None:
         """Drop the history in etcd and, by a restart, in the cache of the API server."""
-        etcd.compact(self._etcd_url)
+        etcd.compact(self._etcd_url, self._etcd_tls)
         self.restart_api_server()
 
     @property
     def _etcd_url(self) -> str:
-        return f"http://127.0.0.1:{self._ports[0]}"
+        return f"{self._etcd_scheme}://127.0.0.1:{self._ports[0]}"
 
     def _etcd_command(self, name: str) -> Sequence[str | Path]:
-        peer = f"http://127.0.0.1:{self._ports[1]}"
+        peer = f"{self._etcd_scheme}://127.0.0.1:{self._ports[1]}"
         return (
             self._programs["etcd"],
             f"--name={name}",
@@ -162,15 +169,25 @@ class Servers:
             f"--listen-peer-urls={peer}",
             f"--initial-advertise-peer-urls={peer}",
             f"--initial-cluster={name}={peer}",
+            *self._etcd_tls_flags("--trusted-ca-file", "--cert-file", "--key-file"),
+            *self._etcd_tls_flags("--peer-trusted-ca-file", "--peer-cert-file", "--peer-key-file"),
+            *(("--client-cert-auth", "--peer-client-cert-auth") if self._etcd_tls else ()),
             "--unsafe-no-fsync",
             "--log-level=warn",
         )
+
+    def _etcd_tls_flags(self, authority_flag: str, certificate_flag: str, key_flag: str) -> Sequence[str]:
+        if self._etcd_tls is None:
+            return ()
+        certificate, key = self._etcd_tls
+        return f"{authority_flag}={certificate}", f"{certificate_flag}={certificate}", f"{key_flag}={key}"
 
     def _api_server_command(self) -> Sequence[str | Path]:
         key = self._folder / "signing.key"
         return (
             self._programs["kube-apiserver"],
             f"--etcd-servers={self._etcd_url}",
+            *self._etcd_tls_flags("--etcd-cafile", "--etcd-certfile", "--etcd-keyfile"),
             "--bind-address=127.0.0.1",
             "--advertise-address=127.0.0.1",  # otherwise it needs a network interface
             f"--secure-port={self._ports[2]}",
