@@ -8,7 +8,7 @@ import re
 import signal
 import sys
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, NoReturn, TypeVar, Unpack
+from typing import TYPE_CHECKING, Literal, NoReturn, TypeVar, Unpack
 
 import click
 
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from informers.rest.client import ClientOptions
 
 F = TypeVar("F", bound=Callable[..., object])
+ControlPlaneName = Literal["embedded", "real"]
 
 # A closed terminal sends SIGHUP. Under nohup it is ignored, and must not be waited for.
 _HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN else ()
@@ -43,6 +44,28 @@ def log_level_option(command: F) -> F:
         "--log-level", type=click.Choice(LOG_LEVELS), default="info", help="Minimum level of the messages to log."
     )
     return option(command)
+
+
+def control_plane_option(command: F) -> F:
+    """Add `--control-plane` to a command that starts a `LocalCluster`, within `control_plane_errors`."""
+    option = click.option(
+        "--control-plane",
+        type=click.Choice(["embedded", "real"]),
+        default="embedded",
+        help="Control plane of the local cluster; real runs etcd, kube-apiserver and kube-controller-manager.",
+    )
+    return option(command)
+
+
+@contextlib.contextmanager
+def control_plane_errors() -> Iterator[None]:
+    """Turn the errors of the real control plane into a `Failure`."""
+    from pysedna.testing import ControlPlaneError
+
+    try:
+        yield
+    except ControlPlaneError as error:
+        raise Failure(str(error)) from error
 
 
 def connection_options(command: F) -> F:

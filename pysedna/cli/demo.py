@@ -2,14 +2,22 @@
 
 import click
 
-from pysedna.cli.common import Failure, one_line_errors, seconds
+from pysedna.cli.common import (
+    ControlPlaneName,
+    Failure,
+    control_plane_errors,
+    control_plane_option,
+    one_line_errors,
+    seconds,
+)
 
 
 @click.command("demo")
+@control_plane_option
 @click.option(
     "--kubeconfig",
     type=click.Path(exists=True, dir_okay=False),
-    help="Run in a new namespace of this cluster instead of an embedded one.",
+    help="Run in a new namespace of this cluster instead of a local one.",
 )
 @click.option("--context", metavar="NAME", help="Context in the kubeconfig. Default: the current context.")
 @click.option("--simulate-nodes", is_flag=True, help="With --kubeconfig: simulate the nodes that run the pods.")
@@ -21,7 +29,13 @@ from pysedna.cli.common import Failure, one_line_errors, seconds
     callback=seconds,
     help="Maximum time to wait for each expected change.",
 )
-def command(kubeconfig: str | None, context: str | None, simulate_nodes: bool, step_timeout: float) -> None:
+def command(
+    control_plane: ControlPlaneName,
+    kubeconfig: str | None,
+    context: str | None,
+    simulate_nodes: bool,
+    step_timeout: float,
+) -> None:
     """Run a demo of the Sedna controllers.
 
     It checks the result of each step. You do not need a Kubernetes cluster. The exit code is 0 if all steps passed, 1
@@ -29,13 +43,15 @@ def command(kubeconfig: str | None, context: str | None, simulate_nodes: bool, s
     """
     if kubeconfig is None and (simulate_nodes or context):
         raise click.UsageError("--context and --simulate-nodes can only be used with --kubeconfig")
+    if kubeconfig is not None and control_plane == "real":
+        raise click.UsageError("--control-plane starts a local cluster and cannot be used with --kubeconfig")
     try:
         from rich.console import Console
 
         from pysedna.demo import DemoOptions, run_demo
     except ModuleNotFoundError as error:
         raise Failure(f"the demo needs {error.name}, which is not installed: pip install 'pysedna[demo]'") from error
-    with one_line_errors():
-        options = DemoOptions(kubeconfig, context, simulate_nodes, step_timeout)
+    with one_line_errors(), control_plane_errors():
+        options = DemoOptions(kubeconfig, context, simulate_nodes, step_timeout, control_plane)
         code = run_demo(options, Console())
     raise click.exceptions.Exit(code)

@@ -8,12 +8,23 @@ from pathlib import Path
 
 import click
 
-from pysedna.cli.common import STOP_SIGNALS, Failure, log_level_option, one_line_errors, set_up_logging, stop_signal
+from pysedna.cli.common import (
+    STOP_SIGNALS,
+    ControlPlaneName,
+    Failure,
+    control_plane_errors,
+    control_plane_option,
+    log_level_option,
+    one_line_errors,
+    set_up_logging,
+    stop_signal,
+)
 
 _ALL = "*"  # the value of --processes without names
 
 
 @click.command("localcluster")
+@control_plane_option
 @click.option("--host", default="127.0.0.1", metavar="ADDRESS", help="Address to listen on.")
 @click.option("--port", type=click.IntRange(0, 65535), default=0, help="Port to listen on; 0 picks a free one.")
 @click.option(
@@ -46,6 +57,7 @@ _ALL = "*"  # the value of --processes without names
 @log_level_option
 @click.argument("program", nargs=-1, type=click.UNPROCESSED)
 def command(
+    control_plane: ControlPlaneName,
     host: str,
     port: int,
     state: str | None,
@@ -62,8 +74,8 @@ def command(
 
     PROGRAM finds the cluster in the variable KUBECONFIG: pysedna localcluster -- go test ./...
 
-    The cluster has an API server, garbage collection, Deployments, Jobs and nodes, but no authentication: use
-    it only for tests and experiments.
+    The cluster has an API server, garbage collection, Deployments, Jobs and nodes. Use it only for tests and
+    experiments: the embedded control plane has no authentication. --host, --port and --state apply only to that one.
     """
     set_up_logging(log_level)
     try:
@@ -82,6 +94,7 @@ def command(
     try:
         try:
             made = LocalCluster(
+                control_plane=control_plane,
                 host=host,
                 port=port,
                 state=state,
@@ -91,7 +104,7 @@ def command(
             )
         except ValueError as error:
             raise click.UsageError(str(error)) from error
-        with stop_signal() as wait, one_line_errors(), made as cluster:
+        with stop_signal() as wait, one_line_errors(), control_plane_errors(), made as cluster:
             kubeconfig = Path(cluster.kubeconfig)
             if kubeconfig_out is not None:
                 kubeconfig = Path(kubeconfig_out)

@@ -4,18 +4,22 @@ import logging
 import os
 import sys
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
 
 from pysedna.cli.common import (
+    ControlPlaneName,
     Failure,
     address,
     connect,
     connection_options,
+    control_plane_errors,
+    control_plane_option,
     exit_at_once,
     log_level_option,
     namespace_option,
@@ -23,12 +27,15 @@ from pysedna.cli.common import (
     set_up_logging,
 )
 
+_ESTABLISH_SECONDS = 60.0
+
 
 @click.command("run")
 @click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
 @connection_options
 @namespace_option("objects")
-@click.option("--local", is_flag=True, help="Start an embedded cluster for the controllers. Implies --install-crds.")
+@click.option("--local", is_flag=True, help="Start a local cluster for the controllers. Implies --install-crds.")
+@control_plane_option
 @click.option("--install-crds", is_flag=True, help="Install the CRDs that the file defines.")
 @click.option("--reload", is_flag=True, help="Restart when a Python file in the folder of FILE changes.")
 @click.option(
@@ -45,6 +52,7 @@ def command(
     context: str | None,
     namespaces: tuple[str, ...],
     local: bool,
+    control_plane: ControlPlaneName,
     install_crds: bool,
     reload: bool,
     http: str,
@@ -57,12 +65,14 @@ def command(
     """
     if local and (kubeconfig or context):
         raise click.UsageError("--local starts its own cluster and cannot be used with --kubeconfig or --context")
+    if control_plane == "real" and not local:
+        raise click.UsageError("--control-plane needs --local")
     set_up_logging(log_level, format="%(asctime)s %(levelname)-7s %(message)s", datefmt="%H:%M:%S")
     if reload:
         _start_fork_server()  # it works while the embedded cluster starts
     with ExitStack() as stack:
         if local:
-            kubeconfig, install_crds = stack.enter_context(_local_cluster()), True
+            kubeconfig, install_crds = stack.enter_context(_local_cluster(control_plane)), True
         if not reload:
             _run(file, kubeconfig, context, namespaces, install_crds, http)
             return
@@ -74,14 +84,14 @@ def command(
 
 
 @contextmanager
-def _local_cluster() -> Iterator[str]:
-    """Run an embedded cluster and yield the path of its kubeconfig."""
+def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
+    """Run a local cluster and yield the path of its kubeconfig."""
     try:
         from pysedna.localcluster import LocalCluster
     except ModuleNotFoundError as error:
         raise Failure(str(error)) from error
-    with LocalCluster() as cluster:
-        click.echo(f"to use the embedded cluster in another terminal: export KUBECONFIG={cluster.kubeconfig}")
+    with control_plane_errors(), LocalCluster(control_plane=control_plane) as cluster:
+        click.echo(f"to use the {control_plane} cluster in another terminal: export KUBECONFIG={cluster.kubeconfig}")
         yield cluster.kubeconfig
 
 
@@ -101,13 +111,19 @@ def _run(
         if install_crds:
             definitions = client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
             for definition in controllers.crds():
-                create_or_update(definitions, definition, partial(dict.update, spec=definition["spec"]))
+                installed, _ = create_or_update(definitions, definition, partial(dict.update, spec=definition["spec"]))
+                definitions.wait_until(installed.key, _is_established, _ESTABLISH_SECONDS)
         manager = Manager(client, name=file.stem, namespaces=namespaces or None, http=http or None)
         controllers.add_to(manager)
         try:
             manager.run()
         except (LeadershipLost, ShutdownTimeout) as error:
             exit_at_once(error)
+
+
+def _is_established(definition: Mapping[str, Any] | None) -> bool:
+    conditions = (definition or {}).get("status", {}).get("conditions") or ()
+    return any(condition["type"] == "Established" and condition["status"] == "True" for condition in conditions)
 
 
 def _start_fork_server() -> None:

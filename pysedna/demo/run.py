@@ -1,6 +1,6 @@
 """`run_demo`: sets up a cluster and the managers, runs the steps, and cleans up.
 
-By default it uses an embedded cluster. With a kubeconfig it uses that cluster and creates a namespace and any missing
+By default it starts a local cluster. With a kubeconfig it uses that cluster and creates a namespace and any missing
 custom resource definitions there; it removes them at the end, also after a failure or Ctrl-C.
 """
 
@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from queue import SimpleQueue
 from types import FrameType
-from typing import TypeVar, cast
+from typing import Literal, TypeVar, cast
 
 from rich.console import Console
 
@@ -55,12 +55,13 @@ LOG_LINES = 15
 
 @dataclass(frozen=True)
 class DemoOptions:
-    """The options of `pysedna demo`. `kubeconfig` None: embedded cluster. `step_timeout`: maximum seconds per wait."""
+    """The options of `pysedna demo`. `kubeconfig` None: a local cluster. `step_timeout`: maximum seconds per wait."""
 
     kubeconfig: str | None = None
     context: str | None = None
     simulate_nodes: bool = False
     step_timeout: float = 20.0
+    control_plane: Literal["embedded", "real"] = "embedded"
 
 
 def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] | None = None) -> int:
@@ -151,14 +152,15 @@ def _play(story: Story, replicas: Replicas, steps: Sequence[Step], view: View) -
 
 def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, folder: Path) -> tuple[Story, Replicas]:
     if options.kubeconfig is None:
-        client, kubeconfig = _embedded_cluster(stack, folder / "cluster")
+        client, kubeconfig = _local_cluster(options, stack, folder / "cluster")
     else:
         kubeconfig = Path(options.kubeconfig)
         client = stack.enter_context(Client.from_kubeconfig(options.kubeconfig, options.context))
     view.note(f"cluster: {client.server}")
     pin = options.kubeconfig is None or options.simulate_nodes
     nodes = NODES if pin else _real_nodes(client)
-    _install_crds(client, stack, keep=options.kubeconfig is None)
+    if options.kubeconfig is not None:
+        _install_crds(client, stack)
     namespace = _make_namespace(client, stack, view, keep=options.kubeconfig is None)
     if options.simulate_nodes and options.kubeconfig is not None:
         nodes = [f"{namespace}-{name}" for name in NODES]
@@ -180,16 +182,20 @@ def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, folde
     return story, replicas
 
 
-def _embedded_cluster(stack: contextlib.ExitStack, folder: Path) -> tuple[Client, Path]:
+def _local_cluster(options: DemoOptions, stack: contextlib.ExitStack, folder: Path) -> tuple[Client, Path]:
     from pysedna.localcluster import LocalCluster, ProcessOptions
 
     images = {**learning.IMAGES, IMAGE: ["sleep", "infinity"]}
-    options = ProcessOptions(images=images, folder=folder, allow_root=True)
-    cluster = stack.enter_context(LocalCluster(nodes=NODES, processes=True, process_options=options))
+    process_options = ProcessOptions(images=images, folder=folder, allow_root=True)
+    cluster = LocalCluster(
+        control_plane=options.control_plane, nodes=NODES, processes=True, process_options=process_options
+    )
+    stack.enter_context(cluster)
+    cluster.install_crds(crds())
     return cluster.client, Path(cluster.kubeconfig)
 
 
-def _install_crds(client: Client, stack: contextlib.ExitStack, *, keep: bool) -> None:
+def _install_crds(client: Client, stack: contextlib.ExitStack) -> None:
     # Keep existing definitions as they are: they may be Sedna's own and in use.
     resource = client.resource(*CRD)
     ours: list[ObjectKey] = []
@@ -207,9 +213,8 @@ def _install_crds(client: Client, stack: contextlib.ExitStack, *, keep: bool) ->
             continue
         except InformersError as error:
             raise SetUpFailed(f"{client.server}: cannot create CustomResourceDefinition {name}: {error}") from error
-        if not keep:
-            ours.append(made.key)
-            stack.callback(_remove, resource, made.key, made.uid)
+        ours.append(made.key)
+        stack.callback(_remove, resource, made.key, made.uid)
     try:
         wait_until_served(client, crds(), timeout=SET_UP_SECONDS)
     except StartError as error:

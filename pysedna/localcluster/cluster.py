@@ -1,7 +1,8 @@
-"""`LocalCluster`: starts the embedded API server and its controllers, with a client and a kubeconfig for it."""
+"""`LocalCluster`: starts a control plane, embedded or real, and its nodes, with a client and a kubeconfig for it."""
 
 from __future__ import annotations
 
+import inspect
 import json
 import os
 import tempfile
@@ -9,15 +10,16 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from informers.rest.client import Client
 from informers.store.naming import metadata_problems
 from pysedna.localcluster.api.kinds import built_in
-from pysedna.localcluster.errors import LocalClusterError, NotRunningError
+from pysedna.localcluster.errors import NotRunningError
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.server import ApiServer
 from pysedna.localcluster.processes.nodes import ProcessNodes, check_allowed
@@ -25,6 +27,7 @@ from pysedna.localcluster.processes.options import ProcessOptions
 
 if TYPE_CHECKING:
     from pysedna.localcluster.controllers import NodeOptions
+    from pysedna.testing import ControlPlane
 
 
 class LocalCluster:
@@ -35,11 +38,16 @@ class LocalCluster:
     simulate their pods as `node_options` says. `processes`: the names of the nodes that run pods as processes of this
     machine instead, or True for all nodes; `process_options` says how (see docs/process-nodes.md). Invalid values raise
     ValueError. A cluster cannot be started again after `stop`.
+
+    With ``control_plane="real"``, the same nodes join a real etcd, kube-apiserver and kube-controller-manager (see
+    `pysedna.testing.ControlPlane`). The options of the embedded API server are then refused: `host`, `port`, `state`,
+    `history_limit`, `bookmark_interval` and `stall`.
     """
 
     def __init__(
         self,
         *,
+        control_plane: Literal["embedded", "real"] = "embedded",
         host: str = "127.0.0.1",
         port: int = 0,
         state: str | Path | None = None,
@@ -63,6 +71,8 @@ class LocalCluster:
             "bookmark_interval": bookmark_interval,
             "stall": stall,
         }
+        _check_control_plane(control_plane, self._options)
+        self._real = control_plane == "real"
         self._with_controllers = controllers
         self._nodes = _validated(nodes)
         self._node_options = node_options
@@ -74,6 +84,8 @@ class LocalCluster:
                 raise ValueError("processes: pods only run with controllers=True")
             check_allowed(host, self._process_options)
         self._server: ApiServer | None = None
+        self._plane: ControlPlane | None = None
+        self._cleanup = ExitStack()
         self._client: Client | None = None
         self._kubeconfig: Path | None = None
         self._controllers: threading.Thread | None = None
@@ -81,35 +93,52 @@ class LocalCluster:
         self._pid: int | None = None  # of the process that started it
 
     def start(self) -> None:
-        """Start the cluster, and block until the API server listens. Raises `LocalClusterError`."""
+        """Start the cluster, and block until the API server listens.
+
+        :raises LocalClusterError: if an address, the state file or the folder cannot be used.
+        :raises pysedna.testing.ControlPlaneError: if the real control plane is not installed or does not start.
+        """
         self._pid = os.getpid()
-        access = None
-        if self._process_names:
-            self._process_nodes = ProcessNodes(self._process_names, self._process_options)
-            access = PodAccess(self._process_nodes.layout, self._process_names)
         try:
-            self._server = ApiServer(**self._options, first_version=_first_version(), pod_access=access)
-            self._server.start()
-        except LocalClusterError:
-            if self._process_nodes is not None:
-                self._process_nodes.close()
+            if self._process_names:
+                self._process_nodes = ProcessNodes(self._process_names, self._process_options)
+                self._cleanup.callback(self._process_nodes.close)
+            self._kubeconfig = self._start_real() if self._real else self._start_embedded()
+            self._client = Client.from_kubeconfig(self.kubeconfig)
+            if self._with_controllers:
+                self._start_controllers(self._client)
+        except BaseException:
+            self._cleanup.close()
             raise
+
+    def _start_embedded(self) -> Path:
+        nodes = self._process_nodes
+        access = PodAccess(nodes.layout, nodes.names) if nodes is not None else None
+        self._server = ApiServer(**self._options, first_version=_first_version(), pod_access=access)
+        self._server.start()
         descriptor, path = tempfile.mkstemp(prefix="pysedna-", suffix=".kubeconfig")
-        self._kubeconfig = Path(path)
+        self._cleanup.callback(Path(path).unlink, missing_ok=True)
         with os.fdopen(descriptor, "w") as file:
             json.dump(kubeconfig(self.address), file, indent=2)
-        self._client = Client.from_kubeconfig(path)
-        if self._with_controllers:
-            self._start_controllers(self._client)
+        return Path(path)
+
+    def _start_real(self) -> Path:
+        from pysedna.localcluster.real import start_control_plane
+
+        self._plane = start_control_plane(
+            self._cleanup, controllers=self._with_controllers, process_nodes=self._process_nodes
+        )
+        return Path(self._plane.kubeconfig)
 
     def _start_controllers(self, client: Client) -> None:
         from pysedna.controller import Manager
-        from pysedna.localcluster.controllers import setup_controllers
+        from pysedna.localcluster.controllers import setup_cluster_nodes, setup_controllers
         from pysedna.localcluster.controllers.metadata_caches import PROTOCOL
 
         manager = Manager(client, name="localcluster", http=None, protocol=PROTOCOL)
         simulated = [name for name in self._nodes if name not in self._process_names]
-        setup_controllers(manager, nodes=simulated, node_options=self._node_options, process_nodes=self._process_nodes)
+        setup = setup_cluster_nodes if self._real else setup_controllers
+        setup(manager, nodes=simulated, node_options=self._node_options, process_nodes=self._process_nodes)
         self._controllers = threading.Thread(
             target=manager.run, args=(self._stop_controllers,), name="localcluster-controllers", daemon=True
         )
@@ -129,11 +158,8 @@ class LocalCluster:
             self._client = None
         if self._server is not None:
             stopped = self._server.stop(timeout) and stopped
-        if self._kubeconfig is not None:
-            self._kubeconfig.unlink(missing_ok=True)
-            self._kubeconfig = None
-        if self._process_nodes is not None:
-            self._process_nodes.close()
+        self._cleanup.close()
+        self._plane = self._kubeconfig = None
         return stopped
 
     def __enter__(self) -> LocalCluster:
@@ -147,7 +173,7 @@ class LocalCluster:
 
     @property
     def address(self) -> str:
-        """`http://127.0.0.1:PORT`."""
+        """`http://127.0.0.1:PORT`, or `https://...` with the real control plane."""
         return self._running().address
 
     @property
@@ -168,6 +194,10 @@ class LocalCluster:
         """Create CustomResourceDefinitions, or update existing ones. They are served when this returns."""
         from pysedna.controller import create_or_update
 
+        if self._plane is not None:
+            self._plane.install_crds(definitions)
+            self._plane.restart_controllers()  # otherwise garbage collection ignores the new kinds for up to 30 seconds
+            return
         resource = self.client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
         for definition in definitions:
             create_or_update(resource, definition, partial(_set_spec, definition["spec"]))
@@ -175,13 +205,18 @@ class LocalCluster:
     def compact(self) -> None:
         """Drop the history, so that older resource versions and continue tokens get 410 Expired."""
         server = self._running()
-        server.call(server.backend.store.compact)
+        if isinstance(server, ApiServer):
+            server.call(server.backend.store.compact)
+        else:
+            server.compact()
 
     def drop_watches(self) -> None:
         """Close the connections of all watches."""
         self._running().drop_watches()
 
-    def _running(self) -> ApiServer:
+    def _running(self) -> ApiServer | ControlPlane:
+        if self._plane is not None:
+            return self._plane
         if self._server is None:
             raise NotRunningError("the embedded cluster has not been started")
         return self._server
@@ -197,6 +232,15 @@ def kubeconfig(address: str) -> dict[str, Any]:
         "users": [{"name": "pysedna", "user": {}}],
         "contexts": [{"name": "pysedna", "context": {"cluster": "pysedna", "user": "pysedna", "namespace": "default"}}],
     }
+
+
+def _check_control_plane(control_plane: str, server_options: Mapping[str, Any]) -> None:
+    if control_plane not in ("embedded", "real"):
+        raise ValueError(f'control_plane: expected "embedded" or "real", got {control_plane!r}')
+    parameters = inspect.signature(LocalCluster).parameters
+    for name, value in server_options.items():
+        if control_plane == "real" and value != parameters[name].default:
+            raise ValueError(f"{name}: only the embedded control plane has this option, got {value!r}")
 
 
 def _set_spec(spec: Mapping[str, Any], definition: dict[str, Any]) -> None:

@@ -1,6 +1,6 @@
 """Tools for testing controllers: fakes that record events and edge messages, and a real control plane.
 
-The pytest fixtures are in `pysedna.testing.pytest_plugin`.
+The pytest fixtures are in `pysedna.pytest_plugin`.
 """
 
 from pysedna.testing.certificate import self_signed

@@ -18,9 +18,9 @@ def test_it(control_plane: ControlPlane) -> None:
 """
 
 
-def run(folder: Path, **env: str) -> str:
-    (folder / "conftest.py").write_text('pytest_plugins = ["pysedna.testing.pytest_plugin"]\n')
-    (folder / "test_users.py").write_text(TEST)
+def run(folder: Path, test: str = TEST, **env: str) -> str:
+    (folder / "conftest.py").write_text('pytest_plugins = ["pysedna.pytest_plugin"]\n')
+    (folder / "test_users.py").write_text(test)
     command = [sys.executable, "-m", "pytest", "-rs", "-q", "-p", "no:cacheprovider", "--rootdir=.", "."]
     return subprocess.run(command, cwd=folder, env={**os.environ, **env}, stdout=subprocess.PIPE, text=True).stdout
 
@@ -36,3 +36,22 @@ def test_without_the_programs_the_test_skips_and_says_how_to_get_them(tmp_path: 
 @pytest.mark.kube
 def test_with_the_programs_it_runs(tmp_path: Path) -> None:
     assert "1 passed" in run(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("option", "scheme"),
+    [
+        pytest.param("", "http:", marks=pytest.mark.slow),
+        pytest.param("--control-plane=real", "https:", marks=pytest.mark.kube),
+    ],
+)
+def test_the_option_selects_the_control_plane_of_local_cluster(tmp_path: Path, option: str, scheme: str) -> None:
+    test = f"""
+import pytest
+
+@pytest.mark.parametrize("local_cluster", [dict(nodes=["edge"])], indirect=True)
+def test_it(local_cluster):
+    assert local_cluster.address.startswith({scheme!r})
+    local_cluster.client.resource("v1", "Node").wait_until("edge", bool, 60)
+"""
+    assert "1 passed" in run(tmp_path, test, PYTEST_ADDOPTS=option)

@@ -32,22 +32,22 @@ def test_a_plan_is_ready_when_its_pod_is(replicas: int, ready: str) -> None:
     assert [(condition["type"], condition["status"]) for condition in conditions] == [("Ready", ready)]
 
 
-# The embedded cluster shows how the controller works with an API server, garbage collection and pods.
+# A local cluster shows how the controller works with an API server, garbage collection and pods.
+# `pytest --control-plane=real` runs these tests on a real kube-apiserver.
 
 
 @pytest.fixture
-def cluster() -> Iterator[LocalCluster]:
+def cluster(local_cluster: LocalCluster) -> Iterator[LocalCluster]:
     """A cluster on which the controller runs."""
-    with LocalCluster() as cluster:
-        cluster.install_crds([CRD])
-        manager = Manager(cluster.client, name="test", http=None)
-        setup(manager)
-        stop = threading.Event()
-        running = threading.Thread(target=manager.run, args=(stop,))
-        running.start()
-        yield cluster
-        stop.set()
-        running.join()
+    local_cluster.install_crds([CRD])
+    manager = Manager(local_cluster.client, name="test", http=None)
+    setup(manager)
+    stop = threading.Event()
+    running = threading.Thread(target=manager.run, args=(stop,))
+    running.start()
+    yield local_cluster
+    stop.set()
+    running.join()
 
 
 def is_ready(plan: Object | None) -> bool:

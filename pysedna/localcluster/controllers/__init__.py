@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 __all__ = [
     "NodeOptions",
+    "setup_cluster_nodes",
     "setup_controllers",
     "setup_deployments",
     "setup_garbage_collector",
@@ -48,6 +49,14 @@ def setup_controllers(
     setup_deployments(manager)
     options = node_options if node_options is not None else NodeOptions()
     setup_jobs(manager, backoff=options.backoff_base)
+    setup_cluster_nodes(manager, nodes=nodes, node_options=options, process_nodes=process_nodes)
+
+
+def setup_cluster_nodes(
+    manager: Manager, *, nodes: Sequence[str], node_options: NodeOptions | None, process_nodes: ProcessNodes | None
+) -> None:
+    """Add the simulated `nodes`, the process nodes and their common scheduler to a manager."""
+    options = node_options if node_options is not None else NodeOptions()
     members = [simulated_node(name) for name in nodes]
     if process_nodes is not None:
         members += process_nodes.members

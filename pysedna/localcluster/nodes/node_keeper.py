@@ -31,6 +31,7 @@ class OwnNode:
     address: str
     runtime: str
     about: str
+    kubelet_port: int = 0
 
 
 def node_labels(name: str, machine: str = "x86_64") -> dict[str, str]:
@@ -107,6 +108,7 @@ def node_status(node: OwnNode, conditions: Sequence[Mapping[str, Any]], now: str
     return {
         "conditions": [{**condition, "lastHeartbeatTime": now} for condition in after],
         "addresses": [{"type": "InternalIP", "address": node.address}, {"type": "Hostname", "address": node.name}],
+        "daemonEndpoints": {"kubeletEndpoint": {"Port": node.kubelet_port}},
         "capacity": resources,
         "allocatable": resources,
         "nodeInfo": {

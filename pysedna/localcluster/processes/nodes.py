@@ -7,7 +7,7 @@ import os
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from informers import ObjectKey
@@ -38,7 +38,8 @@ class ProcessNodes:
         self.names = names
         self.layout = Layout(folder)
         self._options = options
-        self._addresses = {name: loopback_address(NODES, f"{folder}/{name}", ()) for name in names}
+        self.addresses = {name: loopback_address(NODES, f"{folder}/{name}", ()) for name in names}
+        self.kubelet_ports: Mapping[str, int] = {}
         wanted = options.private_mounts
         self._private_mounts = can_mount(folder) if wanted is None else wanted
 
@@ -48,8 +49,8 @@ class ProcessNodes:
         way = "private mounts" if self._private_mounts else "rewritten paths"
         machine, own = os.uname().machine, {"process.pysedna.io/node": "true"}
         return [
-            OwnNode(name, node_labels(name, machine) | own, address, "process", way)
-            for name, address in self._addresses.items()
+            OwnNode(name, node_labels(name, machine) | own, address, "process", way, self.kubelet_ports.get(name, 0))
+            for name, address in self.addresses.items()
         ]
 
     def close(self) -> None:
@@ -59,13 +60,13 @@ class ProcessNodes:
 
     def setup(self, manager: Manager) -> None:
         """Add the controllers that run the pods of these nodes to a manager."""
-        for name in self._addresses:
+        for name in self.addresses:
             make_folder(self.layout.host_path(name, "/"))
         services = setup_relay(manager)
         options = self._options
         launcher = Launcher(manager.client, self.layout, services, options.images, private_mounts=self._private_mounts)
         pods, recorder = manager.informers.informer(*POD).lister, manager.recorder("process-node")
-        runner = ProcessRunner(pods, self._addresses, self.layout, launcher, options, recorder)
+        runner = ProcessRunner(pods, self.addresses, self.layout, launcher, options, recorder)
         controller = manager.controller("process-runner", POD, runner, predicates=[runner.concerns], workers=2)
         prober = Prober(pods, runner.processes_of, recorder)
         probing = manager.controller("prober", POD, prober, predicates=[runner.concerns], workers=_PROBES_AT_ONCE)
