@@ -8,6 +8,7 @@ Each is started when the first test of a process needs it, and shared by the tes
 
 from __future__ import annotations
 
+import json
 import os
 import secrets
 import signal
@@ -103,6 +104,13 @@ def cluster(request: pytest.FixtureRequest) -> Cluster:
     name = {"embedded": "embedded_cluster", "real": "control_plane"}[request.param]
     cluster: Cluster = request.getfixturevalue(name)
     return cluster
+
+
+@pytest.fixture
+def server_version(cluster: Cluster) -> tuple[int, int]:
+    """The Kubernetes version of `cluster`. Tests expect the exact answers of (1, 37), and allow for older servers."""
+    version = json.loads(cluster.client.raw("GET", "/version"))
+    return int(version["major"]), int(version["minor"].rstrip("+"))
 
 
 @pytest.fixture

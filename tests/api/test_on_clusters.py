@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
@@ -56,7 +57,9 @@ def sample(kind: str, namespace: str) -> Json:
     return {**copy.deepcopy(samples()[kind]), "metadata": {"name": "sample", "namespace": namespace}}
 
 
-def test_a_mistake_in_two_fields_is_refused_with_its_reason(cluster: Cluster, namespace: str) -> None:
+def test_a_mistake_in_two_fields_is_refused_with_its_reason(
+    cluster: Cluster, namespace: str, server_version: tuple[int, int]
+) -> None:
     cluster.install_crds(crds())
     for kind, mistake, message in MISTAKES:
         resource = cluster.client.resource(API_VERSION, kind)
@@ -65,7 +68,10 @@ def test_a_mistake_in_two_fields_is_refused_with_its_reason(cluster: Cluster, na
         mistake(obj["spec"])
         with pytest.raises(InvalidError) as refused:
             resource.create(obj, dry_run=True)
-        assert refused.value.message.endswith(f'"sample" is invalid: {message}')
+        actual = refused.value.message
+        if server_version < (1, 37):  # older servers name the type of the value
+            actual = re.sub(r'"(object|array)": ', "", actual)
+        assert actual.endswith(f'"sample" is invalid: {message}')
 
 
 def test_changes_of_every_kind_arrive_without_another_list(cluster: Cluster, namespace: str) -> None:

@@ -59,7 +59,9 @@ def test_an_installed_kind_can_be_used_at_once_and_installed_again(
     assert parts.get(made.key)["spec"]["size"] == 1
 
 
-def test_rules_refuse_with_the_same_messages(cluster: Cluster, definition: dict[str, Any], namespace: str) -> None:
+def test_rules_refuse_with_the_same_messages(
+    cluster: Cluster, definition: dict[str, Any], namespace: str, server_version: tuple[int, int]
+) -> None:
     (version,) = definition["spec"]["versions"]
     root = version["schema"]["openAPIV3Schema"]
     size = root["properties"]["spec"]["properties"]["size"]
@@ -72,10 +74,17 @@ def test_rules_refuse_with_the_same_messages(cluster: Cluster, definition: dict[
     cluster.install_crds([definition])
     parts = cluster.client.resource(f"{definition['spec']['group']}/v1", "Part")
 
+    def current_wording(message: str, size: object) -> str:
+        if server_version >= (1, 37):
+            return message
+        # Older servers show the type instead of the value.
+        return message.replace('"object": ', "").replace('"integer": ', f"{size}: ")
+
     def refused(name: str, size: object) -> list[tuple[str, str]]:
         with pytest.raises(InvalidError) as error:
             parts.create({"metadata": {"name": name, "namespace": namespace}, "spec": {"size": size}})
-        return sorted((cause["field"], cause["message"]) for cause in error.value.details["causes"])
+        causes = sorted((cause["field"], cause["message"]) for cause in error.value.details["causes"])
+        return [(field, current_wording(message, size)) for field, message in causes]
 
     assert refused("root", 1) == [("<nil>", "Invalid value: a bad name")]
     assert refused("a", 3) == [("spec", "Invalid value: failed rule: !has(self.size) || self.size != 3")]
@@ -83,8 +92,9 @@ def test_rules_refuse_with_the_same_messages(cluster: Cluster, definition: dict[
     assert "some validation rules were not checked" in refused("a", "x")[0][1]
     made = parts.create({"metadata": {"name": "a", "namespace": namespace}, "spec": {"size": 5}})
     parts.patch(made.key, {"spec": {"size": 6}})
-    with pytest.raises(InvalidError, match=r"spec\.size: Invalid value: 4: must not shrink"):
+    with pytest.raises(InvalidError) as error:
         parts.patch(made.key, {"spec": {"size": 4}})
+    assert "spec.size: Invalid value: 4: must not shrink" in current_wording(error.value.message, 4)
 
 
 def test_versions_from_before_a_compaction_are_expired(cluster: Cluster, namespace: str) -> None:

@@ -165,6 +165,7 @@ def watched(own_control_plane: ControlPlane, names: list[str], widgets: tuple[st
         assert one.informer.stop(5)
 
 
+@pytest.mark.watch_list
 def test_after_any_faults_each_cache_equals_the_server_and_each_history_was_legal(
     own_control_plane: ControlPlane, names: list[str], widgets: tuple[str, str], watched: list[Watched]
 ) -> None:

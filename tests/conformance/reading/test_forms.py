@@ -104,10 +104,12 @@ def test_a_table_has_the_columns_that_kubectl_shows(
         ),
     ],
 )
-def test_the_columns_of_a_kind(api: Api, path: str, expected: str) -> None:
+def test_the_columns_of_a_kind(api: Api, path: str, expected: str, server_version: tuple[int, int]) -> None:
     table = api.get(path, accept=TABLE).json
     found = [each["name"] + "*" * bool(each["priority"]) for each in table["columnDefinitions"]]
-    assert found == expected.split(", ")
+    older = {"serviceaccounts": "Name, Secrets, Age", "customresourcedefinitions": "Name, Created At"}
+    allowed = [expected] if server_version >= (1, 37) else [expected, older.get(path.rpartition("/")[2])]
+    assert ", ".join(found) in allowed
 
 
 def test_the_columns_of_a_definition(api: Api, widgets: str, widget: Callable[..., Json]) -> None:

@@ -14,6 +14,7 @@ import pytest
 import urllib3
 
 from informers import ExpiredError, SharedInformer
+from pysedna.testing import ControlPlane
 
 if TYPE_CHECKING:
     from pysedna.testing import Cluster
@@ -24,6 +25,16 @@ if TYPE_CHECKING:
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 END = {"k8s.io/initial-events-end": "true"}
 LIST_FIRST = {"sendInitialEvents": "true", "resourceVersionMatch": "NotOlderThan"}
+
+
+@pytest.fixture(autouse=True)
+def skip_without_watch_list(request: pytest.FixtureRequest, api: Api, cluster: Cluster) -> None:
+    """Skip the tests marked `watch_list` if a real server says that it cannot stream lists."""
+    if request.node.get_closest_marker("watch_list") and isinstance(cluster, ControlPlane):
+        query = {**LIST_FIRST, "allowWatchBookmarks": "true"}
+        answer = api.watch("/api/v1/namespaces", **query).next()
+        if "RequestWatchProgress is disabled" in str(answer):
+            pytest.skip("this etcd is too old for WatchList; TEST_ASSET_ETCD selects another")
 
 
 def add(api: Api, path: str, name: str, **labels: str) -> str:
@@ -204,6 +215,7 @@ def test_without_a_version_the_present_comes_first(api: Api, maps: str, query: J
 
 
 @pytest.mark.parametrize("query", [LIST_FIRST, {"resourceVersion": ""}, {"resourceVersion": "0"}])
+@pytest.mark.watch_list
 def test_the_present_ends_with_an_annotated_bookmark_where_bookmarks_are_allowed(
     api: Api, maps: str, query: Json
 ) -> None:
@@ -221,12 +233,14 @@ def test_the_present_ends_with_an_annotated_bookmark_where_bookmarks_are_allowed
     assert stream.seen(1) == [("ADDED", "c")]
 
 
+@pytest.mark.watch_list
 def test_the_end_of_nothing_is_told_too(api: Api, maps: str) -> None:
     add(api, maps, "a")
     query = {**LIST_FIRST, "labelSelector": "on=yes", "allowWatchBookmarks": "true"}
     assert api.watch(maps, **query).next()["object"]["metadata"]["annotations"] == END
 
 
+@pytest.mark.watch_list
 def test_the_end_of_the_present_is_not_told_where_bookmarks_are_not_allowed(api: Api, maps: str) -> None:
     add(api, maps, "a")
     stream = api.watch(maps, **LIST_FIRST)
@@ -305,6 +319,7 @@ def test_an_expired_version_is_an_error_event_in_a_200(api: Api, cluster: Cluste
         next(watch)
 
 
+@pytest.mark.watch_list
 def test_a_present_from_the_future_is_an_error_event(api: Api, maps: str) -> None:
     future = int(start(api, maps)) + 1_000_000
     [event] = api.watch(maps, resourceVersion=future, timeoutSeconds="10", **LIST_FIRST)

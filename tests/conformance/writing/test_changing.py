@@ -74,13 +74,15 @@ def test_without_a_version_a_custom_object_is_not_overwritten(api: Api, define: 
 
 
 @pytest.mark.parametrize("field", ["deletionTimestamp", "deletionGracePeriodSeconds"])
-def test_only_a_delete_marks_an_object_as_deleted(api: Api, maps: str, made: Json, field: str) -> None:
+def test_only_a_delete_marks_an_object_as_deleted(
+    api: Api, maps: str, made: Json, field: str, server_version: tuple[int, int]
+) -> None:
     value = 5 if field.endswith("Seconds") else "2001-01-01T00:00:00Z"
     said = api.replace(f"{maps}/a", {**made, "metadata": {**made["metadata"], field: value}})
     assert (said["code"], said["reason"]) == (422, "Invalid")
-    assert [(cause["field"], cause["reason"]) for cause in said["details"]["causes"]] == [
-        (f"metadata.{field}", "FieldValueInvalid")
-    ]
+    cause, *repeated = said["details"]["causes"]
+    assert not repeated or (server_version < (1, 37) and repeated == [cause])
+    assert (cause["field"], cause["reason"]) == (f"metadata.{field}", "FieldValueInvalid")
     assert said["details"]["causes"][0]["message"].endswith("field is immutable")
 
 

@@ -92,11 +92,14 @@ def _owner(uid: str) -> Json:
         ({"generateName": "Upper-"}, "metadata.generateName"),
     ],
 )
-def test_metadata_of_the_wrong_form_is_named_in_a_cause(api: Api, core: str, metadata: Json, field: str) -> None:
+def test_metadata_of_the_wrong_form_is_named_in_a_cause(
+    api: Api, core: str, metadata: Json, field: str, server_version: tuple[int, int]
+) -> None:
     said = api.create(f"{core}/configmaps", {"metadata": metadata})
     assert (said["code"], said["reason"]) == (422, "Invalid")
     causes = said["details"]["causes"]
-    assert field in [cause["field"] for cause in causes]
+    allowed = {field} if server_version >= (1, 37) else {field, field.replace("References[0]", "References")}
+    assert allowed & {cause["field"] for cause in causes}
     for cause in causes:
         assert f"{cause['field']}: {cause['message']}" in said["message"]
 

@@ -91,12 +91,15 @@ def test_a_finalizer_holds_a_deleted_object_until_it_is_taken_away(api: Api, map
     assert api.get(f"{maps}/a")["code"] == 404
 
 
-def test_an_object_that_is_being_deleted_takes_no_new_finalizers(api: Api, maps: str) -> None:
+def test_an_object_that_is_being_deleted_takes_no_new_finalizers(
+    api: Api, maps: str, server_version: tuple[int, int]
+) -> None:
     api.create(maps, _held())
     api.delete(f"{maps}/a")
     said = api.merge(f"{maps}/a", {"metadata": {"finalizers": [FINALIZER, "example.com/more"]}})
     assert (said["code"], said["reason"]) == (422, "Invalid")
-    [cause] = said["details"]["causes"]
+    cause, *repeated = said["details"]["causes"]
+    assert not repeated or (server_version < (1, 37) and repeated == [cause])
     assert cause == {
         "reason": "FieldValueForbidden",
         "field": "metadata.finalizers",

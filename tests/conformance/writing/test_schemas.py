@@ -188,9 +188,12 @@ def test_every_fault_has_a_cause_of_its_own(api: Api, define: Define, widget: Ma
     assert "[spec." in said["message"]
 
 
-def test_numbers_that_are_no_integers_of_the_format_are_refused(api: Api, define: Define, widget: Make) -> None:
+def test_numbers_that_are_no_integers_of_the_format_are_refused(
+    api: Api, define: Define, widget: Make, server_version: tuple[int, int]
+) -> None:
     widgets = define(RULES)
-    for wrong in ({"small": 1 << 31}, {"size": 1.5}):
+    too_large = [{"small": 1 << 31}] if server_version >= (1, 37) else []  # older servers ignore the format int32
+    for wrong in (*too_large, {"size": 1.5}):
         said = api.create(widgets, widget(**wrong))
         assert (said["code"], said["reason"]) == (422, "Invalid")
 

@@ -133,7 +133,13 @@ def test_a_value_of_the_wrong_json_type_cannot_be_decoded(
     ],
 )
 def test_an_invalid_object_is_refused_with_the_field_and_the_value(
-    create: Callable[..., Object], kind: str, name: str, members: Json, field: str, message: str
+    create: Callable[..., Object],
+    kind: str,
+    name: str,
+    members: Json,
+    field: str,
+    message: str,
+    server_version: tuple[int, int],
 ) -> None:
     with pytest.raises(ApiError) as caught:
         create(kind, name, **members)
@@ -141,6 +147,8 @@ def test_an_invalid_object_is_refused_with_the_field_and_the_value(
     qualified = "Deployment.apps" if kind == "Deployment" else kind
     assert caught.value.message.startswith(f'{qualified} "{name}" is invalid: ')
     assert f"{field}: " in caught.value.message
+    if kind == "Service" and server_version < (1, 37):
+        message = f'Invalid value: "{name}": '  # older servers have a stricter rule, DNS-1035
     assert message in caught.value.message
 
 

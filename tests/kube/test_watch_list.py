@@ -1,0 +1,35 @@
+"""Informers stream their list if the server's etcd allows it, and otherwise fall back without a complaint."""
+
+import logging
+import re
+import subprocess
+
+import pytest
+
+from informers import SharedInformerFactory
+from pysedna.testing import ControlPlane, Settings
+from pysedna.testing.control_plane.binaries import find_binaries
+
+pytestmark = [pytest.mark.kube, pytest.mark.watch_list]
+
+
+def can_stream(plane: ControlPlane) -> bool:
+    """Whether the feature gate is on, and etcd reports the progress of watches correctly."""
+    etcd = find_binaries(Settings.from_environment(), ["etcd"])["etcd"]
+    version = tuple(map(int, re.findall(r"\d+", subprocess.check_output([etcd, "--version"], text=True))[:3]))
+    gate = re.search(rb'feature_enabled\{name="WatchList",.*\} 1', plane.client.raw("GET", "/metrics"))
+    return bool(gate) and (version >= (3, 5, 13) or (3, 4, 31) <= version < (3, 5))
+
+
+def test_an_informer_syncs_without_a_failure_on_any_etcd(
+    control_plane: ControlPlane, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.INFO, "informers")
+    with SharedInformerFactory(control_plane.client) as factory:
+        informer = factory.informer("v1", "Namespace")
+        factory.start()
+        factory.wait_for_sync(timeout=60)
+        [source] = informer.status().sources
+    assert (source.watch_list, source.lists) == ((True, 0) if can_stream(control_plane) else (False, 1))
+    assert not source.last_error
+    assert not [message for message in caplog.messages if "RequestWatchProgress" in message]
