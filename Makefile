@@ -15,6 +15,7 @@ BIN := $(VENV)/bin
 # Each target installs only the extra of setup.cfg that it needs.
 INSTALLED := $(VENV)/.installed-test
 PIP := $(BIN)/python -m pip --disable-pip-version-check install --quiet --constraint constraints.txt
+MYPY_FOR = $(BIN)/mypy --platform $(1) --cache-dir .mypy_cache/$(1) --no-warn-unreachable --no-warn-unused-ignores
 PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal --durations 20
 
 # Some tests start many interpreters: without bytecode each would compile every module again.
@@ -52,6 +53,8 @@ lint: $(VENV)/.installed-dev  ## check style, types, and the import contracts of
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports
 	$(BIN)/mypy
+	$(call MYPY_FOR,darwin)
+	$(call MYPY_FOR,win32) -p workqueue -p informers -p leaderelection -p pysedna.controller -p pysedna.admission
 	$(BIN)/mypy examples
 	$(BIN)/mypy benchmarks/*.py
 

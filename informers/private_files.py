@@ -1,7 +1,8 @@
-"""Files that other users of the machine can neither read nor replace: state, keys and kubeconfigs. POSIX only.
+"""Files that other users of the machine can neither read nor replace: state, keys and kubeconfigs.
 
 The rule is that of OpenSSH's `StrictModes`: a file is only as safe as the folders and links that lead to it. Once they
-are checked, no other user can change them, so the path may be opened later, or by another program.
+are checked, no other user can change them, so the path may be opened later, or by another program. Windows has access
+control lists instead of modes, and nothing is checked there.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ from __future__ import annotations
 import errno
 import os
 import stat
+import sys
 import tempfile
 from pathlib import Path
 
@@ -24,7 +26,8 @@ def trusted_path(path: str | Path) -> Path:
 
     :raises PermissionError: the file, or a folder or link on the way, belongs to or is writable by another user
     """
-    resolved, remaining, links = Path("/"), list(Path(path).absolute().parts[1:]), 0
+    root, *remaining = Path(path).absolute().parts
+    resolved, links = Path(root), 0
     while remaining:
         entry = Path(os.path.normpath(resolved / remaining.pop(0)))
         try:
@@ -43,6 +46,8 @@ def trusted_path(path: str | Path) -> Path:
 
 
 def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
+    if sys.platform == "win32":
+        return
     user = os.geteuid()
     if status.st_uid not in (user, 0, os.stat("/").st_uid):  # in a user namespace, root appears under another number
         raise PermissionError(errno.EACCES, f"{path} belongs to user {status.st_uid}, and not to {user}")
@@ -54,6 +59,8 @@ def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
 
 def _is_private_group(group: int) -> bool:
     """Whether this is root's group, or the one named after this user. Systems with such groups use the umask 002."""
+    if sys.platform == "win32":
+        return False
     import grp
     import pwd
 

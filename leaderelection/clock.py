@@ -6,6 +6,7 @@ The time-out of a wait does not include the time for which the machine is suspen
 
 from __future__ import annotations
 
+import sys
 import time
 
 from workqueue.clock import MonotonicClock
@@ -17,11 +18,15 @@ WAKE_INTERVAL = 0.25
 
 
 def _now() -> float:
-    boottime = getattr(time, "CLOCK_BOOTTIME", None)
-    return time.monotonic() if boottime is None else time.clock_gettime(boottime)
+    if sys.platform == "win32":
+        return time.monotonic()
+    return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
 class BootClock(MonotonicClock):
-    """Uses `CLOCK_BOOTTIME` where it is available (Linux), otherwise `time.monotonic`."""
+    """Uses `CLOCK_BOOTTIME` on Linux, `CLOCK_MONOTONIC` on macOS, and `time.monotonic` on Windows.
+
+    On macOS, `time.monotonic` reads another clock, which stops during sleep.
+    """
 
     now = staticmethod(_now)

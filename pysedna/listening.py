@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -48,6 +48,7 @@ async def stop_listening(listener: asyncio.Server) -> None:
     iteration of the event loop, which fails if the server is closed by then, and nothing closes the socket.
     """
     for socket in listener.sockets:
-        asyncio.get_running_loop().remove_reader(socket.fileno())
+        with suppress(NotImplementedError):  # the event loop of Windows has no readers
+            asyncio.get_running_loop().remove_reader(socket.fileno())
     await asyncio.sleep(0)
     listener.close()

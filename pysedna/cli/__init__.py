@@ -23,6 +23,7 @@ from pysedna.cli import (
     validate,
     webhook,
 )
+from pysedna.cli.common import Failure
 
 SIGNALLED = 130
 
@@ -31,6 +32,8 @@ SIGNALLED = 130
 @click.version_option(package_name="pysedna")
 def cli() -> None:
     """Run the Sedna controllers, a local test cluster, or the agent that protects important pods."""
+    if sys.platform == "win32":
+        raise Failure(f"the command line needs Linux or macOS, but this system is {sys.platform}")
 
 
 for _command in (

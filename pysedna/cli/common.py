@@ -38,6 +38,12 @@ class Failure(click.ClickException):
         click.echo(f"error: {' '.join(redact(self.message).split())}", err=True)
 
 
+def require_linux(what: str) -> None:
+    """Raise a `Failure` on other systems, which says that `what` needs Linux."""
+    if sys.platform != "linux":
+        raise Failure(f"{what} needs Linux, but this system is {sys.platform}")
+
+
 def log_level_option(command: F) -> F:
     """Add `--log-level` to a command."""
     option = click.option(

@@ -8,6 +8,7 @@ from pysedna.cli.common import (
     control_plane_errors,
     control_plane_option,
     one_line_errors,
+    require_linux,
     seconds,
 )
 
@@ -41,6 +42,7 @@ def command(
     It checks the result of each step. You do not need a Kubernetes cluster. The exit code is 0 if all steps passed, 1
     otherwise.
     """
+    require_linux("the demo")
     if kubeconfig is None and (simulate_nodes or context):
         raise click.UsageError("--context and --simulate-nodes can only be used with --kubeconfig")
     if kubeconfig is not None and control_plane == "real":

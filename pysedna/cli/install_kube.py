@@ -5,7 +5,7 @@ import sys
 
 import click
 
-from pysedna.cli.common import Failure
+from pysedna.cli.common import Failure, require_linux
 
 
 @click.command("install-kube")
@@ -17,6 +17,8 @@ def command(channel: str) -> None:
 
     To use that kubectl: export PATH="$(pysedna install-kube):$PATH"
     """
+    require_linux("the real control plane")
+
     from pysedna.testing import ControlPlaneError, install_binaries
     from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION
 

@@ -16,6 +16,7 @@ from pysedna.cli.common import (
     control_plane_option,
     log_level_option,
     one_line_errors,
+    require_linux,
     set_up_logging,
     stop_signal,
 )
@@ -77,6 +78,8 @@ def command(
     The cluster has an API server, garbage collection, Deployments, Jobs and nodes. Use it only for tests and
     experiments: the embedded control plane has no authentication. --host, --port and --state apply only to that one.
     """
+    if processes is not None:
+        require_linux("--processes")
     set_up_logging(log_level)
     try:
         from pysedna.localcluster import LocalCluster
@@ -89,6 +92,7 @@ def command(
         raise click.UsageError("--image, --folder and --allow-root need --processes")
     status = 0
     if program:
+        signal.signal(signal.SIGCHLD, lambda *_: None)  # without a handler, macOS may discard it even while blocked
         # Blocked before other threads start, because the signal could be delivered to any of them.
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
     try:

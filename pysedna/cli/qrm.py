@@ -16,6 +16,7 @@ from pysedna.cli.common import (
     connection_options,
     log_level_option,
     one_line_errors,
+    require_linux,
     set_up_logging,
     stop_signal,
 )
@@ -139,6 +140,7 @@ def command(
     Run this agent on each node. It runs until SIGTERM or Ctrl-C. docs/oom-priority.md describes the annotation that
     gives a pod its priority.
     """
+    require_linux("pysedna qrm")
     if (subcommand := click_context.invoked_subcommand) is not None:
         _reject_options_before(subcommand, click_context)
         return

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import signal
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -60,12 +61,12 @@ def on_signals(notify: Callable[[str], object]) -> Iterator[None]:
 
 
 def _block() -> None:
-    if _restorers:
+    if sys.platform != "win32" and _restorers:
         _masks[threading.get_ident()] = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
 
 
 def _unblock() -> None:
-    if (mask := _masks.pop(threading.get_ident(), None)) is not None:
+    if sys.platform != "win32" and (mask := _masks.pop(threading.get_ident(), None)) is not None:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 

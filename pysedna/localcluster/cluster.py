@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import json
 import os
+import sys
 import tempfile
 import threading
 import time
@@ -19,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from informers.rest.client import Client
 from informers.store.naming import metadata_problems
 from pysedna.localcluster.api.kinds import built_in
-from pysedna.localcluster.errors import NotRunningError
+from pysedna.localcluster.errors import NotRunningError, StartError
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.server import ApiServer
 from pysedna.localcluster.processes.nodes import ProcessNodes, check_allowed
@@ -98,6 +99,8 @@ class LocalCluster:
         :raises LocalClusterError: if an address, the state file or the folder cannot be used.
         :raises pysedna.testing.ControlPlaneError: if the real control plane is not installed or does not start.
         """
+        if sys.platform == "win32":
+            raise StartError(f"a local cluster needs Linux or macOS, but this system is {sys.platform}")
         self._pid = os.getpid()
         try:
             if self._process_names:

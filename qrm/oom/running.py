@@ -99,7 +99,7 @@ def score_adjs(pids: Iterable[int]) -> dict[int, int]:
 def stored_native(cgroup: str) -> int | None:
     """Return the value of the attribute `NATIVE`, or None if the cgroup has none."""
     try:
-        value = int(os.getxattr(cgroup, NATIVE))
+        value = int(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
     except (OSError, ValueError):
         return None
     return value if EXEMPT < value <= HIGHEST else None

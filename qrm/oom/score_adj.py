@@ -124,7 +124,7 @@ class ScoreAdjuster:
                 scores = container.processes if container in just_read else score_adjs(processes(path))
                 everywhere = self._write(container, container.native if value is None else value, scores)
                 if value is None and everywhere:
-                    os.removexattr(path, NATIVE)
+                    os.removexattr(path, NATIVE)  # type: ignore[attr-defined,unused-ignore]  # Linux only
             except FileNotFoundError:  # the container has ended
                 continue
             except (QrmError, OSError) as error:
@@ -158,7 +158,7 @@ class ScoreAdjuster:
 
 def _store_native(cgroup: str, value: int) -> None:
     try:
-        os.setxattr(cgroup, NATIVE, str(value).encode())
+        os.setxattr(cgroup, NATIVE, str(value).encode())  # type: ignore[attr-defined,unused-ignore]  # Linux only
     except FileNotFoundError:
         raise
     except OSError as error:

@@ -6,12 +6,9 @@ Each message begins with the number of a channel. Version 5 of the protocol can 
 from __future__ import annotations
 
 import asyncio
-import fcntl
 import json
 import os
-import pty
 import struct
-import termios
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from pathlib import Path
@@ -82,7 +79,10 @@ async def _run_with_pipes(
 
 
 async def _run_in_terminal(socket: web.WebSocketResponse, shim: list[str], command: list[str]) -> int:
-    near, far = pty.openpty()
+    import fcntl  # here, because Windows lacks these modules
+    import termios
+
+    near, far = os.openpty()
     process = await asyncio.create_subprocess_exec(*shim, "tty", *command, stdin=far, stdout=far, stderr=far)
     os.close(far)
     loop, output = asyncio.get_running_loop(), asyncio.StreamReader()

@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -81,6 +82,8 @@ class ProcessNodes:
 
 def check_allowed(host: str, options: ProcessOptions) -> None:
     """Raise ValueError if a cluster that listens on `host` may not run pods as processes."""
+    if sys.platform != "linux":
+        raise ValueError(f"processes: running pods as processes needs Linux, but this system is {sys.platform}")
     if not is_loopback(host):
         raise ValueError(f"host: pods run as processes of this user, so it must be a loopback address, got {host!r}")
     if os.getuid() == 0 and not options.allow_root:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import sys
 import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
@@ -17,7 +18,7 @@ from pysedna.testing.control_plane.install import install_crds, install_webhooks
 from pysedna.testing.control_plane.servers import CONTROLLERS, Servers
 from pysedna.testing.control_plane.settings import PROGRAMS, Settings
 from pysedna.testing.control_plane.users import Rule, User, create_user, delete_user
-from pysedna.testing.errors import NotOursError, NotRunningError
+from pysedna.testing.errors import BinariesMissingError, NotOursError, NotRunningError
 
 
 class ControlPlane:
@@ -68,6 +69,8 @@ class ControlPlane:
             raise RuntimeError("the control plane is already started")
         self._pid = os.getpid()
         settings = self._settings
+        if sys.platform != "linux" and not settings.use_existing_cluster:
+            raise BinariesMissingError(f"the real control plane needs Linux, but this system is {sys.platform}")
         programs = {} if settings.use_existing_cluster else find_binaries(settings, self._programs())
         self._folder = self._make_folder()
         try:

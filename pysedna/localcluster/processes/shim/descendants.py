@@ -30,7 +30,8 @@ def kill_all() -> None:
                 pass
         except ChildProcessError:
             return
-        signal.sigtimedwait([signal.SIGCHLD], 0.01)  # the children of those that have ended are ours now
+        # The children of those that have ended are ours now.
+        signal.sigtimedwait([signal.SIGCHLD], 0.01)  # type: ignore[attr-defined,unused-ignore]  # Linux only
 
 
 def memory_used() -> int:
