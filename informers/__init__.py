@@ -62,10 +62,11 @@ from informers.list_watch import ListWatch, ObjectList, WatchEvent, WatchStream
 from informers.objects.object import Object, OwnerReference
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.objects.views import ListView, MappingView, thaw
-from informers.rest.client import Client, Impersonation
+from informers.rest.client import Client
 from informers.rest.request import ResourceInfo
 from informers.rest.resource import Resource
 from informers.rest.wait_until import retry_on_conflict
+from informers.transport.impersonation import Impersonation
 from informers.transport.transport import RequestTrace
 
 __all__ = [

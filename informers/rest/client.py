@@ -8,11 +8,9 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping
 from types import TracebackType
 from typing import TYPE_CHECKING, Self, TypedDict, Unpack
-from urllib.parse import quote
 
 from informers.objects.compression import Compression
 from informers.objects.source import MemberCache
@@ -20,6 +18,7 @@ from informers.rest.http_backend import HttpBackend
 from informers.rest.request import Backend, ResourceInfo
 from informers.rest.resource import Resource
 from informers.transport.config import InClusterSource, Source, UrlSource
+from informers.transport.impersonation import Impersonation
 from informers.transport.kubeconfig import KubeconfigSource
 from informers.transport.official import ApiClientSource
 from informers.transport.transport import RequestTrace, Transport
@@ -27,27 +26,9 @@ from informers.transport.transport import RequestTrace, Transport
 if TYPE_CHECKING:
     from kubernetes.client import ApiClient
 
-__all__ = ["Client", "ClientOptions", "Impersonation"]
+__all__ = ["Client", "ClientOptions"]
 
 OnRequest = Callable[[RequestTrace], None]
-
-
-@dataclass(frozen=True, slots=True)
-class Impersonation:
-    """The user to impersonate. The server checks that the client's own user is allowed to."""
-
-    user: str
-    groups: Sequence[str] = ()
-    uid: str = ""
-    extra: Mapping[str, str] = field(default_factory=dict)
-
-    def headers(self) -> dict[str, str]:
-        """Return the HTTP headers that request the impersonation."""
-        found = {"Impersonate-User": self.user}
-        if self.uid:
-            found["Impersonate-Uid"] = self.uid
-        found |= {f"Impersonate-Extra-{quote(name, safe='')}": value for name, value in self.extra.items()}
-        return found
 
 
 class ClientOptions(TypedDict, total=False):
@@ -99,12 +80,12 @@ class Client:
         """Create a client from a kubeconfig, by default $KUBECONFIG or ~/.kube/config, as kubectl does. Raises
         ConfigError.
 
-        Runs the credential plugin that the kubeconfig names (for at most 60 s); does no other I/O than reading files.
-        The files are read again while the client is in use, as described in ``docs/informers.md``.
+        Runs the credential plugin that the kubeconfig names (for at most 60 s), but does not contact the server.
+        The files are read again while the client is in use, as described in ``docs/kubeconfig.md``.
 
         :param timeout: the default total time of a call, in seconds; None means no limit
         :param qps: limits the requests per second, with bursts of `burst` (by default twice `qps`); None: no limit
-        :param impersonate: a user name, or an `Impersonation`
+        :param impersonate: a user name, or an `Impersonation`; replaces all ``as`` fields of the kubeconfig
         :param managed_fields: keep metadata.managedFields, which are removed from all objects by default
         :param compress: let informers compress the objects in their caches, which saves most of the memory
         :param on_request: called with a `RequestTrace` after each attempt of a request, on the thread that made it;
@@ -175,13 +156,15 @@ class Client:
         on_warning: Callable[[str], None] | None = None,
     ) -> Self:
         headers = {"User-Agent": user_agent or _user_agent()}
-        groups: Sequence[str] = ()
-        if impersonate is not None:
-            whom = Impersonation(impersonate) if isinstance(impersonate, str) else impersonate
-            headers |= whom.headers()
-            groups = whom.groups
+        impersonation = Impersonation(impersonate) if isinstance(impersonate, str) else impersonate
         transport = Transport(
-            source, qps=qps, burst=burst, headers=headers, groups=groups, on_request=on_request, on_warning=on_warning
+            source,
+            qps=qps,
+            burst=burst,
+            headers=headers,
+            impersonation=impersonation,
+            on_request=on_request,
+            on_warning=on_warning,
         )
         return cls(HttpBackend(transport), timeout=timeout, managed_fields=managed_fields, compress=compress)
 

@@ -19,8 +19,10 @@ import urllib3
 
 from informers.errors import ConfigError, InformersError, TlsError
 from informers.transport.connection import Exchanges, track
-from informers.transport.proxy import environment_proxy
+from informers.transport.impersonation import Impersonation
+from informers.transport.proxy import Proxy, environment_proxy
 from informers.transport.tls import Certificates
+from informers.transport.urls import split_url
 
 __all__ = [
     "SOCKET_OPTIONS",
@@ -56,12 +58,12 @@ SOCKET_OPTIONS = [
 
 @dataclass(frozen=True)
 class Server:
-    """The settings that a connection pool is created from. `proxy` is a URL."""
+    """The settings that a connection pool is created from. `url` contains no password."""
 
     url: str
     certificates: Certificates = field(default=Certificates(), repr=False)
     verify: bool = True
-    proxy: str | None = field(default=None, repr=False)  # may contain a password
+    proxy: Proxy | None = None
     tls_server_name: str | None = None
     disable_compression: bool = False
 
@@ -78,6 +80,7 @@ class Endpoint:
     """When to load the configuration again, on time.monotonic. None: the configuration cannot change."""
     settings: Server | None = None
     """The settings that `pool` was created from."""
+    impersonation: Impersonation | None = None
 
     def differs_from(self, other: Endpoint) -> bool:
         """Whether a request that failed at `other` because of its address or credentials may succeed here."""
@@ -117,14 +120,13 @@ class UrlSource:
     """The URL of a server that needs no credentials, such as one on the loopback interface."""
 
     def __init__(self, url: str) -> None:
-        parts = urlsplit(url)
-        if parts.scheme not in ("http", "https") or not parts.hostname:
-            raise ConfigError(f"invalid server URL {url!r}: expected http://host:port or https://host:port")
-        self._server = Server(url.rstrip("/"), proxy=environment_proxy(url))
+        url, login = split_url(url, "server")
+        self._server = Server(url, proxy=environment_proxy(url))
+        self._authorization = login.authorization if login else None
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """See `Source.load`."""
-        return make_endpoint(self._server, None, previous, failure)
+        return make_endpoint(self._server, self._authorization, previous, failure)
 
 
 def make_endpoint(
@@ -152,24 +154,30 @@ def make_endpoint(
 
 
 def open_pool(server: Server) -> urllib3.PoolManager:
-    """Create the connection pool for a server. Raises ConfigError if a certificate or the proxy is invalid."""
+    """Create the connection pool for a server. Raises ConfigError if a certificate is invalid."""
     options: dict[str, Any] = {"socket_options": SOCKET_OPTIONS, "maxsize": _POOLED_CONNECTIONS}
     if urlsplit(server.url).scheme == "https":
         options["ssl_context"] = server.certificates.context(verify=server.verify)
-        options["ca_cert_data"] = server.certificates.authority  # for a TLS proxy, which has its own context
         options["server_hostname"] = server.tls_server_name
-    if server.proxy is None:
+    if (proxy := server.proxy) is None:
         return urllib3.PoolManager(**options)
-    try:
-        if server.proxy.startswith("socks"):
-            from urllib3.contrib.socks import SOCKSProxyManager
+    scheme, _, address = proxy.url.partition("://")
+    if scheme.startswith("socks"):
+        from urllib3.contrib.socks import SOCKSProxyManager
 
-            return SOCKSProxyManager(server.proxy, **options)
-        return urllib3.ProxyManager(server.proxy, **options)
-    except ImportError:
-        raise ConfigError("a SOCKS proxy needs another package: pip install 'urllib3[socks]'") from None
-    except (urllib3.exceptions.HTTPError, ValueError):
-        raise ConfigError("invalid proxy URL: expected http://, https:// or socks5://") from None  # may have a password
+        if proxy.login:
+            options |= {"username": proxy.login.username, "password": proxy.login.password}
+        return SOCKSProxyManager(f"socks5h://{address}", **options)  # as in Go, the proxy resolves the server's name
+    if scheme == "https":  # as in Go, the TLS settings for the server apply to the proxy too
+        options["proxy_ssl_context"] = server.certificates.context(verify=server.verify)
+        options["proxy_assert_hostname"] = server.tls_server_name
+    return _ProxyManager(proxy.url, proxy_headers=proxy.headers, **options)
+
+
+class _ProxyManager(urllib3.ProxyManager):
+    """Keeps repeated headers apart. For a server without TLS, the base class would join impersonated groups."""
+
+    urlopen = urllib3.PoolManager.urlopen
 
 
 def read_file(path: str | os.PathLike[str]) -> bytes:

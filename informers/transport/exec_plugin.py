@@ -1,49 +1,55 @@
 """`ExecPlugin`: runs the credential plugin of a kubeconfig (``user.exec``) with a time limit.
 
 The official client runs plugins without a limit and continues without credentials if they fail. Here a plugin that
-hangs is killed, and a failure raises an error with the plugin's output. Reference: client.authentication.k8s.io,
-ExecCredential.
+hangs is killed, and a failure is an error. As with kubectl, the plugin writes to the standard error of this process,
+where it can ask the user to log in. Errors never quote its output. Reference: client.authentication.k8s.io.
 """
 
 from __future__ import annotations
 
+import base64
 import json
 import os
+import shutil
 import subprocess
-import sys
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
-from informers.errors import ApiError, ConfigError, InformersError, TlsError
+from informers.errors import ApiError, ConfigError, InformersError, TlsError, YAMLError
 from informers.objects.timestamps import unix_time
+from informers.transport.kubeconfig_schema import Cluster, ExecConfig, Section, decode
 
-__all__ = ["ExecCredential", "ExecPlugin"]
+__all__ = ["ExecCredential", "ExecPlugin", "cluster_info"]
 
 LONGEST_RUN = 60.0
 """Seconds that a plugin may take; it may have to wait for the user to log in."""
 
-_CLUSTER_MEMBERS = (
-    "server",
-    "tls-server-name",
-    "insecure-skip-tls-verify",
-    "certificate-authority-data",
-    "proxy-url",
-    "disable-compression",
-)
+_EXTENSION = "client.authentication.k8s.io/exec"
+_NEVER = "0001-01-01T00:00:00Z"  # how Go writes a time that is not set
 
 
-@dataclass(frozen=True, slots=True, repr=False)
-class ExecCredential:
-    """The credential that a plugin returned: a token, or a client certificate and key (PEM). `expires` is in epoch
-    seconds.
-    """
+class ExecCredential(Section, rename="camel"):
+    """The ``status`` that a plugin returns: a token, a client certificate and its key (PEM), or both."""
 
-    token: str | None
-    certificate: str | None
-    key: str | None
-    expires: float | None
+    token: str = ""
+    client_certificate_data: str = ""
+    client_key_data: str = ""
+    expiration_timestamp: str = _NEVER
+
+    def __post_init__(self) -> None:
+        if bool(self.client_certificate_data) != bool(self.client_key_data):
+            raise ValueError("clientCertificateData and clientKeyData must be set together")
+        if not self.token and not self.client_certificate_data:
+            raise ValueError("neither a token nor a client certificate is set")
+        if self.expiration_timestamp != _NEVER and self.expires is None:
+            raise ValueError("expirationTimestamp: expected an RFC 3339 time")
+
+    @property
+    def expires(self) -> float | None:
+        """When the credential expires, in epoch seconds."""
+        return None if self.expiration_timestamp == _NEVER else unix_time(self.expiration_timestamp, None)
 
 
 class ExecPlugin:
@@ -59,15 +65,14 @@ class ExecPlugin:
         self._asked: tuple[object, ...] = ()
 
     def credential(
-        self, plugin: Mapping[str, Any], cluster: Mapping[str, Any], *, folder: str, failure: InformersError | None
+        self, plugin: ExecConfig, cluster: Mapping[str, Any], *, folder: Path, failure: InformersError | None
     ) -> ExecCredential:
         """Return the credential; run the plugin if necessary, which blocks for at most 60 s. Raises ConfigError.
 
-        `plugin` is the ``exec`` member of the user, and `cluster` the cluster of the context, which is passed to the
-        plugin if it asks for it. A relative command is looked up in `folder`, that of the kubeconfig file. `failure`
-        is the error of a request that used the last credential, if it failed.
+        `cluster` (see `cluster_info`) is passed to the plugin if it asks for it. A command with a relative path starts
+        at `folder`. `failure` is the error of a request that used the last credential, if it failed.
         """
-        asked = (plugin, _cluster_info(plugin, cluster), folder)
+        asked = (plugin, cluster if plugin.provide_cluster_info else None, folder)
         known = self._credential
         due = self.renew_at is not None and time.monotonic() >= self.renew_at
         if known is None or asked != self._asked or due or _is_refusal(failure, known):
@@ -78,7 +83,7 @@ class ExecPlugin:
 
 def _is_refusal(failure: InformersError | None, credential: ExecCredential) -> bool:
     """Whether `failure` may be due to the credential. A certificate can also be rejected in the TLS handshake."""
-    return isinstance(failure, ApiError) or (isinstance(failure, TlsError) and credential.certificate is not None)
+    return isinstance(failure, ApiError) or (isinstance(failure, TlsError) and bool(credential.client_key_data))
 
 
 def _renewal_time(expires: float | None) -> float | None:
@@ -89,70 +94,61 @@ def _renewal_time(expires: float | None) -> float | None:
     return time.monotonic() + left - min(60.0, left / 5)
 
 
-def _run(plugin: Mapping[str, Any], cluster: Mapping[str, Any] | None, folder: str) -> ExecCredential:
-    command, version = plugin.get("command"), plugin.get("apiVersion")
-    if not isinstance(command, str) or not command or not isinstance(version, str):
-        raise ConfigError("exec plugin: command and apiVersion are required")
-    interactive = plugin.get("interactiveMode") != "Never" and sys.stdin is not None and sys.stdin.isatty()
+def cluster_info(cluster: Cluster, authority: bytes | None) -> dict[str, Any]:
+    """Return the ``spec.cluster`` for a plugin. `authority` is the cluster's certificate authority in PEM."""
+    fields = {
+        "server": cluster.server,
+        "tls-server-name": cluster.tls_server_name,
+        "insecure-skip-tls-verify": cluster.insecure_skip_tls_verify,
+        "certificate-authority-data": base64.b64encode(authority or b"").decode(),
+        "proxy-url": cluster.proxy_url,
+        "disable-compression": cluster.disable_compression,
+    }
+    config = next((entry.extension for entry in cluster.extensions if entry.name == _EXTENSION), None)
+    return {name: value for name, value in fields.items() if value} | {"config": config}
+
+
+def _run(plugin: ExecConfig, cluster: Mapping[str, Any] | None, folder: Path) -> ExecCredential:
+    where = f"exec plugin {plugin.command.partition(' -')[0]}"  # options that belong in `args` may be secret
+    interactive = plugin.interactive_mode != "Never" and os.isatty(0)
+    if plugin.interactive_mode == "Always" and not interactive:
+        raise ConfigError(f"{where}: interactiveMode is Always, but standard input is not a terminal")
+    # `subprocess` would search the $PATH of the plugin's own environment
+    command = os.path.normpath(folder / plugin.command) if os.path.dirname(plugin.command) else plugin.command
+    if (executable := shutil.which(command)) is None:
+        raise ConfigError(f"{where}: executable not found{f' ({plugin.install_hint})' if plugin.install_hint else ''}")
     try:
         process = subprocess.run(
-            [command, *(plugin.get("args") or ())],
+            [executable, *(argument or "" for argument in plugin.args)],
             stdin=None if interactive else subprocess.DEVNULL,
             stdout=subprocess.PIPE,
-            stderr=None if interactive else subprocess.PIPE,
-            cwd=folder,
-            env=_environment(plugin, version, cluster, interactive),
+            env=_environment(plugin, cluster, interactive),
             timeout=LONGEST_RUN,
-            text=True,
             check=False,
         )
     except subprocess.TimeoutExpired:
-        raise ConfigError(f"exec plugin {command}: killed because it did not finish within {LONGEST_RUN:g} s") from None
+        raise ConfigError(f"{where}: killed because it did not finish within {LONGEST_RUN:g} s") from None
     except OSError as error:
-        hint = f" ({plugin['installHint']})" if isinstance(plugin.get("installHint"), str) else ""
-        raise ConfigError(f"exec plugin {command}: {error.strerror or error}{hint}") from error
+        raise ConfigError(f"{where}: {error.strerror}") from error
     if process.returncode:
-        said = (process.stderr or "").strip()[-500:]
-        raise ConfigError(f"exec plugin {command}: exit code {process.returncode}{': ' + said if said else ''}")
-    return _read(process.stdout, command, version)
+        raise ConfigError(f"{where}: exit code {process.returncode}; its messages are on standard error")
+    return _parse(process.stdout, plugin.api_version, where)
 
 
-def _cluster_info(plugin: Mapping[str, Any], cluster: Mapping[str, Any]) -> dict[str, Any] | None:
-    if not plugin.get("provideClusterInfo"):
-        return None
-    info = {name: cluster[name] for name in _CLUSTER_MEMBERS if name in cluster}
-    for extension in cluster.get("extensions") or ():
-        if extension.get("name") == "client.authentication.k8s.io/exec":
-            info["config"] = extension.get("extension")
-    return info
+def _environment(plugin: ExecConfig, cluster: Mapping[str, Any] | None, interactive: bool) -> dict[str, str]:
+    spec: dict[str, Any] = {} if cluster is None else {"cluster": cluster}
+    info = {"kind": "ExecCredential", "apiVersion": plugin.api_version, "spec": spec | {"interactive": interactive}}
+    variables = {variable.name: variable.value for variable in plugin.env}
+    return {**os.environ, **variables, "KUBERNETES_EXEC_INFO": json.dumps(info, separators=(",", ":"))}
 
 
-def _environment(
-    plugin: Mapping[str, Any], version: str, cluster: Mapping[str, Any] | None, interactive: bool
-) -> dict[str, str]:
-    spec: dict[str, Any] = {"interactive": interactive}
-    if cluster is not None:
-        spec["cluster"] = cluster
-    environment = dict(os.environ)
-    environment.update({item["name"]: item["value"] for item in plugin.get("env") or ()})
-    environment["KUBERNETES_EXEC_INFO"] = json.dumps({"apiVersion": version, "kind": "ExecCredential", "spec": spec})
-    return environment
-
-
-def _read(text: str, command: str, version: str) -> ExecCredential:
+def _parse(output: bytes, version: str, where: str) -> ExecCredential:
     try:
-        answer = json.loads(text)
-        status = answer["status"]
-        answered = answer["apiVersion"]
-    except (ValueError, KeyError, TypeError):
-        raise ConfigError(f"exec plugin {command}: its output is not an ExecCredential") from None
-    if answered != version:
-        raise ConfigError(f"exec plugin {command}: expected an ExecCredential of apiVersion {version}, got {answered}")
-    token, certificate, key = (status.get(name) for name in ("token", "clientCertificateData", "clientKeyData"))
-    if not token and not (certificate and key):
-        raise ConfigError(f"exec plugin {command}: its output has neither a token nor a client certificate and key")
-    expires = status.get("expirationTimestamp")
-    until = unix_time(expires, None)
-    if expires and until is None:
-        raise ConfigError(f"exec plugin {command}: expirationTimestamp: expected an RFC 3339 time, got {expires!r}")
-    return ExecCredential(token, certificate, key, until)
+        answer = decode(output)
+    except YAMLError:
+        answer = None
+    if not isinstance(answer, dict) or answer.get("kind", "ExecCredential") != "ExecCredential":
+        raise ConfigError(f"{where}: its output is not an ExecCredential")
+    if answer.get("apiVersion") != version:
+        raise ConfigError(f"{where}: its output must have the apiVersion that the kubeconfig names, {version}")
+    return ExecCredential.parse(answer.get("status"), f"{where}: status")

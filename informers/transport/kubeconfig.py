@@ -1,27 +1,34 @@
 """`KubeconfigSource`: loads the client configuration from kubeconfig files.
 
-Certificates and keys stay in memory (`tls.py`), and credential plugins run with a time limit (`exec_plugin.py`). The
-official client is needed only for users with an auth provider, the predecessor of plugins (`official.py`).
+A file means what it means to kubectl; ``docs/kubeconfig.md`` lists the exceptions. This module merges the files and
+chooses among a user's credentials. The fields are in `kubeconfig_schema.py`; credentials that expire come from
+`exec_plugin.py` and `oidc.py`.
 """
 
 from __future__ import annotations
 
 import base64
+import logging
 import os
-from collections.abc import Callable, Mapping
+import time
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-import msgspec
-
-from informers.errors import ConfigError, InformersError
+from informers.errors import ConfigError, InformersError, YAMLError
 from informers.transport.config import Endpoint, Server, bearer, make_endpoint, read_file
-from informers.transport.exec_plugin import ExecCredential, ExecPlugin
-from informers.transport.proxy import environment_proxy
+from informers.transport.exec_plugin import ExecPlugin, cluster_info
+from informers.transport.impersonation import Impersonation
+from informers.transport.kubeconfig_schema import Cluster, Config, Context, User, decode
+from informers.transport.oidc import OidcConfig, refresh_tokens
+from informers.transport.proxy import Proxy, environment_proxy
 from informers.transport.tls import Certificates
+from informers.transport.urls import Login, split_url
 
 __all__ = ["KubeconfigSource"]
 
+_log = logging.getLogger(__name__)
+_BASE64_START = base64.b64encode(b"apiVersion: ").decode()
 _ADVICE = "; set KUBECONFIG, pass the path of a kubeconfig, or run `pysedna localcluster` to get a cluster for tests"
 
 
@@ -34,14 +41,15 @@ class KubeconfigSource:
 
     def __init__(self, path: str | os.PathLike[str] | None = None, context: str | None = None) -> None:
         given = os.fspath(path) if path is not None else os.environ.get("KUBECONFIG") or "~/.kube/config"
+        if "\n" in given or given.startswith(("{", _BASE64_START)):
+            raise ConfigError("kubeconfig: expected the path of a file, got its content")
         parts = [os.path.expanduser(part) for part in given.split(os.pathsep) if part]
-        self._files = [Path(part).absolute() for part in parts]  # the process may change its working directory
-        self._path = os.pathsep.join(map(str, self._files))
+        self._paths = [Path(part).absolute() for part in parts]  # the process may change its working directory
+        self._path = os.pathsep.join(map(str, self._paths))
         self._advice = "" if path is not None else _ADVICE
         self._context = context
         self._plugin = ExecPlugin()
-        self._contents: dict[str, bytes] = {}
-        self._parsed: dict[str, Any] = {}
+        self._files: dict[Path, _File] = {}
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """See `Source.load`."""
@@ -49,128 +57,178 @@ class KubeconfigSource:
             return self._load(previous, failure)
         except ConfigError as error:
             raise ConfigError(f"kubeconfig {self._path}: {error}") from error.__cause__  # one error, not a chain of two
-        except (UnicodeDecodeError, KeyError, TypeError, AttributeError) as error:  # a file with another structure
-            raise ConfigError(f"kubeconfig {self._path}: not a kubeconfig ({error})") from error
         except (OSError, ValueError) as error:
             raise ConfigError(f"kubeconfig {self._path}: {error}") from error
 
     def _load(self, previous: Endpoint | None, failure: InformersError | None) -> Endpoint:
-        files = self._read()
-        current = next((file["current-context"] for file in files.values() if file.get("current-context")), None)
-        name = self._context or current
+        self._read()
+        name = self._context or next(filter(None, (file.config.current_context for file in self._files.values())), "")
         if not name:
             raise ConfigError("current-context is not set, and no context was given")
-        _, context = _entry(files, "context", name)
-        cluster_folder, cluster = _entry(files, "cluster", context["cluster"])
-        user_folder, user = _entry(files, "user", context["user"]) if context.get("user") else ("", {})
-        if not cluster.get("server"):
-            raise ConfigError(f"cluster {context['cluster']!r} has no server address")
+        context = Context.parse(self._find("context", name)[1], f"context {name!r}")
+        cluster_file, fields = self._find("cluster", context.cluster)
+        cluster = Cluster.parse(fields, f"cluster {context.cluster!r}")
+        user_file, fields = self._find("user", context.user) if context.user else (cluster_file, {})
+        user = User.parse(fields, f"user {context.user!r}")
 
-        issued = self._run_plugin(user, cluster, user_folder, failure)
-        authority = _take_pem(cluster, "certificate-authority", cluster_folder)
-        client, key = (_take_pem(user, member, user_folder) for member in ("client-certificate", "client-key"))
-        if issued is not None and issued.certificate and issued.key:
-            client, key = issued.certificate.encode(), issued.key.encode()
+        url, login = _server_url(cluster.server)
+        proxy = Proxy.parse(cluster.proxy_url, "proxy-url") if cluster.proxy_url else environment_proxy(url)
+        authority, identity = None, _Identity()
+        if url.startswith("https:"):
+            authority = _authority(cluster, cluster_file)
+            identity = _static_identity(user, user_file)
+            if user.auth_provider and not identity.authorization:
+                identity = _with_oidc_token(identity, fields["auth-provider"].get("config"), user_file)
+            elif user.exec and identity == _Identity():
+                info = cluster_info(cluster, authority)
+                issued = self._plugin.credential(user.exec, info, folder=user_file.path.parent, failure=failure)
+                identity = _Identity(
+                    bearer(issued.token) if issued.token else None,
+                    issued.client_certificate_data.encode() or None,
+                    issued.client_key_data.encode() or None,
+                    self._plugin.renew_at,
+                )
+        elif previous is None and user.has_credentials:
+            _log.warning("the credentials of user %r are not sent, because %s does not use https", context.user, url)
 
-        url = cluster["server"].rstrip("/")
         server = Server(
             url,
-            Certificates.from_pem(authority, client, key) if url.startswith("https:") else Certificates(),
-            verify=cluster.get("insecure-skip-tls-verify") is not True,
-            proxy=cluster.get("proxy-url") or environment_proxy(url),
-            tls_server_name=cluster.get("tls-server-name"),
-            disable_compression=cluster.get("disable-compression") is True,
+            Certificates.from_pem(authority, identity.certificate, identity.key),
+            verify=not (cluster.insecure_skip_tls_verify and url.startswith("https:")),
+            proxy=proxy,
+            tls_server_name=cluster.tls_server_name or None,
+            disable_compression=cluster.disable_compression,
         )
-        authorization = _authorization(user, user_folder, lambda: _save(files, self._contents))
-        expires = None if issued is None else self._plugin.renew_at
-        endpoint = make_endpoint(server, authorization, previous, failure, expires=expires)
+        authorization = login.authorization if login else identity.authorization
+        endpoint = make_endpoint(server, authorization, previous, failure, expires=identity.expires)
         self._context = name
-        return endpoint
+        return replace(endpoint, impersonation=_impersonation(user))
 
-    def _read(self) -> dict[str, Any]:
-        """Read the files, by path. They are parsed only when they have changed, because parsing large ones is slow."""
-        found = [file for file in self._files if file.is_file()]
-        if not found:
+    def _read(self) -> None:
+        """Read the files. They are parsed only when they have changed, because parsing large ones is slow."""
+        files = {}
+        for path in filter(Path.exists, self._paths):
+            known = self._files.get(path)
+            content = known.content if known and path.is_fifo() else read_file(path)  # a pipe can be read only once
+            where = "not a kubeconfig" if len(self._paths) == 1 else f"{path} is not a kubeconfig"
+            files[path] = known if known and known.content == content else _File(path, content, where)
+        if not files:
             raise ConfigError("file not found" + self._advice)
-        contents = {str(file): file.read_bytes() for file in found}
-        if contents != self._contents:
-            self._parsed = {path: _parse(content) for path, content in contents.items()}
-            self._contents = contents
-        return self._parsed
+        self._files = files
 
-    def _run_plugin(
-        self, user: dict[str, Any], cluster: Mapping[str, Any], folder: str, failure: InformersError | None
-    ) -> ExecCredential | None:
-        """Replace the ``exec`` member of the user with the token that the plugin returns, if any."""
-        if "exec" not in user or any(member in user for member in ("token", "tokenFile", "auth-provider")):
-            return None
-        issued = self._plugin.credential(user.pop("exec"), cluster, folder=folder, failure=failure)
-        if issued.token:
-            user["token"] = issued.token
-        return issued
+    def _find(self, kind: str, name: str) -> tuple[_File, Any]:
+        """Return the first file that has a cluster, context or user of this name, and the fields that it has there."""
+        entries = [(file, entry) for file in self._files.values() for entry in file.document.get(f"{kind}s") or ()]
+        for file, entry in entries:
+            if (entry.get("name") or "") == name:
+                if entry.keys() - {"name", kind}:
+                    raise ConfigError(f"{kind} {name!r}: unsupported field (supported: name, {kind})")
+                return file, entry.get(kind)
+        found = ", ".join(entry["name"] for _, entry in entries if entry.get("name"))
+        raise ConfigError(f"no {kind} {name!r} (found: {found or 'none'})")
 
 
-def _entry(files: Mapping[str, Any], kind: str, name: str) -> tuple[str, dict[str, Any]]:
-    """Find a cluster, context or user by name. Return the folder of its file and a copy of its members. The first
-    one wins.
-    """
-    for path, file in files.items():
-        for entry in file.get(f"{kind}s") or ():
-            if entry["name"] == name:
-                if kind not in entry:
-                    raise ConfigError(f"the entry {name!r} of {kind}s has no member {kind!r}")
-                return os.path.dirname(path), dict(entry[kind] or {})
-    found = [str(entry["name"]) for file in files.values() for entry in file.get(f"{kind}s") or ()]
-    raise ConfigError(f"no {kind} {name!r} (found: {', '.join(found) or 'none'})")
+class _File:
+    """A kubeconfig file. The paths in it are relative to its folder."""
 
-
-def _take_pem(section: dict[str, Any], name: str, folder: str) -> bytes | None:
-    """Remove a certificate or key from a section and return its content: ``NAME-data`` (base64) or file ``NAME``."""
-    data, path = section.pop(f"{name}-data", None), section.pop(name, None)
-    if data:
+    def __init__(self, path: Path, content: bytes, where: str) -> None:
+        self.path = path
+        self.content = content
         try:
-            return base64.b64decode(data)
+            document = decode(content)
+        except YAMLError as error:
+            raise ConfigError(f"{where}: {error}") from None
+        self.config = Config.parse(document, where)
+        self.document: dict[str, Any] = document or {}
+
+    def read(self, name: str, path: str) -> bytes:
+        """Read the file that the field `name` refers to."""
+        try:
+            return Path(os.path.normpath(self.path.parent / path)).read_bytes()
+        except OSError as error:
+            # a common slip is to put the token or the key itself where its path belongs
+            shown = "its file" if name in ("tokenFile", "client-key") or len(path) > 255 else path
+            raise ConfigError(f"{name}: cannot read {shown}: {error.strerror}") from None
+
+    def read_pem(self, name: str, path: str, data: str) -> bytes | None:
+        """Return a certificate or key, given the values of the fields ``NAME`` and ``NAME-data``."""
+        if path and data:
+            raise ConfigError(f"{name} cannot be combined with {name}-data")
+        if path:
+            return self.read(name, path)
+        try:
+            return base64.b64decode("".join(data.splitlines()), validate=True) or None
         except ValueError:
             raise ConfigError(f"{name}-data: expected base64") from None
-    return read_file(os.path.join(folder, path)) if path else None
 
-
-def _parse(content: bytes) -> Any:
-    """Parse a file, which may be empty. JSON is YAML too, and much faster to read."""
-    try:
-        parsed = msgspec.json.decode(content)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    def save(self) -> None:
+        """Write `document` back, unless another program has changed the file since it was read."""
         from informers import yaml
 
         try:
-            parsed = yaml.load(content) or {}
-        except ValueError as error:
-            raise ConfigError(f"not a kubeconfig ({error})") from None
-    for name in ("clusters", "contexts", "users"):
-        if not isinstance(parsed.get(name) or [], list):
-            raise ConfigError(f"not a kubeconfig ({name}: expected a list)")
-    return parsed
+            if self.path.is_file() and self.path.read_bytes() == self.content:
+                self.path.write_bytes(yaml.dump(self.document).encode())
+        except OSError as error:
+            _log.warning("cannot save the new tokens in %s: %s", self.path, error.strerror)
 
 
-def _save(files: Mapping[str, Any], before: Mapping[str, bytes]) -> None:
-    """Write the files whose contents an auth provider has changed, unless they were changed since they were read."""
-    from informers import yaml
+@dataclass(frozen=True, slots=True, repr=False)
+class _Identity:
+    """What authenticates a user: a header value, a certificate and its key, or both. `expires` is on time.monotonic."""
 
-    for path, content in files.items():
-        if _parse(before[path]) != content and read_file(path) == before[path]:
-            Path(path).write_text(yaml.dump(content))
+    authorization: str | None = None
+    certificate: bytes | None = None
+    key: bytes | None = None
+    expires: float | None = None
 
 
-def _authorization(user: Mapping[str, Any], folder: str, save: Callable[[], None]) -> str | None:
-    """Return the value of the header that authorizes a user, if it has a token, a password or an auth provider."""
-    if provider := user.get("auth-provider"):
-        from informers.transport.official import provider_authorization
+def _server_url(server: str) -> tuple[str, Login | None]:
+    """Parse the address of a cluster. ``host:port`` means plain HTTP, even if the cluster has an authority."""
+    return split_url(server if "/" in server.removesuffix("/") else f"http://{server}", "server")
 
-        return provider_authorization(provider, save)
-    if file := user.get("tokenFile"):  # it is kept up to date, so client-go prefers it to the token
-        return bearer(read_file(os.path.join(folder, file)))
-    if token := user.get("token"):
-        return bearer(token)
-    if "username" in user and "password" in user:
-        return "Basic " + base64.b64encode(f"{user['username']}:{user['password']}".encode()).decode()
-    return None
+
+def _authority(cluster: Cluster, file: _File) -> bytes | None:
+    pem = file.read_pem("certificate-authority", cluster.certificate_authority, cluster.certificate_authority_data)
+    if pem is not None and cluster.insecure_skip_tls_verify:
+        raise ConfigError("insecure-skip-tls-verify cannot be combined with a certificate authority")
+    return pem
+
+
+def _static_identity(user: User, file: _File) -> _Identity:
+    """Return the credentials that are in the kubeconfig or in files that it names."""
+    certificate = file.read_pem("client-certificate", user.client_certificate, user.client_certificate_data)
+    key = None if certificate is None else file.read_pem("client-key", user.client_key, user.client_key_data)
+    return _Identity(_authorization(user, file), certificate, key)
+
+
+def _authorization(user: User, file: _File) -> str | None:
+    if user.token_file:  # it is kept up to date, so `token` is only the fallback
+        try:
+            if token := file.read("tokenFile", user.token_file).strip():
+                return bearer(token)
+            raise ConfigError("tokenFile: the file is empty")
+        except ConfigError:
+            if not user.token:
+                raise
+    if user.token:
+        return bearer(user.token)
+    return Login(user.username, user.password).authorization if user.username else None
+
+
+def _with_oidc_token(identity: _Identity, fields: dict[str, Any], file: _File) -> _Identity:
+    """Add the ID token of an auth provider. If it has expired, new tokens are put into `fields`, a part of `file`."""
+    config = OidcConfig.parse(fields, "oidc")
+    if config.seconds_left(time.time()) <= 0:
+        data = config.idp_certificate_authority_data
+        # unlike all other paths, kubectl resolves this one in the working directory
+        path = "" if data or not config.idp_certificate_authority else os.path.abspath(config.idp_certificate_authority)
+        fields |= refresh_tokens(config, file.read_pem("idp-certificate-authority", path, data))
+        config = OidcConfig.parse(fields, "oidc")
+        file.save()
+    expires = time.monotonic() + config.seconds_left(time.time())
+    return replace(identity, authorization=bearer(config.id_token), expires=expires)
+
+
+def _impersonation(user: User) -> Impersonation | None:
+    extra = {name: values or () for name, values in user.as_user_extra.items()}
+    return Impersonation(user.as_user, user.as_groups, user.as_uid, extra) if user.as_user else None

@@ -1,25 +1,27 @@
-"""What needs the official client (the package `kubernetes`): its configuration, and auth providers of a kubeconfig."""
+"""`ApiClientSource`: takes the client configuration from the official client (the package `kubernetes`)."""
 
 from __future__ import annotations
 
 import copy
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 import urllib3
 
-from informers.errors import ConfigError, InformersError
+from informers.errors import InformersError
 from informers.transport.config import SOCKET_OPTIONS, Endpoint, Server, header, make_endpoint, read_file
+from informers.transport.proxy import Proxy
 from informers.transport.tls import Certificates
+from informers.transport.urls import split_url
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
     from kubernetes.client import ApiClient
 
-__all__ = ["ApiClientSource", "provider_authorization"]
+__all__ = ["ApiClientSource"]
 
 
 class ApiClientSource:
@@ -30,7 +32,7 @@ class ApiClientSource:
     """
 
     def __init__(self, api_client: ApiClient) -> None:
-        self._headers = dict(api_client.default_headers)
+        self._headers = {name: header(str(value)) for name, value in api_client.default_headers.items()}
         self._configuration = copy.deepcopy(api_client.configuration)
         if self._configuration.socket_options is None:
             self._configuration.socket_options = SOCKET_OPTIONS
@@ -43,10 +45,8 @@ class ApiClientSource:
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """See `Source.load`."""
         official: Any = self._configuration
-        certificates = _certificates(official)
-        server = Server(
-            official.host.rstrip("/"), certificates, official.verify_ssl, official.proxy, official.tls_server_name
-        )
+        url, _ = split_url(official.host, "host")  # without a scheme, urllib3 would send the token in clear text
+        server = Server(url, _certificates(official), official.verify_ssl, tls_server_name=official.tls_server_name)
         endpoint = make_endpoint(server, None, previous, failure, create_pool=self._pool)
         return replace(endpoint, headers=self._authorization)
 
@@ -54,7 +54,12 @@ class ApiClientSource:
         """Let the official client create the pool, because its configuration has more settings than `Server`."""
         from kubernetes.client.rest import RESTClientObject
 
-        pool: urllib3.PoolManager = RESTClientObject(self._configuration).pool_manager
+        official: Any = copy.copy(self._configuration)
+        if official.proxy:
+            proxy = Proxy.parse(official.proxy if "://" in official.proxy else f"http://{official.proxy}", "proxy")
+            if proxy.url.startswith("http"):  # the official client would drop the login
+                official.proxy, official.proxy_headers = proxy.url, proxy.headers | (official.proxy_headers or {})
+        pool: urllib3.PoolManager = RESTClientObject(official).pool_manager
         options = pool.connection_pool_kw
         options |= {"ca_certs": None, "cert_file": None, "key_file": None}
         if urlsplit(server.url).scheme == "https":
@@ -78,31 +83,3 @@ def _certificates(configuration: Any) -> Certificates:
     if authority is None and (data := getattr(configuration, "ca_cert_data", None)):  # new in release 37
         return Certificates(data, client, key)
     return Certificates.from_pem(authority, client, key)
-
-
-def provider_authorization(provider: Mapping[str, Any], save: Callable[[], None]) -> str | None:
-    """Return the authorization that an auth provider gives (``user.auth-provider`` of a kubeconfig), such as oidc.
-
-    An expired token is refreshed: `provider` is changed in place, and `save` is called. Raises ConfigError.
-    """
-    try:
-        from kubernetes.client import Configuration
-        from kubernetes.config import ConfigException, kube_config
-    except ModuleNotFoundError:
-        needed = f"the auth provider {provider.get('name')!r} needs the official client"
-        raise ConfigError(f"{needed}; install it with: pip install 'pysedna[kubernetes]'") from None
-    official: Any = kube_config  # it has no type annotations
-    names = {"cluster": "cluster", "user": "user"}
-    sections = {
-        "current-context": "context",
-        "contexts": [{"name": "context", "context": names}],
-        "clusters": [{"name": "cluster", "cluster": {"server": "http://unused"}}],
-        "users": [{"name": "user", "user": {"auth-provider": provider}}],
-    }
-    configuration = type.__call__(Configuration)  # without the default that the process may have set
-    try:
-        official.KubeConfigLoader(sections, config_persister=save).load_and_set(configuration)
-    except (ConfigException, OSError, ValueError) as error:
-        raise ConfigError(f"auth-provider: {error}") from error
-    authorization: str | None = configuration.api_key.get("BearerToken") or configuration.api_key.get("authorization")
-    return authorization

@@ -1,29 +1,88 @@
-"""`environment_proxy`: the proxy that environment variables such as $HTTPS_PROXY and $NO_PROXY name for a server."""
+"""`Proxy`: an HTTP, HTTPS or SOCKS5 proxy, and the environment variables that choose one.
+
+The variables mean what they mean to kubectl (Go's package httpproxy). `urllib.request` has other rules: it prefers
+lower case, and reads $ALL_PROXY and the system's settings, but knows neither wildcards nor networks.
+"""
 
 from __future__ import annotations
 
-from ipaddress import ip_address, ip_network
+import os
+import re
+from contextlib import suppress
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
+from typing import Self
 from urllib.parse import urlsplit
-from urllib.request import getproxies, proxy_bypass
 
-__all__ = ["environment_proxy"]
+from informers.errors import ConfigError
+from informers.transport.urls import Login, split_url
+
+__all__ = ["Proxy", "environment_proxy"]
+
+_HOST_AND_PORT = re.compile(r"(\[.*\]|[^:]*):(\d*)")
 
 
-def environment_proxy(url: str) -> str | None:
-    """Return the URL of the proxy for a server, or None.
+@dataclass(frozen=True, slots=True)
+class Proxy:
+    """The URL of a proxy, and the login that it requires."""
 
-    As in Go, there is none for a server on this machine, and $NO_PROXY may contain networks such as 10.0.0.0/8.
-    """
-    parts, proxies = urlsplit(url), getproxies()
-    excluded = ["127.0.0.0/8", "::1/128", *proxies.get("no", "").split(",")]
-    host = parts.hostname or ""
-    if host == "localhost" or proxy_bypass(parts.netloc) or any(_contains(entry.strip(), host) for entry in excluded):
+    url: str
+    login: Login | None = None
+
+    @classmethod
+    def parse(cls, url: str, setting: str) -> Self:
+        """Parse a URL, which may contain a login. Raises a ConfigError that names `setting`."""
+        return cls(*split_url(url, setting, ("http", "https", "socks5", "socks5h")))
+
+    @property
+    def headers(self) -> dict[str, str]:
+        """The headers for an HTTP or HTTPS proxy."""
+        return {"Proxy-Authorization": self.login.authorization} if self.login else {}
+
+
+def environment_proxy(url: str) -> Proxy | None:
+    """Return the proxy that $HTTPS_PROXY or $HTTP_PROXY, and $NO_PROXY, choose for a server. Raises ConfigError."""
+    server = urlsplit(url)
+    name = f"{server.scheme.upper()}_PROXY"
+    port = server.port or (443 if server.scheme == "https" else 80)
+    proxy = _getenv(name)
+    if not proxy or _is_direct(server.hostname or "", port, _getenv("NO_PROXY")):
         return None
-    return proxies.get(parts.scheme) or proxies.get("all")
+    if name == "HTTP_PROXY" and os.environ.get("REQUEST_METHOD"):
+        raise ConfigError("$HTTP_PROXY is not allowed in a CGI program, where a request can set it")
+    return Proxy.parse(proxy if "://" in proxy else f"http://{proxy}", f"${name}")
 
 
-def _contains(network: str, host: str) -> bool:
+def _getenv(name: str) -> str:
+    return os.environ.get(name) or os.environ.get(name.lower(), "")
+
+
+def _is_direct(host: str, port: int, no_proxy: str) -> bool:
+    entries = ["127.0.0.0/8", "::1", *no_proxy.lower().split(",")]
+    return host == "localhost" or any(_matches(entry.strip(), host, port) for entry in entries)
+
+
+def _matches(entry: str, host: str, port: int) -> bool:
+    """Whether an entry of $NO_PROXY covers a server: ``*``, a network, or an address or domain, perhaps with a port."""
+    if entry == "*":
+        return True
+    if with_port := _HOST_AND_PORT.fullmatch(entry):
+        if with_port[2] not in ("", str(port)):
+            return False
+        entry = with_port[1].strip("[]")
+    with suppress(ValueError):  # invalid entries match nothing
+        if (address := _parse_address(host)) is not None:
+            return address == _parse_address(entry) or address in ip_network(entry, strict=False)
+        subdomains_only = entry.startswith((".", "*."))
+        domain = (entry.partition(".")[2] if subdomains_only else entry).encode("idna")
+        name = host.encode("idna")
+        return bool(entry) and (name.endswith(b"." + domain) or (name == domain and not subdomains_only))
+    return False
+
+
+def _parse_address(host: str) -> IPv4Address | IPv6Address | None:
     try:
-        return ip_address(host) in ip_network(network, strict=False)
-    except ValueError:  # a name
-        return False
+        address = ip_address(host)
+    except ValueError:
+        return None
+    return getattr(address, "ipv4_mapped", None) or address

@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import ssl
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, Self
 
@@ -22,6 +23,9 @@ from informers.errors import ConfigError
 __all__ = ["Certificates"]
 
 _SHARED_MEMORY = "/dev/shm"
+_PEM_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----")
+_GO_CIPHERS = "@SECLEVEL=1:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES"
+"""Go's key exchanges and ciphers for TLS 1.2, and its smallest RSA key: 1,024 bits."""
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -45,13 +49,14 @@ class Certificates:
         """Create a context for all connections to one server. Raises ConfigError if a certificate is invalid."""
         context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if verify else ssl.CERT_NONE)
         context.sslsocket_class = _TlsSocket
+        # Verify as Go does, on every Python: older clusters lack extensions that RFC 5280 requires, and any certificate
+        # can be trusted, not only a root.
+        context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
         if self.authority is None:
             context.load_default_certs()
         else:
-            try:
-                context.load_verify_locations(cadata=self.authority)
-            except (ssl.SSLError, ValueError) as error:
-                raise ConfigError("certificate-authority: expected certificates in PEM") from error
+            context.set_ciphers(_GO_CIPHERS)
+            _load_authority(context, self.authority)
         if self.client is not None:
             self._load_client(context, self.client)
         return context
@@ -64,6 +69,15 @@ class Certificates:
                 why = f" ({error.reason})" if error.reason else ""
                 message = f"client-certificate, client-key: expected a certificate and its key in PEM{why}"
                 raise ConfigError(message) from error
+
+
+def _load_authority(context: ssl.SSLContext, authority: str | bytes) -> None:
+    """Trust the certificates of a bundle. Like Go, skip those that cannot be parsed."""
+    for certificate in _PEM_CERTIFICATE.findall(authority) if isinstance(authority, str) else [authority]:
+        with suppress(ssl.SSLError, ValueError):
+            context.load_verify_locations(cadata=certificate)
+    if not context.cert_store_stats()["x509"]:
+        raise ConfigError("certificate-authority: expected certificates in PEM")
 
 
 @contextmanager

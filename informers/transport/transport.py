@@ -20,7 +20,7 @@ from datetime import UTC
 from email.utils import parsedate_to_datetime
 from functools import partial
 from typing import Any
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import urlencode
 
 import msgspec
 import urllib3
@@ -46,6 +46,7 @@ from informers.transport.connection import Cancellation, Exchange
 from informers.transport.credentials import Credentials
 from informers.transport.error_mapping import translate, unexpected_answer
 from informers.transport.gunzip import gunzip, is_gzip
+from informers.transport.impersonation import Impersonation
 from informers.transport.server_warnings import parse_warnings, warning_logger
 from workqueue.clock import Clock, MonotonicClock
 from workqueue.fork import after_fork
@@ -126,14 +127,14 @@ class Transport:
         qps: float | None = None,
         burst: int | None = None,
         headers: Mapping[str, str] | None = None,
-        groups: Sequence[str] = (),
+        impersonation: Impersonation | None = None,
         on_request: Callable[[RequestTrace], None] | None = None,
         on_warning: Callable[[str], None] | None = None,
         clock: Clock | None = None,
     ) -> None:
         self._credentials = Credentials(source)
         self._headers = dict(headers or {})
-        self._groups = tuple(groups)
+        self._impersonation = impersonation
         self._on_request = on_request
         self._on_warning = warning_logger() if on_warning is None else on_warning
         self._clock = clock or MonotonicClock()
@@ -154,7 +155,7 @@ class Transport:
     @property
     def server(self) -> str:
         """The server's address, without credentials."""
-        return _without_userinfo(self._credentials.endpoint.server)
+        return self._credentials.endpoint.server
 
     def call(self, call: Call, timeout: float | None) -> bytes:
         """Send a request and return the response body, within `timeout` seconds.
@@ -330,10 +331,9 @@ class Transport:
     def _send(self, endpoint: Endpoint, exchange: Exchange, call: Call, url: str) -> Any:
         encoding = "identity" if endpoint.settings and endpoint.settings.disable_compression else "gzip"
         headers: Any = {**self._headers, **endpoint.headers(), "Accept-Encoding": encoding, **(call.headers or {})}
-        if self._groups:
-            headers = urllib3.HTTPHeaderDict(headers)
-            for group in self._groups:  # one header per group, which a dict cannot represent
-                headers.add("Impersonate-Group", group)
+        if impersonation := self._impersonation or endpoint.impersonation:
+            headers = urllib3.HTTPHeaderDict(headers)  # names repeat, which a dict cannot represent
+            headers.extend(impersonation.headers())
         left = exchange.remaining()
         with endpoint.exchanges.conducted(exchange):
             return endpoint.pool.urlopen(
@@ -393,7 +393,7 @@ class Transport:
             return
         trace = RequestTrace(
             call.method,
-            _without_userinfo(url),
+            url,
             call.verb,
             call.resource,
             call.key,
@@ -479,8 +479,3 @@ def _status_body(body: bytes, status: int, phrase: str | None, redact_text: Call
         return {**redact_status(decoded, redact_text), "code": status}
     text = redact_text(" ".join(body[:_LONGEST_ERROR_PAGE].decode(errors="replace").split()))[:300]
     return {"message": text or phrase or f"the server returned status {status}", "code": status}
-
-
-def _without_userinfo(url: str) -> str:
-    parts = urlsplit(url)
-    return parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl() if "@" in parts.netloc else url

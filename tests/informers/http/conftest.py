@@ -9,6 +9,7 @@ import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -257,6 +258,15 @@ def server_tls(certificates: Path) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificates / "server.crt", certificates / "server.key")
     return context
+
+
+@pytest.fixture
+def serve_tls(
+    serve: Callable[..., Server], server_tls: ssl.SSLContext, certificates: Path, monkeypatch: pytest.MonkeyPatch
+) -> Callable[..., Server]:
+    """Like `serve`, with a certificate that the system trusts. The credentials of a kubeconfig need TLS."""
+    monkeypatch.setenv("SSL_CERT_FILE", str(certificates / "ca.crt"))
+    return partial(serve, tls=server_tls)
 
 
 @pytest.fixture

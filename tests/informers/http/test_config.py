@@ -1,8 +1,9 @@
-"""Configuration as the official client reads it: files, tokens, plugins, in-cluster; and what rotates is read again."""
+"""Errors in a configuration, and when it is read again. ../kubeconfig compares its meaning with kubectl."""
 
 import json
 import os
 import stat
+import subprocess
 import sys
 import threading
 import time
@@ -40,7 +41,10 @@ def plugin(tmp_path):
         path = tmp_path / "plugin"
         path.write_text(f"#!{sys.executable}\nimport json, os, sys, time\n{program}\n")
         path.chmod(path.stat().st_mode | stat.S_IXUSR)
-        return {"exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": str(path), **section}}
+        return {
+            "exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": str(path), "interactiveMode": "Never"}
+            | section
+        }
 
     return write
 
@@ -51,45 +55,37 @@ def answer(**status):
 """
 
 
-def test_a_token_of_a_kubeconfig_is_sent(serve, kubeconfig):
+def test_credentials_that_are_withheld_for_lack_of_tls_are_logged_once(kubeconfig, caplog):
+    source = KubeconfigSource(kubeconfig("api.example:6443", {"token": "t"}))
+    source.load(source.load())
+    assert caplog.messages == [
+        "the credentials of user 'u' are not sent, because http://api.example:6443 does not use https"
+    ]
+
+
+def test_an_unsupported_field_is_named_with_the_supported_ones(kubeconfig):
+    with pytest.raises(ConfigError, match=r"user 'u': unsupported field 'token-file' \(supported: .*tokenFile"):
+        Client.from_kubeconfig(kubeconfig("https://127.0.0.1:1", {"token-file": "t"}))
+
+
+def test_the_option_to_impersonate_replaces_all_fields_of_the_kubeconfig(serve, kubeconfig):
     server = serve(answer)
-    with Client.from_kubeconfig(kubeconfig(server.url, {"token": "t1"})) as client:
-        assert client.server == server.url
-        client.resource("v1", "Pod").get("ns/a")
-    assert server.asked[-1].headers["authorization"] == "Bearer t1"
-
-
-def test_a_token_file_may_end_with_a_line_break(serve, kubeconfig, tmp_path):
-    server = serve(accepting("t1"))
-    (tmp_path / "token").write_text("t1\n")
-    with Client.from_kubeconfig(kubeconfig(server.url, {"tokenFile": str(tmp_path / "token")})) as client:
+    path = kubeconfig(server.url, {"as": "admin", "as-groups": ["system:masters"]})
+    with Client.from_kubeconfig(path, impersonate="bob") as client:
         client.raw("GET", "/x")
+    assert server.asked[0].headers["impersonate-user"] == "bob"
+    assert "impersonate-group" not in server.asked[0].headers
 
 
-@pytest.mark.parametrize(
-    "users",
-    [
-        [{"name": "u", "user": {"token": "hunter2\nhunter2"}}],
-        [{"name": "u", "usr": {"token": "hunter2"}}],
-        [{"user": {"token": "hunter2"}}, {"name": "u", "user": {}}],
-        [{"name": "u", "user": {"auth-provider": {"name": "oidc", "config": {"client-secret": "hunter2"}}}}],
-        [{"name": "u", "user": {"client-certificate-data": "hunter2", "client-key-data": "hunter2"}}],
-    ],
-    ids=["line break", "member", "name", "auth provider", "certificate"],
-)
-def test_an_error_never_shows_a_secret(kubeconfig, users):
-    path = kubeconfig("https://127.0.0.1:1")
-    path.write_text(json.dumps({**json.loads(path.read_text()), "users": users}))
-    with pytest.raises(ConfigError) as caught:
-        Client.from_kubeconfig(path)
-    assert "hunter2" not in "".join(traceback.format_exception(caught.value))
+def test_an_empty_name_does_not_turn_impersonation_off():
+    with pytest.raises(ValueError, match="needs the name of a user"):
+        Client.from_url("http://127.0.0.1:1", impersonate="")
 
 
-def test_user_name_and_password(serve, kubeconfig):
-    server = serve(answer)
-    with Client.from_kubeconfig(kubeconfig(server.url, {"username": "u", "password": "p"})) as client:
-        client.raw("GET", "/x")
-    assert server.asked[-1].headers["authorization"] == "Basic dTpw"
+def test_a_kubeconfig_may_be_a_pipe(kubeconfig):
+    with subprocess.Popen(["cat", kubeconfig("http://127.0.0.1:1")], stdout=subprocess.PIPE) as process:
+        source = KubeconfigSource(f"/dev/fd/{process.stdout.fileno()}")
+        assert source.load(source.load()).server == "http://127.0.0.1:1"
 
 
 def test_the_environment_names_the_file(serve, kubeconfig, monkeypatch):
@@ -188,58 +184,38 @@ def test_proxies_of_the_environment_are_not_used_for_this_machine(serve, kubecon
         client.raw("GET", "/x")
 
 
-def test_a_proxy_of_the_kubeconfig_is_used(serve, kubeconfig):
-    proxy = serve(answer, discovery=False)
-    with Client.from_kubeconfig(kubeconfig("http://api.example:80", **{"proxy-url": proxy.url})) as client:
-        client.raw("GET", "/version")
-    assert proxy.asked[-1].path == "http://api.example:80/version"
-
-
-def test_a_plugin_gives_a_token(serve, kubeconfig, plugin):
-    server = serve(accepting("from-plugin"))
-    user = plugin(CREDENTIAL + "answer(token='from-plugin')")
-    with Client.from_kubeconfig(kubeconfig(server.url, user)) as client:
-        client.resource("v1", "Pod").get("ns/a")
-    assert "from-plugin" not in (kubeconfig(server.url, user)).read_text()
-
-
-def test_a_plugin_is_told_what_it_asks_for(kubeconfig, plugin):
-    program = CREDENTIAL + (
-        "info = json.loads(os.environ['KUBERNETES_EXEC_INFO'])\n"
-        "assert info['spec']['cluster']['server'] == 'http://127.0.0.1:1', info\n"
-        "assert os.environ['MODE'] == 'test' and sys.argv[1:] == ['--x']\n"
-        "answer(token='t')"
-    )
-    user = plugin(program, args=["--x"], env=[{"name": "MODE", "value": "test"}], provideClusterInfo=True)
-    Client.from_kubeconfig(kubeconfig("http://127.0.0.1:1", user)).close()
+def test_a_plugin_can_ask_the_user_to_log_in(kubeconfig, plugin, capfd):
+    user = plugin(CREDENTIAL + "print('please log in', file=sys.stderr); answer(token='t')")
+    KubeconfigSource(kubeconfig("https://127.0.0.1:1", user)).load()
+    assert capfd.readouterr().err == "please log in\n"
 
 
 @pytest.mark.parametrize(
     ("program", "reason"),
     [
-        ("print('please log in', file=sys.stderr); sys.exit(3)", "exit code 3: please log in"),
+        ("sys.exit(3)", "exit code 3"),
         ("print('hello')", "not an ExecCredential"),
         ("print('[]')", "not an ExecCredential"),
         (CREDENTIAL + "answer()", "neither a token nor a client certificate"),
-        (CREDENTIAL + "answer(token='t', expirationTimestamp='soon')", "soon"),
-        (CREDENTIAL.replace("/v1", "/v1beta1") + "answer(token='t')", "v1beta1"),
+        (CREDENTIAL + "answer(token='t', expirationTimestamp='soon')", "expirationTimestamp"),
+        (CREDENTIAL.replace("/v1", "/v1beta1") + "answer(token='t')", "apiVersion"),
     ],
 )
 def test_a_plugin_that_fails_is_an_error_that_says_why(kubeconfig, plugin, program, reason):
     with pytest.raises(ConfigError, match=reason):
-        Client.from_kubeconfig(kubeconfig("http://127.0.0.1:1", plugin(program)))
+        Client.from_kubeconfig(kubeconfig("https://127.0.0.1:1", plugin(program)))
 
 
-def test_a_plugin_that_does_not_exist_is_an_error_with_its_hint(kubeconfig):
-    user = {"exec": {"apiVersion": "v1", "command": "/nowhere/login", "installHint": "install it"}}
+def test_a_plugin_that_does_not_exist_is_an_error_with_its_hint(kubeconfig, plugin):
+    user = plugin("", command="/nowhere/login", installHint="install it")
     with pytest.raises(ConfigError, match=r"/nowhere/login.*install it"):
-        Client.from_kubeconfig(kubeconfig("http://127.0.0.1:1", user))
+        Client.from_kubeconfig(kubeconfig("https://127.0.0.1:1", user))
 
 
 def test_a_plugin_that_hangs_is_ended(kubeconfig, plugin, monkeypatch):
     monkeypatch.setattr("informers.transport.exec_plugin.LONGEST_RUN", 0.3)
     with pytest.raises(ConfigError, match=r"did not finish within 0\.3 s"):
-        Client.from_kubeconfig(kubeconfig("http://127.0.0.1:1", plugin("time.sleep(60)")))
+        Client.from_kubeconfig(kubeconfig("https://127.0.0.1:1", plugin("time.sleep(60)")))
 
 
 @pytest.fixture
@@ -248,8 +224,8 @@ def no_pause(monkeypatch):
     monkeypatch.setattr("informers.transport.credentials._PAUSE", 0.0)
 
 
-def test_refused_credentials_are_loaded_again_once(serve, kubeconfig, no_pause):
-    server = serve(accepting("new"))
+def test_refused_credentials_are_loaded_again_once(serve_tls, kubeconfig, no_pause):
+    server = serve_tls(accepting("new"))
     path = kubeconfig(server.url, {"token": "old"})
     with Client.from_kubeconfig(path) as client:
         kubeconfig(server.url, {"token": "new"})
@@ -262,13 +238,13 @@ def test_refused_credentials_are_loaded_again_once(serve, kubeconfig, no_pause):
     assert len(server.asked) == 5
 
 
-def test_credentials_are_loaded_again_by_one_thread_for_all(serve, kubeconfig, plugin, tmp_path):
+def test_credentials_are_loaded_again_by_one_thread_for_all(serve_tls, kubeconfig, plugin, tmp_path):
     runs = tmp_path / "runs"
     program = CREDENTIAL + (
         f"runs = open({str(runs)!r}, 'a+'); runs.write('x'); runs.flush(); runs.seek(0)\n"
         "time.sleep(0.2)\nanswer(token='t%d' % len(runs.read()))"
     )
-    server = serve(accepting("t2"))
+    server = serve_tls(accepting("t2"))
     with Client.from_kubeconfig(kubeconfig(server.url, plugin(program))) as client:
         threads = [threading.Thread(target=client.raw, args=("GET", "/x")) for _ in range(6)]
         for thread in threads:
@@ -292,20 +268,20 @@ def test_credentials_are_loaded_again_by_one_thread_for_all(serve, kubeconfig, p
 def test_a_plugin_runs_again_only_if_its_token_may_be_at_fault(kubeconfig, plugin, tmp_path, failure, runs):
     log = tmp_path / "runs"
     program = CREDENTIAL + f"open({str(log)!r}, 'a').write('x')\nanswer(token='t')"
-    source = KubeconfigSource(kubeconfig("http://127.0.0.1:1", plugin(program)))
+    source = KubeconfigSource(kubeconfig("https://127.0.0.1:1", plugin(program)))
     source.load(source.load(), failure)
     assert len(log.read_text()) == runs
 
 
 def test_the_end_of_a_plugin_s_credential_means_nothing_once_the_plugin_is_gone(kubeconfig, plugin):
     program = CREDENTIAL + "answer(token='t', expirationTimestamp='2001-01-01T00:00:00Z')"
-    source = KubeconfigSource(kubeconfig("http://127.0.0.1:1", plugin(program)))
+    source = KubeconfigSource(kubeconfig("https://127.0.0.1:1", plugin(program)))
     assert source.load().expires < time.monotonic()
-    kubeconfig("http://127.0.0.1:1", {"token": "t"})
+    kubeconfig("https://127.0.0.1:1", {"token": "t"})
     assert source.load().expires > time.monotonic()
 
 
-def test_a_credential_is_renewed_before_it_expires(serve, kubeconfig, plugin, tmp_path):
+def test_a_credential_is_renewed_before_it_expires(serve_tls, kubeconfig, plugin, tmp_path):
     runs = tmp_path / "runs"
     program = CREDENTIAL + (
         "from datetime import datetime, timedelta, timezone\n"
@@ -314,7 +290,7 @@ def test_a_credential_is_renewed_before_it_expires(serve, kubeconfig, plugin, tm
         "until = datetime.now(timezone.utc) + timedelta(seconds=left)\n"
         "answer(token='t%d' % count, expirationTimestamp=until.isoformat())"
     )
-    server = serve(answer)
+    server = serve_tls(answer)
     with Client.from_kubeconfig(kubeconfig(server.url, plugin(program))) as client:
         deadline = time.monotonic() + 10
         while time.monotonic() < deadline and server.connections < 100:
@@ -325,8 +301,8 @@ def test_a_credential_is_renewed_before_it_expires(serve, kubeconfig, plugin, tm
         assert server.connections == 1  # nothing that concerns connections has changed
 
 
-def test_a_renewal_that_fails_leaves_the_old_credentials_in_use(serve, kubeconfig, no_pause):
-    server = serve(accepting("old"))
+def test_a_renewal_that_fails_leaves_the_old_credentials_in_use(serve_tls, kubeconfig, no_pause):
+    server = serve_tls(accepting("old"))
     path = kubeconfig(server.url, {"token": "old"})
     with Client.from_kubeconfig(path) as client:
         path.write_text("{")
@@ -339,7 +315,7 @@ def test_a_renewal_that_fails_leaves_the_old_credentials_in_use(serve, kubeconfi
         client.raw("GET", "/x")
 
 
-def test_a_plugin_that_is_slower_than_the_request_does_not_hold_it(serve, kubeconfig, plugin, tmp_path):
+def test_a_plugin_that_is_slower_than_the_request_does_not_hold_it(serve_tls, kubeconfig, plugin, tmp_path):
     first, release = tmp_path / "first", tmp_path / "release"
     program = CREDENTIAL + (
         f"if not os.path.exists({str(first)!r}):\n"
@@ -349,7 +325,7 @@ def test_a_plugin_that_is_slower_than_the_request_does_not_hold_it(serve, kubeco
         f"    while not os.path.exists({str(release)!r}): time.sleep(0.01)\n"
         "    answer(token='t2')"
     )
-    server = serve(accepting("t2"))
+    server = serve_tls(accepting("t2"))
     with Client.from_kubeconfig(kubeconfig(server.url, plugin(program))) as client:
         with pytest.raises(UnauthorizedError):
             client.raw("GET", "/x", timeout=1.0)
@@ -368,37 +344,19 @@ def test_in_a_cluster_the_service_account_is_used_and_read_again(service_account
     assert again.pool is endpoint.pool
 
 
+def test_the_environment_leads_to_a_kubeconfig_or_to_the_service_account(kubeconfig, service_account, monkeypatch):
+    monkeypatch.delenv("KUBECONFIG", raising=False)
+    with Client.from_environment() as client:
+        assert client.server == "https://[fd00::1]:443"
+    monkeypatch.setenv("KUBECONFIG", str(kubeconfig("http://127.0.0.1:1")))
+    with Client.from_environment() as client:
+        assert client.server == "http://127.0.0.1:1"
+
+
 def test_outside_of_a_cluster_that_is_said(monkeypatch):
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
     with pytest.raises(ConfigError, match="in-cluster"):
         Client.in_cluster()
-
-
-def test_an_official_client_lends_its_configuration(serve):
-    from kubernetes.client import ApiClient, Configuration
-
-    server = serve(answer)
-    configuration = Configuration()
-    configuration.host = server.url
-    configuration.api_key["BearerToken"] = "Bearer official"
-    with ApiClient(configuration) as official, Client.from_api_client(official, timeout=5) as client:
-        client.resource("v1", "Pod").get("ns/a")
-    assert server.asked[-1].headers["authorization"] == "Bearer official"
-
-
-def test_a_refused_official_client_stays_refused(serve):
-    from kubernetes.client import ApiClient, Configuration
-
-    server = serve(accepting("x"))
-    configuration = Configuration()
-    configuration.host = server.url
-    with (
-        ApiClient(configuration) as official,
-        Client.from_api_client(official) as client,
-        pytest.raises(UnauthorizedError),
-    ):
-        client.raw("GET", "/x")
-    assert len(server.asked) == 1
 
 
 def test_changed_certificates_make_new_connections(tmp_path, kubeconfig, certificates):

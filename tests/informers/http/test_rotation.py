@@ -48,8 +48,8 @@ def at_once(monkeypatch):
     monkeypatch.setattr("informers.transport.credentials._PATIENCE", 30.0)
 
 
-def test_a_token_file_is_read_again(serve, kubeconfig, tmp_path, at_once):
-    server = serve(lambda connection, request: connection.answer(STORED))
+def test_a_token_file_is_read_again(serve_tls, kubeconfig, tmp_path, at_once):
+    server = serve_tls(lambda connection, request: connection.answer(STORED))
     token = tmp_path / "token"
     token.write_text("t1")
     with Client.from_kubeconfig(kubeconfig(server.url, {"tokenFile": str(token)})) as client:
@@ -60,8 +60,8 @@ def test_a_token_file_is_read_again(serve, kubeconfig, tmp_path, at_once):
     assert server.connections == 1
 
 
-def test_a_token_file_is_not_read_for_every_request(serve, kubeconfig, tmp_path):
-    server = serve(lambda connection, request: connection.answer(STORED))
+def test_a_token_file_is_not_read_for_every_request(serve_tls, kubeconfig, tmp_path):
+    server = serve_tls(lambda connection, request: connection.answer(STORED))
     token = tmp_path / "token"
     token.write_text("t1")
     with Client.from_kubeconfig(kubeconfig(server.url, {"tokenFile": str(token)})) as client:
@@ -115,7 +115,9 @@ def test_a_plugin_may_give_certificates_and_is_asked_again_when_one_is_refused(
         "print(json.dumps({'apiVersion': 'client.authentication.k8s.io/v1', 'status': status}))\n"
     )
     program.chmod(program.stat().st_mode | stat.S_IXUSR)
-    user = {"exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": str(program)}}
+    user = {
+        "exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": str(program), "interactiveMode": "Never"}
+    }
     server = serve(handle, tls=mutual_tls)
     with Client.from_kubeconfig(kubeconfig(server.url, user, **authority)) as client:
         client.raw("GET", "/x")

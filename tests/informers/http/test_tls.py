@@ -1,10 +1,10 @@
 """TLS: who is trusted, what a server that speaks none looks like, and handshakes that hang."""
 
 import json
+import select
 import socket
 import struct
 import threading
-from contextlib import nullcontext, suppress
 
 import pytest
 
@@ -167,41 +167,27 @@ def test_closing_the_client_ends_a_watch(watch):
     timer.join()
 
 
-def test_tls_through_a_proxy(serve, server_tls, certificates, kubeconfig):
-    server = serve(lambda connection, request: connection.answer(STORED), tls=server_tls)
+@pytest.mark.parametrize("scheme", ["http", "https"])
+def test_a_watch_works_through_a_proxy_and_can_be_closed(serve, serve_tls, kubeconfig, scheme):
+    def handle(connection, request):
+        connection.start_chunks()
+        connection.chunk(line("a"))
+        connection.wait_for_end()
 
     def tunnel(connection, request):
-        assert (request.method, request.path) == ("CONNECT", f"127.0.0.1:{server.port}")
-        with socket.create_connection(("127.0.0.1", server.port)) as target:
-            connection.send(b"HTTP/1.1 200 OK\r\n\r\n")
-            back = threading.Thread(target=relay, args=(target, connection.sock))
-            back.start()
-            relay(connection.sock, target)
-            back.join()
+        near = connection.sock
+        with socket.create_connection(("127.0.0.1", server.port)) as far:
+            near.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
+            while data := (ready := select.select([near, far], [], [])[0][0]).recv(1 << 16):
+                (far if ready is near else near).sendall(data)
 
-    proxy = serve(tunnel, discovery=False)
-    options = {"certificate-authority": str(certificates / "ca.crt"), "proxy-url": proxy.url}
-    with Client.from_kubeconfig(kubeconfig(server.url, **options)) as client:
-        assert client.resource("v1", "Pod").get("ns/a").uid == "u"
-
-
-def relay(source, target):
-    with suppress(OSError):
-        while data := source.recv(65536):
-            target.sendall(data)
-        target.shutdown(socket.SHUT_WR)
-
-
-@pytest.mark.parametrize(
-    ("options", "accepted"),
-    [({}, False), ({"tls-server-name": "127.0.0.1"}, True), ({"insecure-skip-tls-verify": True}, True)],
-    ids=["nothing", "name", "insecure"],
-)
-def test_a_certificate_for_another_name_needs_an_option(
-    serve, server_tls, certificates, kubeconfig, options, accepted, recwarn
-):
-    server = serve(lambda connection, request: connection.answer(STORED), tls=server_tls)
-    authority = {"certificate-authority": str(certificates / "ca.crt")}
-    path = kubeconfig(f"https://localhost:{server.port}", **authority, **options)
-    with Client.from_kubeconfig(path) as client, nullcontext() if accepted else pytest.raises(TlsError):
-        client.raw("GET", "/x")
+    server = serve_tls(handle)
+    proxy = (serve_tls if scheme == "https" else serve)(tunnel)
+    with Client.from_kubeconfig(kubeconfig(server.url, **{"proxy-url": proxy.url})) as client:
+        stream = client.resource("v1", "Pod").watch()
+        assert next(stream).object.name == "a"
+        closer = threading.Thread(target=stream.close)
+        closer.start()
+        assert list(stream) == []
+        closer.join()
+    assert proxy.asked[0].method == "CONNECT"

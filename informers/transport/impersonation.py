@@ -1,0 +1,44 @@
+"""`Impersonation`: the user that requests act as, from a kubeconfig or from an option of the client."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from urllib.parse import quote
+
+__all__ = ["Impersonation"]
+
+
+@dataclass(frozen=True, slots=True)
+class Impersonation:
+    """The user to impersonate, as with ``kubectl --as``. The server checks that the client's own user is allowed to.
+
+    :param user: the user's name
+    :param groups: the user's groups
+    :param uid: the user's UID
+    :param extra: further attributes for authorizers, each with one value or several
+    :raises ValueError: if `user` is blank, which the server would take as no impersonation, or if a value contains
+        control characters
+    """
+
+    user: str
+    groups: Sequence[str] = ()
+    uid: str = ""
+    extra: Mapping[str, str | Sequence[str]] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        if not self.user.strip():
+            raise ValueError("impersonation needs the name of a user")
+        for name, value in self.headers():
+            if any(character < " " for character in value):
+                raise ValueError(f"{name}: control characters are not allowed")
+
+    def headers(self) -> list[tuple[str, str]]:
+        """Return the names and values of the HTTP headers that request the impersonation. Names may repeat."""
+        attributes = {"User": self.user, "Uid": self.uid or (), "Group": self.groups}
+        attributes |= {f"Extra-{quote(name, safe='')}": values for name, values in self.extra.items()}
+        return [
+            (f"Impersonate-{name}", value.encode().decode("latin-1"))  # makes http.client send UTF-8
+            for name, values in attributes.items()
+            for value in ([values] if isinstance(values, str) else values)
+        ]

@@ -1,0 +1,196 @@
+"""The fields of a kubeconfig, and the combinations of them that client-go's `clientcmd` allows.
+
+kubectl skips fields that it does not know. Here they are errors, because a skipped field may be the one that limits
+what the client can do. Neither errors nor reprs show values, since a slip can put a secret into any field.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Self
+
+import msgspec
+
+from informers.errors import ConfigError
+
+__all__ = ["AuthProvider", "Cluster", "Config", "Context", "ExecConfig", "Section", "User", "decode"]
+
+_EXEC_V1 = "client.authentication.k8s.io/v1"
+_EXEC_V1BETA1 = "client.authentication.k8s.io/v1beta1"
+_FIELD_NAME = re.compile(r"[A-Za-z_-]{1,32}")
+
+
+def decode(content: bytes) -> Any:
+    """Decode JSON or YAML. Raises YAMLError."""
+    try:
+        return msgspec.json.decode(content)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        from informers import yaml  # slow to import, and a program in a pod does not need it
+
+        return yaml.load(content)
+
+
+class Section(msgspec.Struct, rename="kebab"):
+    """A mapping with known fields. As in Go, a field that is null or empty is not set."""
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__}>"
+
+    @classmethod
+    def parse(cls, value: object, where: str) -> Self:
+        """Validate and convert a mapping. Raises a ConfigError that starts with `where`."""
+        try:
+            return msgspec.convert(_known_fields({} if value is None else value, msgspec.inspect.type_info(cls)), cls)
+        except msgspec.ValidationError as error:
+            raise ConfigError(f"{where}: {error}") from None
+
+
+def _known_fields(value: object, schema: msgspec.inspect.Type) -> object:
+    """Return `value` without the fields that are null. Raises ValidationError for a field that `schema` lacks."""
+    match schema, value:
+        case msgspec.inspect.UnionType(types=[optional, _]), _:
+            return _known_fields(value, optional)
+        case msgspec.inspect.ListType(item_type=item_type), list(items):
+            return [_known_fields(item, item_type) for item in items]
+        case msgspec.inspect.StructType(fields=fields), dict(given):
+            known = {field.encode_name: field.type for field in fields}
+            for name in sorted(given.keys() - known):
+                # A misplaced comma or a missing space turns a secret into a key without a value.
+                shown = f" {name!r}" if given[name] is not None and _FIELD_NAME.fullmatch(name) else ""
+                raise msgspec.ValidationError(f"unsupported field{shown} (supported: {', '.join(known)})")
+            return {name: _known_fields(item, known[name]) for name, item in given.items() if item is not None}
+    return value
+
+
+class Extension(Section):
+    """Data for other programs."""
+
+    name: str = ""
+    extension: Any = None
+
+
+class Config(Section):
+    """One file. An entry is validated when it is used, so that a mistake in one context does not affect the others."""
+
+    api_version: str = msgspec.field(name="apiVersion", default="")
+    kind: str = ""
+    current_context: str = ""
+    clusters: list[dict[str, Any]] = []
+    contexts: list[dict[str, Any]] = []
+    users: list[dict[str, Any]] = []
+    preferences: dict[str, Any] = {}  # for kubectl's output
+    extensions: list[Extension] = []
+
+    def __post_init__(self) -> None:
+        if self.api_version not in ("", "v1") or self.kind not in ("", "Config"):
+            raise ValueError("expected apiVersion v1 and kind Config")
+        for field in ("clusters", "contexts", "users"):
+            names = [entry.get("name") or "" for entry in getattr(self, field)]
+            if not all(isinstance(name, str) for name in names) or len(set(names)) < len(names):
+                raise ValueError(f"{field}: the names must be unique strings")
+
+
+class Context(Section):
+    """A cluster and a user. `namespace` is kubectl's default; as in client-go, each call of a client names its own."""
+
+    cluster: str = ""
+    user: str = ""
+    namespace: str = ""
+    extensions: list[Extension] = []
+
+
+class Cluster(Section):
+    """How to reach and verify a server."""
+
+    server: str = ""
+    tls_server_name: str = ""
+    insecure_skip_tls_verify: bool = False
+    certificate_authority: str = ""
+    certificate_authority_data: str = ""
+    proxy_url: str = ""
+    disable_compression: bool = False
+    extensions: list[Extension] = []
+
+    def __post_init__(self) -> None:
+        if not self.server:
+            raise ValueError("server is required")
+
+
+class ExecEnvVar(Section):
+    """An environment variable of a credential plugin."""
+
+    name: str = ""
+    value: str = ""
+
+    def __post_init__(self) -> None:
+        if not self.name:
+            raise ValueError("name is required")
+
+
+class ExecConfig(Section, rename="camel"):
+    """A credential plugin."""
+
+    api_version: str = ""
+    command: str = ""
+    args: list[str | None] = []
+    env: list[ExecEnvVar] = []
+    install_hint: str = ""
+    provide_cluster_info: bool = False
+    interactive_mode: str = ""
+
+    def __post_init__(self) -> None:
+        if not self.command:
+            raise ValueError("command is required")
+        if self.api_version not in (_EXEC_V1, _EXEC_V1BETA1):
+            raise ValueError(f"apiVersion must be {_EXEC_V1} or {_EXEC_V1BETA1}")
+        if self.api_version == _EXEC_V1BETA1 and not self.interactive_mode:
+            self.interactive_mode = "IfAvailable"
+        if self.interactive_mode not in ("Never", "IfAvailable", "Always"):
+            raise ValueError("interactiveMode must be Never, IfAvailable or Always")
+
+
+class AuthProvider(Section):
+    """The predecessor of credential plugins."""
+
+    name: str = ""
+    config: dict[str, Any] = {}
+
+    def __post_init__(self) -> None:
+        if self.name != "oidc":
+            raise ValueError("name must be oidc; exec plugins have replaced the other providers")
+
+
+class User(Section):
+    """Credentials, and the user to impersonate with them."""
+
+    client_certificate: str = ""
+    client_certificate_data: str = ""
+    client_key: str = ""
+    client_key_data: str = ""
+    token: str = ""
+    token_file: str = msgspec.field(name="tokenFile", default="")
+    username: str = ""
+    password: str = ""
+    as_user: str = msgspec.field(name="as", default="")
+    as_uid: str = ""
+    as_groups: list[str] = []
+    as_user_extra: dict[str, list[str] | None] = {}
+    auth_provider: AuthProvider | None = None
+    exec: ExecConfig | None = None
+    extensions: list[Extension] = []
+
+    def __post_init__(self) -> None:
+        if (self.token or self.token_file) and (self.username or self.password):
+            raise ValueError("a token cannot be combined with username and password")
+        if self.exec and self.auth_provider:
+            raise ValueError("exec cannot be combined with auth-provider")
+        if (self.client_certificate or self.client_certificate_data) and not (self.client_key or self.client_key_data):
+            raise ValueError("a client certificate needs client-key or client-key-data")
+        if (self.as_uid or self.as_groups or self.as_user_extra) and not self.as_user:
+            raise ValueError("as-uid, as-groups and as-user-extra need a user name in 'as'")
+
+    @property
+    def has_credentials(self) -> bool:
+        """Whether the user has any way to authenticate."""
+        certificate = self.client_certificate or self.client_certificate_data
+        return any((certificate, self.token, self.token_file, self.username, self.auth_provider, self.exec))

@@ -1,0 +1,97 @@
+"""The ``oidc`` auth provider of a kubeconfig: an ID token, and the refresh token that renews it.
+
+It is the only auth provider that kubectl still has. Reference: OpenID Connect Core 1.0, section 12. Errors never quote
+a response of the issuer, which may repeat the tokens.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+from typing import Any
+from urllib.parse import quote_plus, urlencode
+
+import urllib3
+
+from informers.errors import ConfigError
+from informers.transport.config import Server, open_pool
+from informers.transport.kubeconfig_schema import Section
+from informers.transport.proxy import environment_proxy
+from informers.transport.tls import Certificates
+from informers.transport.urls import Login, split_url
+
+__all__ = ["OidcConfig", "refresh_tokens"]
+
+_TIMEOUT = 15.0
+_EXPIRY_MARGIN = 10.0
+_LONGEST_RESPONSE = 1 << 20
+
+
+class OidcConfig(Section):
+    """The ``config`` of the provider."""
+
+    idp_issuer_url: str
+    client_id: str
+    client_secret: str = ""
+    id_token: str = ""
+    refresh_token: str = ""
+    idp_certificate_authority: str = ""
+    idp_certificate_authority_data: str = ""
+    extra_scopes: str = ""  # for the program that logs in; a refresh keeps the scopes
+
+    def seconds_left(self, now: float) -> float:
+        """Return how long the ID token can be used after `now`, in epoch seconds. Raises ConfigError."""
+        if not self.id_token:
+            return 0.0
+        try:
+            _, claims, _ = self.id_token.split(".")
+            return float(json.loads(base64.urlsafe_b64decode(claims + "==")).get("exp", 0)) - _EXPIRY_MARGIN - now
+        except (ValueError, TypeError, AttributeError):
+            raise ConfigError("oidc: id-token: expected a JSON web token") from None
+
+
+def refresh_tokens(config: OidcConfig, authority: bytes | None) -> dict[str, str]:
+    """Ask the issuer for new tokens, and return the fields of `config` to update. Raises ConfigError."""
+    if not config.refresh_token:
+        raise ConfigError("oidc: there is no valid id-token and no refresh-token; log in again")
+    certificates = Certificates.from_pem(authority, None, None)
+    issuer, _ = split_url(config.idp_issuer_url, "oidc: idp-issuer-url")
+    status, metadata = _request(f"{issuer}/.well-known/openid-configuration", certificates)
+    if not isinstance(endpoint := metadata.get("token_endpoint"), str):
+        raise ConfigError(f"oidc: {issuer} did not name its token_endpoint (status {status})")
+
+    form = {"grant_type": "refresh_token", "refresh_token": config.refresh_token}
+    login = Login(quote_plus(config.client_id), quote_plus(config.client_secret))
+    status, tokens = _request(endpoint, certificates, form, login)
+    if status != 200:  # some issuers want the login in the form (RFC 6749, section 2.3.1)
+        form["client_id"] = config.client_id
+        if config.client_secret:
+            form["client_secret"] = config.client_secret
+        status, tokens = _request(endpoint, certificates, form)
+    if not tokens.get("id_token"):
+        raise ConfigError(f"oidc: {issuer} did not renew the id-token (status {status}); log in again")
+    return {"id-token": tokens["id_token"], "refresh-token": tokens.get("refresh_token") or config.refresh_token}
+
+
+def _request(
+    url: str, certificates: Certificates, form: dict[str, str] | None = None, login: Login | None = None
+) -> tuple[int, dict[str, Any]]:
+    """Send a GET, or a POST of `form`. Return the status, and the JSON object of a successful response."""
+    address, _ = split_url(url, "oidc: token_endpoint")
+    method, body = ("POST", urlencode(form)) if form else ("GET", None)
+    headers = {"Content-Type": "application/x-www-form-urlencoded"} if form else {}
+    if login:
+        headers["Authorization"] = login.authorization
+    try:
+        with (
+            open_pool(Server(address, certificates, proxy=environment_proxy(address))) as pool,
+            pool.urlopen(
+                method, url, body=body, headers=headers, timeout=_TIMEOUT, retries=False, preload_content=False
+            ) as response,
+        ):
+            content = response.read(_LONGEST_RESPONSE)
+        return response.status, dict(json.loads(content)) if response.status == 200 else {}
+    except urllib3.exceptions.HTTPError as error:
+        raise ConfigError(f"oidc: {address}: {error}") from None
+    except (ValueError, TypeError):
+        raise ConfigError(f"oidc: {address}: expected a JSON object") from None
