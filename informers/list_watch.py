@@ -177,6 +177,16 @@ class ListWatch(Protocol):
         """
         ...
 
+    def latest_version(self, *, timeout: float | None = None) -> str:
+        """Return the current resourceVersion of the source, or "" (the default) if its versions never go back.
+
+        A reflector calls it before it resumes a watch, to notice that the source was restored from a backup.
+
+        :param timeout: in seconds
+        :raises RequestError: as `list` does
+        """
+        return ""
+
     def for_one_reader(self) -> ListWatch:
         """Return a source of the same scope that can be interrupted without affecting other readers."""
         return self

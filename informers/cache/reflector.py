@@ -8,8 +8,10 @@ reflector is stopped; closing the watch ends a blocked read.
 from __future__ import annotations
 
 import logging
+import math
 import random as random_module
 import threading
+import time
 from collections.abc import Callable, Iterable, Sequence
 
 from informers.cache.delta_fifo import Delta, DeltaType
@@ -74,6 +76,7 @@ class Reflector:
         self._on_arrival = on_arrival
         self._collected: dict[ObjectKey, Object] = {}
         self._kept: set[ObjectKey] = set()
+        self._list_requested_at = self._listed_as_of = -math.inf
         # Guards the state shared by both threads and `stop`; everything else belongs to the requesting thread.
         self._condition = threading.Condition()
         self._threads: list[threading.Thread] = []
@@ -155,6 +158,11 @@ class Reflector:
     def listed(self) -> bool:
         """Whether at least one complete list was passed to the sink."""
         return self._core.snapshots > 0
+
+    @property
+    def listed_as_of(self) -> float:
+        """When the last consistent list in the sink was requested, by `time.monotonic`; -inf before the first one."""
+        return self._listed_as_of
 
     @property
     def threads(self) -> tuple[threading.Thread, ...]:
@@ -242,9 +250,15 @@ class Reflector:
             finally:
                 self._waiting = False
 
+    def _begin_list(self, version: str) -> None:
+        self._collected, self._kept = {}, set()
+        if not version:  # any other list may be older than its request
+            self._list_requested_at = time.monotonic()
+
     def _list(self, step: RequestList) -> None:
         if step.continue_ is None:
-            self._collected, self._kept, self._counters.list_bytes = {}, set(), 0
+            self._begin_list(step.resource_version)
+            self._counters.list_bytes = 0
         self._counters.counts["lists"] += 1
         try:
             answer = self._source.list(
@@ -285,13 +299,18 @@ class Reflector:
             self._core.rejected(self._clock.now(), error)
             return False
         self._counters.last_list_at = self._clock.now()
+        self._listed_as_of = self._list_requested_at
         self._changed()
         return True
 
     def _watch(self, step: RequestWatch) -> None:
-        self._collected, self._kept = {}, set()
-        self._counters.counts["watches"] += 1
+        self._begin_list(step.resource_version)
         try:
+            if self._core.resumes:
+                latest = self._source.latest_version(timeout=self._request_timeout)
+                if not self._core.may_resume(self._clock.now(), latest):
+                    return
+            self._counters.counts["watches"] += 1
             stream = self._source.watch(
                 resource_version=step.resource_version or None,
                 timeout_seconds=step.timeout_seconds,

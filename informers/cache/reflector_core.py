@@ -86,6 +86,7 @@ class ReflectorCore:
         self._cut_short = 0  # number of consecutive streamed lists that ended early
         self._snapshot_at: float | None = None
         self._listed_version = ""  # of the last complete list
+        self._just_listed = False
         # The open stream
         self._collecting = False
         self._synthetic = False  # the stream starts with the current objects, whose versions are not in order
@@ -163,6 +164,7 @@ class ReflectorCore:
             self._continue = continue_
             return Verdict.COLLECT
         self._complete(now, self._first_page)
+        self._just_listed = True
         self.phase = Phase.WATCHING
         return Verdict.SNAPSHOT
 
@@ -191,12 +193,35 @@ class ReflectorCore:
 
     # ---- results of a watch
 
+    @property
+    def resumes(self) -> bool:
+        """Whether the requested watch continues after an interruption. If so, call `may_resume` before opening it."""
+        return self.phase is Phase.WATCHING and not self._just_listed
+
+    def may_resume(self, now: float, latest: str) -> bool:
+        """Report the server's current version. Returns False if it has gone back; the next step is then a list.
+
+        The watch itself would not tell: an API server accepts a version that it has not reached, and sends nothing
+        until it gets there.
+        """
+        if not is_older(latest, self.version):
+            return True
+        self._outage.over()
+        self._unavailable = True
+        message = f"the server went back from version {self.version} to {latest}, as after a restore; listing again"
+        self._relist(now, Failure(FailureKind.TOO_LARGE, message), at_once=not self._listed_recently(now))
+        return False
+
+    def _listed_recently(self, now: float) -> bool:
+        return self._snapshot_at is not None and now - self._snapshot_at < self._config.backoff.cap
+
     def opened(self, now: float) -> None:
         """Report that the server accepted the watch."""
         self._outage.over()
         requested = self._requested
         assert isinstance(requested, RequestWatch)
         self._collecting = requested.send_initial_events
+        self._just_listed = False
         # A failed list counts as solved when a list is complete, and silence when an event arrives.
         if not self._collecting and self.failure is not None and self.failure.kind is not FailureKind.SILENT:
             self.failure = None
@@ -342,6 +367,7 @@ class ReflectorCore:
         event).
         """
         failure = classify(error)
+        self._just_listed = False
         established = self.opened_at is not None
         requested = self._requested
         if failure.kind is not FailureKind.REFUSED and not established:
@@ -407,8 +433,7 @@ class ReflectorCore:
             self._backoff.worked(lasted if kind.is_passing else lasted - self._config.backoff.cap)
         if kind is FailureKind.EXPIRED:
             # List immediately if the server restarted without its history, but not if it always returns 410.
-            recent = self._snapshot_at is not None and now - self._snapshot_at < self._config.backoff.cap
-            self._relist(now, failure, at_once=not recent or not self._backoff.failures)
+            self._relist(now, failure, at_once=not self._listed_recently(now) or not self._backoff.failures)
         elif kind is FailureKind.TOO_LARGE:
             self._unavailable = True
             self._relist(now, failure)

@@ -349,6 +349,18 @@ class SharedInformer:
 
         self._wait(gone, timeout, f"the deletion of {key}")
 
+    def has_listed_since(self, moment: float, namespace: str = "") -> bool:
+        """Whether the cache reflects a consistent list that was requested after `moment`.
+
+        If so, there is no point in waiting for an earlier write: either the cache has it, or the server has lost it
+        because etcd was restored from a backup.
+
+        :param moment: a result of `time.monotonic`
+        :param namespace: selects the source, if the informer has one per namespace
+        """
+        reflector = self._reflectors.get(None) or self._reflectors.get(namespace)
+        return reflector is not None and reflector.listed_as_of > moment and not len(self._fifo)
+
     def _wait(self, done: Callable[[], bool], timeout: float | None, what: str) -> None:
         def done_or_stopped() -> bool:
             if done():

@@ -78,6 +78,11 @@ class ResourceListWatch(ListWatch):
                 timeout=timeout,
             )
 
+    def latest_version(self, *, timeout: float | None = None) -> str:
+        """See `ListWatch.latest_version`. Sends a consistent list request for the metadata of one object."""
+        with self._under(self._cancellation):
+            return self._read(limit=1, metadata_only=True, timeout=timeout).resource_version
+
     def watch(
         self,
         *,

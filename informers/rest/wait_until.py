@@ -54,10 +54,11 @@ class ObjectWait:
         pause = _FIRST_PAUSE
         while True:
             try:
-                version = self._look()
-                while version is not None:
+                # Each watch starts from a new read, because the server may have been restored to an older version.
+                while (version := self._look()) is not None:
                     pause = _FIRST_PAUSE
-                    version = self._follow(version)
+                    if self._follow(version):
+                        break
                 return self._state
             except (ExpiredError, GoneError):
                 self._check_time()
@@ -75,8 +76,8 @@ class ObjectWait:
         self._state = next((obj for obj in found.items if obj.key == self._key), None)
         return None if self._predicate(self._state) else found.resource_version
 
-    def _follow(self, version: str) -> str | None:
-        """Watch from a version. Return None once the predicate is true, else the version from which to continue."""
+    def _follow(self, version: str) -> bool:
+        """Watch from a version. Return True once the predicate is true, and False if the watch ends before that."""
         left = self._left()
         with self._open_watch(resource_version=version, timeout_seconds=_WATCH_SECONDS, timeout=left) as stream:
             timer = None if left is None else threading.Timer(left, stream.close)
@@ -86,18 +87,17 @@ class ObjectWait:
                     timer.daemon = True
                     timer.start()
                 for event in stream:
-                    version = event.object.resource_version or version
                     if event.type == "BOOKMARK" or event.object.key != self._key:
                         continue
                     self._state = None if event.type == "DELETED" else event.object
                     if self._predicate(self._state):
-                        return None
+                        return True
             finally:
                 if timer is not None:
                     timer.cancel()
                     timer.join()
         self._check_time()
-        return version
+        return False
 
     def _left(self) -> float | None:
         self._check_time()

@@ -1,15 +1,17 @@
 """Lets a controller read its own writes: a key is reconciled when the caches show what its earlier runs wrote.
 
 A run on an older cache would repeat what the last one did, for example create another pod with a generated name. Kinds
-that the controller does not watch are not waited for.
+that the controller does not watch are not waited for, nor are writes that a restore of etcd has undone.
 """
 
 from __future__ import annotations
 
 import logging
 import threading
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from functools import partial
 from itertools import islice
 
 from informers import InformerInherited, InformerStopped, Object, ObjectKey, SharedInformer, Timeout
@@ -93,13 +95,19 @@ def _wait_for(cache: SharedInformer, target: ObjectKey, stored: Object | None, u
         except InformerInherited:
             return None
         gone = uid or (cached.uid if cached is not None else "")
-        return (lambda timeout: cache.wait_for_deletion(target, gone, timeout)) if gone else None
+        return _until_listed(cache, target, partial(cache.wait_for_deletion, target, gone)) if gone else None
     if not is_number(stored.resource_version):
         return None  # such versions cannot be compared, so the wait might never end
     try:
         cache.wait_for(stored, 0.0)
     except Timeout:
-        return lambda timeout: cache.wait_for(stored, timeout)
+        return _until_listed(cache, target, partial(cache.wait_for, stored))
     except (ValueError, InformerStopped):
         return None  # the cache does not have the namespace of the object
     return None
+
+
+def _until_listed(cache: SharedInformer, target: ObjectKey, wait: Wait) -> Wait:
+    """Skip `wait` once the cache has a list from after the write: what that list lacks will never arrive."""
+    written = time.monotonic()
+    return lambda timeout: None if cache.has_listed_since(written, target.namespace) else wait(timeout)

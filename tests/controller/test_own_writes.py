@@ -22,6 +22,10 @@ class Cache:
     def __init__(self) -> None:
         self.indexer = Indexer()
         self.timeouts: list[float] = []
+        self.listed_again = False
+
+    def has_listed_since(self, moment: float, namespace: str) -> bool:
+        return self.listed_again
 
     def wait_for(self, obj: Object, timeout: float) -> None:
         self.timeouts.append(timeout)
@@ -61,6 +65,16 @@ def test_a_key_waits_until_the_cache_has_the_written_version(make_object: Any) -
     world.cache.indexer.replace([make_object("a", rv="4")])
     assert not world.is_shown()
     world.cache.indexer.replace([make_object("a", rv="6")])
+    assert world.is_shown()
+
+
+def test_writes_that_a_later_list_does_not_show_are_not_waited_for(make_object: Any) -> None:
+    world = World()
+    world.cache.indexer.replace([make_object("deleted")])
+    world.writes.record(KEY, POD, ObjectKey("ns", "created"), make_object("created", rv="500"))
+    world.writes.record(KEY, POD, ObjectKey("ns", "deleted"), None)
+    assert not world.is_shown()
+    world.cache.listed_again = True
     assert world.is_shown()
 
 
@@ -165,7 +179,7 @@ def test_a_cache_that_has_stopped_ends_the_wait(make_object: Any) -> None:
     def stopped(*_: object) -> None:
         raise InformerStopped("stopped")
 
-    world.cache.wait_for = stopped  # type: ignore[method-assign]
+    world.cache._wait = stopped  # type: ignore[method-assign]
     with pytest.raises(InformerStopped):
         world.writes.wait(KEY, 0.0)
 

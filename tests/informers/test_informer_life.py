@@ -244,6 +244,15 @@ def test_the_objects_of_a_kind_that_is_not_served_are_kept_until_a_list_lacks_th
     assert recorder.lines()[2:] == ["delete a@1 relist unknown"]
 
 
+def test_only_a_list_that_was_requested_later_counts_as_listed_since(source, informers):
+    informer, before = informers(source), time.monotonic()
+    assert not informer.has_listed_since(before)
+    informer.start()
+    informer.wait_for_sync(10)
+    assert informer.has_listed_since(before)
+    assert not informer.has_listed_since(time.monotonic())
+
+
 # ---- life
 
 

@@ -202,6 +202,27 @@ def test_a_stale_list_older_than_what_was_seen_is_asked_again_consistently():
     assert step == RequestList("", None, 500, None)
 
 
+def test_the_version_of_the_server_is_checked_after_every_interruption_but_not_after_a_list():
+    refused, ended = listed(), watching()
+    refused.next(0)
+    assert not refused.resumes
+    refused.failed(0, ServiceUnavailableError("not ready"))
+    ended.closed(100)
+    assert refused.resumes
+    assert ended.resumes
+
+
+@pytest.mark.parametrize("prefer_stale", [False, True])
+@pytest.mark.parametrize(("latest", "resumed"), [("9", False), ("10", True), ("11", True), ("", True), ("x", True)])
+def test_a_watch_is_not_resumed_on_a_server_that_went_back(latest, resumed, prefer_stale):
+    core = watching("10", prefer_stale=prefer_stale)
+    core.closed(100)
+    watch = core.next(100)
+    assert core.may_resume(100, latest) is resumed
+    assert core.next(100) == (watch if resumed else RequestList("", None, 500, None))
+    assert (core.failure is None) is resumed
+
+
 def test_a_consistent_list_may_go_back_because_etcd_was_restored():
     core = watching("10")
     core.failed(100, ExpiredError("too old"))

@@ -245,7 +245,8 @@ def test_the_document_has_every_case() -> None:
     assert {f"test_{name.replace(',', '').replace(' ', '_')}" for name in BEHAVIOURS} <= globals().keys()
 
 
-def test_both_follow_a_server_that_was_restored_from_a_backup(stage: Stage) -> None:
+def test_both_list_again_if_their_version_is_rejected_as_too_large(stage: Stage) -> None:
+    """kube-apiserver accepts such a watch instead: see test_etcd_restore.py."""
     acts = (FIRST_LIST, Act(stream=("write a", "write b")), Act(before=("restore 101",)), *[Act()] * 2)
     script = Script("case", acts, "a", client_watch_list=False)
     _, url = stage.open(script, "here")

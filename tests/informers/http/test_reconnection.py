@@ -45,7 +45,8 @@ def pods_then(name: str, version: int):
             connection.chunk(json.dumps({"type": "ADDED", "object": pod(name, version)}).encode() + b"\n")
             connection.wait_for_end()
         else:
-            connection.answer({"kind": "PodList", "metadata": {"resourceVersion": "1"}, "items": [pod("first", 1)]})
+            metadata = {"resourceVersion": str(version - 1)}
+            connection.answer({"kind": "PodList", "metadata": metadata, "items": [pod("first", 1)]})
 
     return handle
 

@@ -91,7 +91,7 @@ class Server:
         while True:
             head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1")
             target = head.split(" ", 2)[1]
-            answer = self._answer(target)
+            answer = self._answer(target, metadata_only="PartialObjectMetadata" in head)
             await _send(answer, writer)
             if answer.end == "hold":
                 await reader.read(1)  # until the client goes
@@ -104,7 +104,7 @@ class Server:
                     await writer.wait_closed()
                 return
 
-    def _answer(self, target: str) -> Answer:
+    def _answer(self, target: str, *, metadata_only: bool) -> Answer:
         url = urlsplit(target)
         path = "/".join(url.path.split("/")[:3])
         rest = url.path.removeprefix(path)
@@ -114,6 +114,8 @@ class Server:
         if session is None or rest != _COLLECTION:
             self.strays.append(target)
             return Answer(404, (b"",))
+        if metadata_only:  # `latest_version`; it takes no act, so that both clients get the same script
+            return whole({"kind": "List", "metadata": {"resourceVersion": str(session.world.head)}, "items": []})
         query = dict(parse_qsl(url.query))
         watches = query.get("watch") in ("true", "1")
         return session.answer(

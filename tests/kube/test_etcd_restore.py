@@ -1,0 +1,78 @@
+"""A manager while etcd is restored from a snapshot, so that the resource versions go back."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from informers import ObjectKey
+from pysedna.controller import Context, Manager, apply_child
+from pysedna.testing import ControlPlane
+
+pytestmark = [pytest.mark.kube, pytest.mark.slow]
+
+OWNER, CHILD = ("v1", "ConfigMap"), ("v1", "Secret")
+WAIT = 60.0
+
+
+@contextmanager
+def undone(plane: ControlPlane, snapshot: Path) -> Iterator[None]:
+    """Save a snapshot of etcd before the block, and restore it afterwards while the API server is down."""
+    servers = plane._own("restore etcd")
+    command = [str(part) for part in servers._etcd_command("restored")]
+    etcdctl, etcdutl = (shutil.which(name, path=Path(command[0]).parent) for name in ("etcdctl", "etcdutl"))
+    if etcdctl is None:
+        pytest.skip("there is no etcdctl beside etcd")
+    subprocess.run([etcdctl, "--endpoints", servers._etcd_url, "snapshot", "save", snapshot], check=True)
+    yield
+    plane.kill_api_server()
+    servers.etcd.kill()
+    shutil.rmtree(plane.folder / "etcd")
+    member = [flag for flag in command if flag.startswith(("--name", "--data-dir", "--initial-"))]
+    subprocess.run([etcdutl or etcdctl, "snapshot", "restore", snapshot, *member], check=True)
+    servers.etcd.start(command)
+    plane.restart_api_server()
+
+
+def test_a_manager_follows_a_cluster_that_was_restored(own_control_plane: ControlPlane, tmp_path: Path) -> None:
+    client = own_control_plane.client
+    owners, children = client.resource(*OWNER), client.resource(*CHILD)
+    manager = Manager(client, name="m", namespaces=["default"], http=None)
+    informer = manager.informers.informer(*OWNER)
+
+    def named(name: str) -> dict[str, object]:
+        return {"metadata": {"name": name, "namespace": "default"}}
+
+    def reconcile(key: ObjectKey, context: Context) -> None:
+        if owner := informer.indexer.get(key):
+            apply_child(context.client.resource(*CHILD), named(key.name), owner=owner, field_manager="test")
+
+    def expect_child(name: str) -> None:
+        children.wait_until(f"default/{name}", lambda child: child is not None, WAIT)
+
+    manager.controller("c", OWNER, reconcile, owns=[CHILD])
+    stop = threading.Event()
+    thread = threading.Thread(target=manager.run, args=(stop,))
+    owners.create(named("kept"))
+    try:
+        with undone(own_control_plane, tmp_path / "snapshot"):
+            lost = owners.create(named("lost"))
+            for number in range(200):  # more versions than the restored cluster reaches during this test
+                owners.patch(lost.key, {"data": {"number": str(number)}})
+            thread.start()
+            expect_child("kept")
+            expect_child("lost")
+        owners.create(named("new"))
+        expect_child("new")
+        expect_child("kept")
+        informer.wait_for_deletion(lost.key, lost.uid, WAIT)
+    finally:
+        stop.set()
+        if thread.is_alive():
+            thread.join(WAIT)
