@@ -215,7 +215,8 @@ class Client:
     ) -> bytes:
         """Send an arbitrary request (``/version``, ``/readyz``, ``/openapi/v3``) and return the response body.
 
-        Raises the same errors as the methods of `Resource`. `headers` are added to those of the client.
+        Raises the same errors as the methods of `Resource`, but a plain `ApiError` with status 404 for a path that is
+        not served. `headers` are added to those of the client.
         """
         return self._backend.raw(
             method,

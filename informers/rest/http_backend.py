@@ -152,7 +152,12 @@ class HttpBackend:
     ) -> bytes:
         """See `Backend.raw`."""
         call = Call(method, path, "raw", path, query=query, body=body, headers=headers)
-        return self._transport.call(call, timeout)
+        try:
+            return self._transport.call(call, timeout)
+        except NotFoundError as error:
+            if _names_object(error):
+                raise
+            raise ApiError(error.message, status=404, reason=error.reason, verb="raw", resource=path) from error
 
     def close(self) -> None:
         """See `Backend.close`."""

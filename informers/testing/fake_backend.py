@@ -22,7 +22,6 @@ from informers.errors import (
     ClientClosed,
     KindNotFoundError,
     MethodNotAllowedError,
-    NotFoundError,
     UnsupportedMediaTypeError,
 )
 from informers.key import ObjectKey
@@ -259,12 +258,12 @@ class FakeBackend:
         headers: Mapping[str, str] | None,
         timeout: float | None,
     ) -> bytes:
-        """Supports ``/version`` and the health endpoints; any other path raises NotFoundError."""
+        """Supports ``/version`` and the health endpoints; any other path is a 404."""
         if method == "GET" and path == "/version":
             return b'{"major":"1","minor":"0","gitVersion":"v1.0.0-fake"}'
         if method == "GET" and path in ("/healthz", "/livez", "/readyz"):
             return b"ok"
-        raise NotFoundError("the fake client does not serve this path", verb="raw", resource=path)
+        raise ApiError("the fake client does not serve this path", status=404, verb="raw", resource=path)
 
     def close(self) -> None:
         """See `Backend.close`."""

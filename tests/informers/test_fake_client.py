@@ -5,6 +5,7 @@ import threading
 import pytest
 
 from informers import (
+    ApiError,
     BadRequestError,
     Client,
     ClientClosed,
@@ -54,7 +55,7 @@ def test_it_is_a_client():
     with FakeClient() as client:
         assert isinstance(client, Client)
         assert client.raw("GET", "/readyz") == b"ok"
-        with pytest.raises(NotFoundError):
+        with pytest.raises(ApiError, match="404"):
             client.raw("GET", "/apis")
     with pytest.raises(ClientClosed):
         client.resource("v1", "Pod").list()

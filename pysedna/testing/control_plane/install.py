@@ -73,7 +73,9 @@ def _is_served(client: Client, definition: Definition) -> bool:
         try:
             found = json.loads(client.raw("GET", group))["resources"]
             client.raw("GET", f"{group}/{plural}", query={"limit": "1"})
-        except NotFoundError:
+        except ApiError as error:
+            if error.status != 404:
+                raise
             return False
         if plural not in (resource["name"] for resource in found):
             return False

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from informers import KindNotFoundError, NotFoundError, ServiceUnavailableError
+from informers import ApiError, KindNotFoundError, NotFoundError, ServiceUnavailableError
 
 FOOS, VERSION = "/apis/x.io/v1/foos", "/apis/x.io/v1"
 TEXT = b"404 page not found\n"
@@ -119,3 +119,10 @@ def test_a_subresource_that_is_not_served_does_not_look_like_a_missing_object(se
     foos = connect(serve(Api(SERVED | answers))).resource("x.io/v1", "Foo")
     with pytest.raises(KindNotFoundError, match="does not serve foos/status"):
         foos.patch("ns/a", {}, subresource="status")
+
+
+@pytest.mark.parametrize(("details", "error"), [({"name": "a"}, NotFoundError), ({}, ApiError)])
+def test_a_raw_request_tells_a_missing_object_from_a_path_that_is_not_served(serve, connect, details, error):
+    with pytest.raises(ApiError) as caught:
+        connect(serve(Api({FOOS: status(404, "NotFound", **details)}))).raw("GET", FOOS)
+    assert (type(caught.value), caught.value.status) == (error, 404)
