@@ -1,0 +1,363 @@
+"""`HttpServer`: aiohttp on its own thread, within `Limits`. The base of the webhook, edge and embedded API servers.
+
+aiohttp limits single requests, but not the number of connections, their total memory, or the time for a request. So
+this module accepts the connections itself, and sees their bytes before aiohttp does.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+import io
+import logging
+import os
+import selectors
+import socket
+import ssl
+import sys
+import threading
+from asyncio.sslproto import SSLProtocol
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
+from contextlib import suppress
+from contextvars import ContextVar
+from itertools import islice
+from time import monotonic
+from typing import Any, cast
+
+from aiohttp import WSMessage, web
+from aiohttp.http import HttpProcessingError
+
+from pysedna.serving.addresses import listen
+from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, Phase
+
+Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
+"""Answers a request, given its body. It may be cancelled until it calls `activate`."""
+
+_POLL = 0.01  # seconds between checks while the server is full or stops
+_ACCEPT_BATCH = 64
+_BUFFER = 16 << 10  # bytes; one TLS record
+_LINE_COST = 200  # bytes of memory for a parsed header or chunk, apart from its text
+_HEADER_COPIES = 3  # aiohttp keeps headers as bytes, and as text with up to two bytes per character
+_MALFORMED = (HttpProcessingError, web.RequestPayloadError)
+
+_log = logging.getLogger(__name__)
+# aiohttp logs a traceback for each malformed request, and quotes the request in it.
+_log.addFilter(lambda record: not (record.exc_info and isinstance(record.exc_info[1], _MALFORMED)))
+_current: ContextVar[_Connection] = ContextVar("connection")
+
+
+def activate() -> None:
+    """Declare that work on the current request begins. It then has no deadline, and does not give way to others."""
+    _current.get().activate()
+
+
+async def messages(websocket: web.WebSocketResponse) -> AsyncIterator[WSMessage]:
+    """Yield the messages of the current request's WebSocket. Each counts as buffered until it has been handled."""
+    connection = _current.get()
+    async for message in websocket:
+        yield message
+        payload = message.data.encode() if isinstance(message.data, str) else message.data
+        if isinstance(payload, bytes | bytearray):
+            connection.release(len(payload) + (6 if len(payload) < 126 else 14))  # with the header, see RFC 6455, 5.2
+
+
+def text_error(status: int, message: str) -> web.Response:
+    """Return an error response in plain text."""
+    return web.Response(status=status, text=f"{message}\n")
+
+
+class HttpServer:
+    """Calls `handler` for each request, on an event loop in its own thread. It can be started once.
+
+    :param name: the name of the thread
+    :param tls: returns the context for a new connection
+    :param error_response: builds the response to a request that exceeds a limit, from a status and a message
+    :param on_stop: called on the event loop once the server no longer listens, to end streams
+    :param cancel_active: whether a handler is cancelled when its client disconnects, even after `activate`
+    """
+
+    def __init__(
+        self,
+        name: str,
+        handler: Handler,
+        limits: Limits,
+        *,
+        tls: Callable[[], ssl.SSLContext] | None = None,
+        error_response: Callable[[int, str], web.Response] = text_error,
+        on_stop: Callable[[], None] = lambda: None,
+        cancel_active: bool = False,
+    ) -> None:
+        if sys.platform != "win32" and (files := os.sysconf("SC_OPEN_MAX")) > 0:  # the process needs files, too
+            limits = dataclasses.replace(limits, connections=min(limits.connections, files * 3 // 4))
+        self._handler, self._limits, self._tls = handler, limits, tls
+        self._error_response, self._on_stop, self._cancel_active = error_response, on_stop, cancel_active
+        self._connections: Connections[_Connection] = Connections(limits)
+        self._thread = threading.Thread(target=self._run, name=name, daemon=True)
+        self._wake = asyncio.Event()
+        self._stop_by: float | None = None
+        self.port = 0
+        self.drained = True
+        """False if stopping has interrupted a request."""
+
+    def start(self, host: str, port: int) -> None:
+        """Listen on the address, and set `port`. Raises OSError if it is not available."""
+        self._listener = listen(host, port)
+        self.port = self._listener.getsockname()[1]
+        self._pending = selectors.DefaultSelector()  # tells whether a client waits, without accepting it
+        self._pending.register(self._listener, selectors.EVENT_READ)
+        self._loop = asyncio.SelectorEventLoop()
+        self._thread.start()
+
+    @property
+    def running(self) -> bool:
+        """Whether the thread runs."""
+        return self._thread.is_alive()
+
+    def call_soon(self, function: Callable[[], object]) -> None:
+        """Call `function` on the event loop. Thread-safe. Raises RuntimeError if the server does not run."""
+        if not self.running:
+            raise RuntimeError(f"{self._thread.name} is not running")
+        self._loop.call_soon_threadsafe(function)
+
+    def stop(self, grace: float, timeout: float | None = None) -> bool:
+        """Stop listening, give requests `grace` seconds to finish, and close all connections.
+
+        Returns False if the thread still runs after `timeout` seconds.
+        """
+        if self.running:
+            self._stop_by = monotonic() + grace
+            with suppress(RuntimeError):
+                self.call_soon(self._wake.set)
+            self._thread.join(timeout)
+        return not self.running
+
+    def _run(self) -> None:
+        with self._listener, self._pending, asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+            runner.run(self._serve())
+
+    async def _serve(self) -> None:
+        server = web.Server(
+            self._handle,
+            handler_cancellation=self._cancel_active,
+            logger=_log,
+            access_log=None,
+            auto_decompress=False,
+            read_bufsize=_BUFFER,
+        )
+        self._expire()
+        while self._stop_by is None:
+            self._loop.add_reader(self._listener, self._wake.set)
+            await self._wake.wait()
+            self._loop.remove_reader(self._listener)
+            self._wake.clear()
+            accepted = [*islice(self._accept(server), _ACCEPT_BATCH)]
+            await asyncio.gather(*accepted)
+            if not accepted and self._stop_by is None:
+                await asyncio.sleep(_POLL)
+        self._listener.close()
+        self._on_stop()
+        _abort(
+            connection
+            for connection in self._connections
+            if self._connections.phase(connection) is Phase.IDLE and not connection.busy
+        )
+        while (busy := any(connection.busy for connection in self._connections)) and monotonic() < self._stop_by:
+            await asyncio.sleep(_POLL)
+        self.drained = not busy
+        _abort(self._connections)
+        await asyncio.sleep(0)
+        await server.shutdown(_POLL)
+
+    def _expire(self) -> None:
+        _abort(self._connections.expire(monotonic()))
+        self._loop.call_later(self._limits.request_seconds / 10, self._expire)
+
+    def _accept(self, server: web.Server) -> Iterator[Awaitable[None]]:
+        """Accept connections while there is room. The others stay in the listen queue."""
+        while self._pending.select(0):
+            _abort(self._connections.make_room(monotonic()))
+            if self._connections.full():
+                return
+            try:
+                client, address = self._listener.accept()
+            except OSError as error:  # such as too many open files
+                _log.debug("cannot accept a connection: %s", error)
+                return
+            with suppress(OSError):  # fails on macOS if the client has already gone
+                client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            connection = _Connection(self._connections, server())
+            self._connections.add(connection, address[0], monotonic())
+            yield connection.open(client, address[0], self._tls() if self._tls else None)
+
+    async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
+        if request.transport is None or request.transport.is_closing():
+            raise asyncio.CancelledError
+        connection = cast(_Connection, request.transport.get_protocol())
+        _current.set(connection)
+        # Pipelined requests wait in aiohttp's queue, where their memory is not counted.
+        pipelined = self._connections.phase(connection) is Phase.IDLE
+        connection.begin_request()
+        try:
+            response = await self._respond(connection, request)
+            await self._send(connection, request, response, close=pipelined)
+        except ConnectionError:
+            connection.abort()
+            return web.Response()
+        except Exception:
+            connection.enter(Phase.SENDING)  # aiohttp answers, and the client must read that in time
+            raise
+        finally:
+            connection.end_request()
+        return response
+
+    async def _respond(self, connection: _Connection, request: web.BaseRequest) -> web.StreamResponse:
+        try:
+            body = await _read_body(request, self._limits.body_bytes)
+        except _Refused as error:
+            response = self._error_response(*error.args)
+            response.force_close()
+            return response
+        connection.enter(Phase.QUEUED)
+        return await self._handler(request, body)
+
+    async def _send(
+        self, connection: _Connection, request: web.BaseRequest, response: web.StreamResponse, *, close: bool
+    ) -> None:
+        size = response.content_length or 0
+        close |= self._tls is not None and size > _BUFFER  # the buffers of TLS never shrink
+        if close or self._stop_by is not None or not self._connections.may_keep_alive():
+            response.force_close()
+        _abort(self._connections.send(connection, size, monotonic()))
+        await response.prepare(request)
+        await response.write_eof()
+        if isinstance(response, web.Response):
+            response.body = None  # aiohttp keeps the response until the next request
+        if response.keep_alive:
+            connection.enter(Phase.IDLE)
+
+
+class _Refused(Exception):
+    """A request exceeds a limit or is malformed. The arguments are the HTTP status and a message."""
+
+
+async def _read_body(request: web.BaseRequest, limit: int) -> bytes:
+    """Return the body. Unlike `request.read`, this does not keep it in the request. Raises _Refused."""
+    if sum(len(name) + len(value) for name, value in request.raw_headers) > MAX_HEADER_BYTES:
+        raise _Refused(431, f"the request headers are larger than {MAX_HEADER_BYTES >> 10} KiB")
+    if not request.body_exists:
+        return b""
+    if request.headers.get("Content-Encoding", "identity") != "identity":
+        raise _Refused(415, "the request body must not be compressed")
+    too_large = f"the request body is larger than {limit / 2**20:g} MiB"
+    if (request.content_length or 0) > limit:
+        raise _Refused(413, too_large)
+    if request.transport and request.headers.get("Expect", "").lower() == "100-continue":
+        request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
+    with io.BytesIO() as body:  # closing frees the memory, even if a traceback keeps this frame
+        try:
+            chunks = 0
+            async for chunk, complete in request.content.iter_chunks():
+                chunks += complete
+                if chunks > 1000 + body.tell() // _LINE_COST:  # parsing them would keep the event loop busy
+                    raise _Refused(400, "the request body has too many small chunks")
+                if body.tell() + len(chunk) > limit:
+                    raise _Refused(413, too_large)
+                body.write(chunk)
+        except _MALFORMED:
+            raise _Refused(400, "the request body is malformed") from None
+        return body.getvalue()
+
+
+class _Tls(SSLProtocol):
+    """asyncio's TLS with a small read buffer. By default, even a silent connection takes 256 KiB."""
+
+    max_size = _BUFFER
+
+
+class _Connection(asyncio.Protocol):
+    """Passes the events of a connection on to aiohttp, and reports them to `Connections`."""
+
+    def __init__(self, connections: Connections[_Connection], http: asyncio.Protocol) -> None:
+        self._connections, self._http = connections, http
+        self._transport: asyncio.Transport | None = None  # below TLS
+        self._request: asyncio.Task[Any] | None = None
+        self._active = False
+
+    async def open(self, client: socket.socket, peer: str, tls: ssl.SSLContext | None) -> None:
+        """Start to serve `client`. Does not wait for the handshake."""
+
+        def check_handshake(handshake: asyncio.Future[None]) -> None:
+            if error := handshake.exception():
+                self._connections.remove(self)
+                level = logging.INFO if isinstance(error, ssl.SSLError) else logging.DEBUG
+                _log.log(level, "TLS handshake with %s failed: %s", peer, error)
+                error.__traceback__ = None  # a reference cycle, which would keep the buffers of TLS
+
+        loop = asyncio.get_running_loop()
+        protocol: asyncio.BaseProtocol = self
+        if tls is not None:
+            handshake = loop.create_future()
+            handshake.add_done_callback(check_handshake)
+            protocol = _Tls(loop, self, tls, handshake, server_side=True)
+        self._transport, _ = await loop.connect_accepted_socket(lambda: protocol, client)
+        if self._connections.phase(self) is None:
+            self.abort()
+
+    @property
+    def busy(self) -> bool:
+        """Whether closing it would interrupt a request or a response."""
+        return self._request is not None or bool(self._transport and self._transport.get_write_buffer_size())
+
+    def enter(self, phase: Phase) -> None:
+        self._connections.enter(self, phase, monotonic())
+
+    def begin_request(self) -> None:
+        self._request = asyncio.current_task()
+        if self._connections.phase(self) is Phase.IDLE:
+            self.enter(Phase.RECEIVING)
+
+    def activate(self) -> None:
+        self._active = True
+        self.enter(Phase.ACTIVE)
+
+    def end_request(self) -> None:
+        self._request, self._active = None, False
+
+    def release(self, size: int) -> None:
+        self._connections.release(self, size)
+
+    def abort(self) -> None:
+        if self._transport is not None and self._transport.get_extra_info("socket").fileno() != -1:
+            self._transport.abort()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        cast(asyncio.Transport, transport).set_write_buffer_limits(4 * _BUFFER)
+        self._http.connection_made(transport)
+
+    def data_received(self, data: bytes) -> None:
+        phase = self._connections.phase(self)
+        if phase is Phase.IDLE:
+            self.enter(Phase.RECEIVING)
+        elif phase is Phase.SENDING and self._request is None:
+            return  # the rest of a refused request; closing at once could discard the response
+        size = len(data) if self._request else _HEADER_COPIES * len(data) + _LINE_COST * data.count(b"\r\n")
+        _abort(self._connections.charge(self, size))
+        if self._connections.phase(self) is not None:
+            self._http.data_received(data)
+
+    def pause_writing(self) -> None:
+        self._http.pause_writing()
+
+    def resume_writing(self) -> None:
+        self._http.resume_writing()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._connections.remove(self)
+        if self._request is not None and not self._active:
+            self._request.cancel()
+        self._http.connection_lost(exc)
+
+
+def _abort(connections: Iterable[_Connection]) -> None:
+    for connection in connections:
+        connection.abort()

@@ -1,0 +1,29 @@
+"""The estimated size of decoded JSON, against what the decoder allocates."""
+
+import tracemalloc
+
+import msgspec
+import pytest
+
+from pysedna.serving.json_size import decoded_size
+
+ITEMS = ["{}", "[[[[]]]]", "1e9", '"ab"', '{"":{"":{"":0}}}', '{"name":"ab","value":"cd"}', r'"\\",{}', r'"\"{[{[{[,"']
+WIDE = [f'"{"a" * 200}{character}"' for character in ("€", "\N{ROCKET}", r"\uD83D\uDE80")]
+
+
+@pytest.mark.parametrize("item", ITEMS + WIDE, ids=lambda item: item[-26:])
+def test_the_estimate_is_not_too_low_and_of_the_right_order(item: str) -> None:
+    text = f"[{','.join([item] * 5000)}]".encode()
+    tracemalloc.start()
+    try:
+        msgspec.json.decode(text)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert 0.9 * peak < decoded_size(text) < 5 * peak
+
+
+@pytest.mark.parametrize("shift", range(4))
+def test_escapes_in_a_long_string_do_not_hide_what_follows(shift: int) -> None:
+    string = b" " * shift + b'"' + rb"\\\"" * 20_000 + b'"'
+    assert decoded_size(string + b",[]") == decoded_size(string) + decoded_size(b",[]")
