@@ -29,6 +29,11 @@ _LONGEST_PATH = 107  # of a unix socket, in bytes
 _REGISTER_TIMEOUT = 10.0
 _THREADS = 8
 _MOST_CALLS = 100  # that run or wait; others fail with RESOURCE_EXHAUSTED
+_LIMITS = (
+    ("grpc.max_receive_message_length", 1 << 20),  # a request has a pod's labels, and up to 256 KiB of annotations
+    ("grpc.max_allowed_incoming_connections", 64),
+    ("grpc.server_handshake_timeout_ms", 10_000),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -153,7 +158,7 @@ class PluginServer:
         self.socket.parent.mkdir(0o755, parents=True, exist_ok=True)
         self.socket.unlink(missing_ok=True)  # left by a process that was killed
         pool = ThreadPoolExecutor(_THREADS, thread_name_prefix="plugin")
-        server = grpc.server(pool, self._handlers, maximum_concurrent_rpcs=_MOST_CALLS)
+        server = grpc.server(pool, self._handlers, options=_LIMITS, maximum_concurrent_rpcs=_MOST_CALLS)
         self._server = server, pool
         server.add_insecure_port(f"unix:{self.socket}")
         self.socket.chmod(0o600)  # callers are not authenticated

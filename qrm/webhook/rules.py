@@ -12,6 +12,7 @@ from qrm.qos import ENHANCEMENT_KEY, LAST, LEVEL_KEY, PRIORITY_KEY, OomPriority,
 __all__ = ["Decision", "Rules"]
 
 _KNOWN = (PRIORITY_KEY, "numa_binding", "numa_exclusive", "rss_overuse_threshold")
+_MAX_ANNOTATION = 256 << 10  # the API server allows no more for all annotations of an object together
 
 
 class Decision(NamedTuple):
@@ -40,7 +41,11 @@ class Rules:
         if pod is None or _asks(pod) == _asks(old):
             return Decision()
         metadata, annotations = pod["metadata"], _annotations(pod)
-        name = f"pod {namespace}/{metadata.get('name') or metadata.get('generateName', '') + '*'}"
+        name = f"pod {namespace[:63]}/{metadata.get('name') or metadata.get('generateName', '')[:252] + '*':.253}"
+        for key in (LEVEL_KEY, ENHANCEMENT_KEY):
+            value: object = annotations.get(key, "")
+            if not isinstance(value, str) or len(value) > _MAX_ANNOTATION:
+                return Decision(f"{name}: {key}: expected a string of at most {_MAX_ANNOTATION >> 10} KiB", 422)
         try:
             priority = OomPriority.parse(annotations)
         except InvalidOomPriority as error:

@@ -83,3 +83,8 @@ def test_a_misspelled_key_with_strange_characters_is_escaped(key: str) -> None:
 
 def test_a_deletion_is_always_allowed() -> None:
     assert decide(None, pod(priority(150))) == Decision()
+
+
+def test_an_annotation_that_no_api_server_accepts_is_not_parsed() -> None:
+    problem = decide(pod({ENHANCEMENT_KEY: "{}" + " " * 300_000}, name="x" * 1000)).problem
+    assert problem == f"pod shop/{'x' * 253}: {ENHANCEMENT_KEY}: expected a string of at most 256 KiB"
