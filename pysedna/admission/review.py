@@ -5,17 +5,31 @@ from __future__ import annotations
 import base64
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Annotated, Any, Generic, Literal, TypeVar
 
+import jsonpatch
 import msgspec
 
 from informers.errors import ApiError
 from informers.redaction import brief_repr
-from pysedna.admission.json_patch import difference
 
-__all__ = ["Handler", "Kind", "Request", "Resource", "Response", "User", "allow", "decode", "deny", "encode", "patch"]
+__all__ = [
+    "Handler",
+    "Kind",
+    "Request",
+    "Resource",
+    "Response",
+    "User",
+    "allow",
+    "decode",
+    "decode_uid",
+    "deny",
+    "encode",
+    "patch",
+]
 
 Json = dict[str, Any]
+_MAX_TEXT = 16 << 10  # characters of a message or a warning, which often quote the request
 
 
 class Kind(msgspec.Struct, frozen=True):
@@ -118,34 +132,54 @@ def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
     return Response(allowed=True, object=changed, warnings=warnings)
 
 
-class _Review(msgspec.Struct):
-    request: Request
+class _Header(msgspec.Struct):
+    """The fields that responses and errors repeat."""
+
+    uid: Annotated[str, msgspec.Meta(max_length=128)]
+    operation: Annotated[str, msgspec.Meta(max_length=128)] = ""
+
+
+_R = TypeVar("_R", Request, _Header)
+
+
+class _Review(msgspec.Struct, Generic[_R]):
+    request: _R
 
 
 def decode(body: bytes) -> Request:
     """Read the request from an AdmissionReview. Raises ValueError."""
+    return _decode(body, _Review[Request])
+
+
+def decode_uid(body: bytes) -> str:
+    """Read the uid of the request, without decoding its objects. Raises ValueError."""
+    return _decode(body, _Review[_Header]).uid
+
+
+def _decode(body: bytes, schema: type[_Review[_R]]) -> _R:
     try:
-        return msgspec.json.decode(body, type=_Review).request
+        return msgspec.json.decode(body, type=schema).request
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
         raise ValueError(f"expected an AdmissionReview: {error}") from error
 
 
-def encode(body: bytes, request: Request, response: Response) -> bytes:
+def encode(body: bytes, uid: str, response: Response) -> bytes:
     """Return the AdmissionReview that answers `body` with `response`.
 
     Raises ValueError if `response` changes the object of a request without one, such as a DELETE.
     """
-    answer: Json = {"uid": request.uid, "allowed": response.allowed}
+    answer: Json = {"uid": uid, "allowed": response.allowed}
     if not response.allowed:
         reason = ApiError.from_status({}, http_status=response.code).reason
-        answer["status"] = {"code": response.code, "reason": reason, "message": response.message}
+        answer["status"] = {"code": response.code, "reason": reason, "message": response.message[:_MAX_TEXT]}
     if response.warnings:
-        answer["warnings"] = [*response.warnings]
+        answer["warnings"] = [warning[:_MAX_TEXT] for warning in response.warnings]
     if response.object is not None:
-        original = decode(body).object  # the handler may have changed that of `request`
-        if original is None:
+        request = decode(body)  # again, because the handler may have changed the object
+        if request.object is None:
             raise ValueError(f"{request.operation} has no object to change")
-        if operations := [*difference(original, response.object)]:
+        changed = msgspec.to_builtins(response.object, str_keys=True)
+        if operations := jsonpatch.make_patch(request.object, changed).patch:
             answer["patchType"] = "JSONPatch"
             answer["patch"] = base64.b64encode(msgspec.json.encode(operations)).decode()
     return msgspec.json.encode({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": answer})

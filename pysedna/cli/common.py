@@ -118,7 +118,7 @@ def seconds(context: click.Context, option: click.Parameter, value: float) -> fl
 
 def address(context: click.Context, option: click.Parameter, value: str) -> str:
     """Validate an option that takes `host:port` or an empty string."""
-    from pysedna.controller.health import parse_address
+    from pysedna.serving.addresses import parse_address
 
     try:
         if value:

@@ -77,7 +77,10 @@ def command(
     """
     from pathlib import Path
 
-    from pysedna.admission import AdmissionServer, Certificate
+    try:
+        from pysedna.admission import AdmissionServer, Certificate
+    except ModuleNotFoundError as error:
+        raise Failure(str(error)) from error
     from pysedna.controller.health import HealthServer
     from pysedna.controller.metrics import CollectorRegistry
     from qrm.webhook import PATH, Rules, manifests

@@ -7,21 +7,29 @@ the exception's message. A check may return a text, which is listed as well.
 
 from __future__ import annotations
 
+import io
 import logging
 import socket
 import threading
-from collections.abc import Callable, Mapping
+import time
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from email.message import Message
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler
+from socketserver import ThreadingTCPServer
+from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
 from pysedna.controller.errors import AddressUnavailable
 from pysedna.controller.metrics import CollectorRegistry, exposition
+from pysedna.serving.addresses import listen, parse_address
+from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, Phase
 
 Check = Callable[[], str | None]
 _log = logging.getLogger(__name__)
 _TEXT = "text/plain; charset=utf-8"
+_LIMITS = Limits(connections=256, buffered_bytes=8 << 20, request_seconds=5.0, grace_seconds=0.3)
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,14 +89,6 @@ def _run(title: str, checks: Mapping[str, Check], excluded: frozenset[str], verb
     return Answer(500 if failed else 200, ("\n".join(lines) + "\n").encode())
 
 
-def parse_address(text: str) -> tuple[str, int]:
-    """Parse `host:port`, with an IPv6 host in brackets, or without a host for all addresses. Raises ValueError."""
-    host, colon, port = text.rpartition(":")
-    if not colon or not port.isdigit() or int(port) > 65535:
-        raise ValueError(f"expected an address such as 127.0.0.1:8080, got {text!r}")
-    return host.removeprefix("[").removesuffix("]"), int(port)
-
-
 class HealthServer:
     """Serves health checks and metrics on a background thread, with one more thread per request.
 
@@ -106,7 +106,7 @@ class HealthServer:
         self._groups = groups
         self._registry = registry
         self._pages = pages if pages is not None else {}
-        self._server: ThreadingHTTPServer | None = None
+        self._server: _Server | None = None
         self._thread: threading.Thread | None = None
 
     @property
@@ -120,7 +120,7 @@ class HealthServer:
     def start(self) -> None:
         """Start to listen. Raises AddressUnavailable."""
         try:
-            self._server = _server_class(self._host)((self._host, self._port), self._handler())
+            self._server = _Server(listen(self._host, self._port), self.respond, self._is_page)
         except OSError as error:
             raise AddressUnavailable(f"{self._host}:{self._port}", error.strerror or str(error)) from error
         self._thread = threading.Thread(
@@ -149,62 +149,121 @@ class HealthServer:
                 return Answer(500, b"This page cannot be served now. The log of the process says why.\n")
         return answer(target, self._groups) or Answer(404, b"404 page not found\n")
 
-    def _handler(self) -> type[BaseHTTPRequestHandler]:
-        respond = self.respond
-
-        class Handler(BaseHTTPRequestHandler):
-            timeout = 5  # a client that sends nothing holds its thread no longer than this
-            server_version = "pysedna"
-            sys_version = ""
-
-            def do_GET(self) -> None:
-                self._send(respond(self.path, self.headers), body=True)
-
-            def do_HEAD(self) -> None:
-                self._send(respond(self.path, self.headers), body=False)
-
-            def _send(self, reply: Answer, *, body: bool) -> None:
-                self.send_response(reply.status)
-                self.send_header("Content-Type", reply.content_type)
-                self.send_header("Content-Length", str(len(reply.body)))
-                self.send_header("X-Content-Type-Options", "nosniff")
-                for name, value in reply.headers.items():
-                    self.send_header(name, value)
-                self.end_headers()
-                if body:
-                    self.wfile.write(reply.body)
-
-            def log_message(self, format: str, *args: object) -> None:
-                _log.debug("%s %s", self.client_address[0], format % args)
-
-        return Handler
+    def _is_page(self, target: str) -> bool:
+        path = urlsplit(target).path
+        return path == "/metrics" or path in self._pages
 
 
-def family_of(host: str) -> socket.AddressFamily:
-    """Return the family of the socket that serves `host`. One for "" serves IPv6 and IPv4, if this machine has IPv6."""
-    return socket.AF_INET6 if ":" in host or (not host and socket.has_dualstack_ipv6()) else socket.AF_INET
+class _Server(ThreadingTCPServer):
+    """A thread per connection, within `_LIMITS`. Shutting down a socket ends the thread that waits for it."""
+
+    daemon_threads = True
+    block_on_close = False  # a check that hangs must not delay the shutdown
+
+    def __init__(
+        self, listener: socket.socket, respond: Callable[[str, Message], Answer], is_page: Callable[[str], bool]
+    ) -> None:
+        super().__init__(listener.getsockname(), _Handler, bind_and_activate=False)
+        self.socket.close()
+        self.socket = listener
+        self._respond, self._is_page = respond, is_page
+        self._lock = threading.Lock()
+        self._connections: Connections[socket.socket] = Connections(_LIMITS)
+        self._rendering = threading.Semaphore(2)  # pages and metrics are expensive, and must not crowd out probes
+
+    def respond(self, client: socket.socket, target: str, headers: Message) -> Answer:
+        """Return the response. Raises ConnectionError if the client is evicted while it waits for its turn."""
+        is_page = self._is_page(target)
+        while is_page and not self._rendering.acquire(timeout=0.1):
+            with self._lock:
+                if self._connections.phase(client) is None:
+                    raise ConnectionAbortedError("too many requests")
+        try:
+            with self._lock:
+                self._connections.enter(client, Phase.ACTIVE, time.monotonic())
+            reply = self._respond(target, headers)
+            with self._lock:
+                _disconnect(self._connections.send(client, len(reply.body), time.monotonic()))
+            return reply
+        finally:
+            if is_page:
+                self._rendering.release()
+
+    def read_head(self, client: socket.socket) -> bytes:
+        """Return the request line and the headers, or more than `MAX_HEADER_BYTES` of them. Raises OSError."""
+        head = b""
+        while len(head) <= MAX_HEADER_BYTES and b"\n\r\n" not in head and b"\n\n" not in head:
+            data = client.recv(4096)
+            if not data:
+                raise ConnectionResetError("the request is incomplete")
+            head += data
+            with self._lock:
+                _disconnect(self._connections.charge(client, 4 * len(data)))  # parsing makes copies
+        return head
+
+    def get_request(self) -> tuple[socket.socket, Any]:
+        with self._lock:
+            _disconnect(self._connections.make_room(time.monotonic()))
+            if not self._connections.full():
+                client, address = self.socket.accept()
+                client.setblocking(True)
+                self._connections.add(client, address[0], time.monotonic())
+                return client, address
+        time.sleep(0.01)
+        raise BlockingIOError  # the client stays in the listen queue, and `serve_forever` tries again
+
+    def service_actions(self) -> None:
+        with self._lock:
+            _disconnect(self._connections.expire(time.monotonic()))
+
+    def shutdown_request(self, request: Any) -> None:
+        with self._lock:
+            self._connections.remove(request)
+        super().shutdown_request(request)
+
+    def server_close(self) -> None:
+        super().server_close()
+        with self._lock:
+            _disconnect(self._connections)
+
+    def handle_error(self, request: object, client_address: object) -> None:
+        _log.debug("request from %s failed", client_address, exc_info=True)
 
 
-def _server_class(host: str) -> type[ThreadingHTTPServer]:
-    class Server(ThreadingHTTPServer):
-        address_family = family_of(host)
-        daemon_threads = True
-        block_on_close = False  # a slow client must not delay shutdown; its thread is a daemon with a timeout
-
-        def server_bind(self) -> None:
-            # HTTPServer.server_bind would look up the fully qualified host name, possibly in DNS.
-            socket_server_bind(self)
-
-        def handle_error(self, request: object, client_address: object) -> None:
-            _log.debug("request from %s failed", client_address, exc_info=True)
-
-    return Server
+def _disconnect(clients: Iterable[socket.socket]) -> None:
+    for client in clients:
+        with suppress(OSError):
+            client.shutdown(socket.SHUT_RDWR)
 
 
-def socket_server_bind(server: ThreadingHTTPServer) -> None:
-    """Bind the server's socket without looking up the host name."""
-    server.socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    server.socket.bind(server.server_address)
-    server.server_address = server.socket.getsockname()
-    server.server_name = str(server.server_address[0])
-    server.server_port = int(server.server_address[1])
+class _Handler(BaseHTTPRequestHandler):
+    server: _Server
+    server_version = "pysedna"
+    sys_version = ""
+
+    def handle(self) -> None:
+        head = self.server.read_head(self.connection)
+        if len(head) > MAX_HEADER_BYTES:
+            self.wfile.write(b"HTTP/1.0 431 Request Header Fields Too Large\r\n\r\n")
+            return
+        self.rfile.close()
+        self.rfile = io.BytesIO(head)
+        self.handle_one_request()
+
+    def do_GET(self) -> None:
+        reply = self.server.respond(self.connection, self.path, self.headers)
+        self.send_response(reply.status)
+        self.send_header("Content-Type", reply.content_type)
+        self.send_header("Content-Length", str(len(reply.body)))
+        self.send_header("X-Content-Type-Options", "nosniff")
+        for name, value in reply.headers.items():
+            self.send_header(name, value)
+        self.end_headers()
+        if self.command == "GET":
+            self.wfile.write(reply.body)
+
+    def do_HEAD(self) -> None:
+        self.do_GET()
+
+    def log_message(self, format: str, *args: object) -> None:
+        _log.debug("%s %s", self.client_address[0], format % args)

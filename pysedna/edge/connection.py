@@ -14,6 +14,7 @@ from pysedna.edge.claims import Claims
 from pysedna.edge.errors import BadFrame
 from pysedna.edge.frames import MAX_FRAME, Report, decode, encode
 from pysedna.edge.node import Record, Save, Send
+from pysedna.serving.http import messages
 
 _log = logging.getLogger(__name__)
 
@@ -42,7 +43,7 @@ class Connection:
         self._read_frames = 0
         self._congested = False
 
-    async def run(self, request: web.Request) -> web.WebSocketResponse:
+    async def run(self, request: web.BaseRequest) -> web.WebSocketResponse:
         """Serve the connection until it ends. Reports that have arrived before the end are passed on."""
         self._transport = request.transport
         try:
@@ -134,7 +135,7 @@ class Connection:
             del self._pongs[payload]
 
     async def _read(self) -> None:
-        async for message in self._socket:
+        async for message in messages(self._socket):
             self._read_frames += 1
             if message.type is WSMsgType.PONG:
                 pong = self._pongs.get(bytes(message.data))

@@ -8,17 +8,19 @@ from __future__ import annotations
 
 import base64
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
 from pysedna.edge.errors import BadFrame
 from pysedna.edge.objects import Key
+from pysedna.serving.json_size import check_decoded_size, decoded_size
 
 Operation: TypeAlias = Literal["insert", "delete"]
 """`insert` is for changes too: local controllers do not implement `update`."""
 
 MAX_FRAME = 4 * 1024 * 1024
 """The largest frame that is accepted, in bytes. Reports have a few hundred."""
+_MAX_DECODED = 16 << 20
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,6 +29,8 @@ class Report:
 
     key: Key
     content: dict[str, Any]
+    size: int = field(default=0, compare=False)
+    """About how many bytes of memory it takes."""
 
 
 def encode(operation: Operation, key: Key, content: bytes) -> str:
@@ -45,7 +49,7 @@ def decode(frame: str | bytes) -> Report | None:
 
     Returns None for the greeting (a header without a frame) and for empty reports. Raises BadFrame.
     """
-    message = _parse(frame, "the frame")
+    message = parse_json(frame, "the frame")
     if not isinstance(message, dict):
         raise BadFrame(f"the frame: expected a JSON object, got {type(message).__name__}")
     if "header" not in message and "resourceKind" in message:
@@ -53,7 +57,7 @@ def decode(frame: str | bytes) -> Report | None:
     header = message.get("header")
     if not isinstance(header, dict) or header.get("operation") != "status":
         raise BadFrame("the header: expected the operation 'status'")
-    names = [header.get(field) for field in ("resourceKind", "namespace", "resourceName")]
+    names = [header.get(name) for name in ("resourceKind", "namespace", "resourceName")]
     if not all(isinstance(name, str) and name for name in names):
         raise BadFrame("the header: expected a resourceKind, namespace and resourceName")
     encoded = message.get("content") or ""
@@ -61,16 +65,23 @@ def decode(frame: str | bytes) -> Report | None:
         content = base64.b64decode(encoded, validate=True)
     except (ValueError, TypeError) as error:
         raise BadFrame(f"the content is not base64: {error}") from error
-    report = _parse(content, "the content") if content else None
+    report = parse_json(content, "the content") if content else None
     if report is None:
         return None
     if not isinstance(report, dict):
         raise BadFrame(f"the content: expected a JSON object, got {type(report).__name__}")
-    return Report(Key(header["resourceKind"].lower(), header["namespace"], header["resourceName"]), report)
+    key = Key(header["resourceKind"].lower(), header["namespace"], header["resourceName"])
+    return Report(key, report, decoded_size(content))
 
 
-def _parse(text: str | bytes, what: str) -> Any:
+def parse_json(text: str | bytes, what: str) -> Any:
+    """Decode JSON from a client. Raises BadFrame, whose message calls it `what`."""
+    data = text.encode(errors="surrogatepass") if isinstance(text, str) else text
     try:
-        return json.loads(text)
+        check_decoded_size(data, _MAX_DECODED)
+    except ValueError as error:
+        raise BadFrame(f"{what} is too large: {error}") from error
+    try:
+        return json.loads(data.decode())
     except (ValueError, RecursionError) as error:
         raise BadFrame(f"{what} is not JSON: {error}") from error

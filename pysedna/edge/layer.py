@@ -9,7 +9,6 @@ import threading
 from informers import InformersError, KindNotFoundError, ObjectKey
 from pysedna.api.common import API_VERSION
 from pysedna.controller import Manager
-from pysedna.controller.health import parse_address
 from pysedna.edge.claims import Claims
 from pysedna.edge.datasets import add_dataset_controller
 from pysedna.edge.identity import Identity
@@ -20,6 +19,7 @@ from pysedna.edge.objects import Key
 from pysedna.edge.report_writer import ReportWriter
 from pysedna.edge.server import EdgeServer
 from pysedna.edge.service import own_address, point_service
+from pysedna.serving.addresses import parse_address
 
 _log = logging.getLogger(__name__)
 

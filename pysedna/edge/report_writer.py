@@ -24,10 +24,11 @@ from workqueue import ItemExponentialFailureRateLimiter
 
 LIMIT = 10_000
 MOST = 30  # reports about one object; there are fewer combinations of phase and status
+MAX_BYTES = 32 << 20  # of all waiting reports
 WORKERS = 2
 
 
-_Reports: TypeAlias = dict[tuple[str, str], dict[str, Any]]
+_Reports: TypeAlias = dict[tuple[str, str], Report]
 """The reports about one object by phase and status, the oldest first."""
 
 
@@ -38,6 +39,7 @@ class ReportWriter:
         self._limit, self._now = limit, now
         self._lock = threading.Lock()
         self._waiting: dict[Key, _Reports] = {}
+        self._bytes = 0
         self._controllers = {kind.lower(): self._controller(manager, kind) for kind in REPORTED}
 
     def accept(self, report: Report) -> bool:
@@ -49,11 +51,15 @@ class ReportWriter:
         with self._lock:
             if report.key not in self._waiting and len(self._waiting) >= self._limit:
                 return False
+            if self._bytes + report.size > MAX_BYTES:
+                return False
             reports = self._waiting.setdefault(report.key, {})
             if subject not in reports and len(reports) >= MOST:
                 return False
-            reports.pop(subject, None)
-            reports[subject] = report.content
+            if replaced := reports.pop(subject, None):
+                self._bytes -= replaced.size
+            reports[subject] = report
+            self._bytes += report.size
         controller.enqueue(ObjectKey(report.key.namespace, report.key.name))
         return True
 
@@ -81,8 +87,8 @@ class ReportWriter:
             live = resource.get(name)
             status, now = live.to_dict().get("status") or {}, rfc3339(self._now())
             fields: dict[str, Any] = {}
-            for content in reports.values():
-                fields |= status_change(kind, {**status, **fields}, content, now) or {}
+            for report in reports.values():
+                fields |= status_change(kind, {**status, **fields}, report.content, now) or {}
             if fields:
                 version = {"resourceVersion": live.resource_version}
                 resource.patch(name, {"metadata": version, "status": fields}, subresource="status")
@@ -99,8 +105,9 @@ class ReportWriter:
         """Forget reports, except those that newer ones have replaced."""
         with self._lock:
             reports = self._waiting[key]
-            for subject, content in written.items():
-                if reports[subject] is content:
+            for subject, report in written.items():
+                if reports[subject] is report:
+                    self._bytes -= report.size
                     del reports[subject]
             if not reports:
                 del self._waiting[key]

@@ -26,11 +26,13 @@ from pysedna.edge.errors import BadFrame, ListenError, Refused
 from pysedna.edge.identity import AnyClient, Credentials, Identity
 from pysedna.edge.node import Record
 from pysedna.edge.worker_reports import PATH, worker_report
-from pysedna.listening import serving
+from pysedna.serving.connections import Limits
+from pysedna.serving.http import HttpServer, activate
 
 _log = logging.getLogger(__name__)
 
-MAX_CLIENTS = 5000
+# Edge links are slow, and all nodes connect at once after a restart.
+LIMITS = Limits(connections=5000, buffered_bytes=32 << 20, body_bytes=1 << 20, request_seconds=20.0, grace_seconds=4.0)
 CHECKS = 4  # clients whose identity is checked at the same time; each takes a thread
 RETRY = (1.0, 30.0)  # seconds between attempts to write to the ledger: the first and the longest pause
 
@@ -58,7 +60,6 @@ class EdgeServer:
         self._claims, self._identity, self._accept, self._save_record = claims, identity, accept, save
         self._connections: dict[str, Connection] = {}
         self._saves: set[asyncio.Task[None]] = set()
-        self._clients = 0
         self._checks = asyncio.Semaphore(CHECKS)
         self._listening: Future[int] = Future()
 
@@ -68,32 +69,29 @@ class EdgeServer:
 
     def run(self, stop: threading.Event) -> None:
         """Serve until `stop` is set. Raises ListenError."""
-        asyncio.run(self._run(stop))
-
-    async def _run(self, stop: threading.Event) -> None:
-        loop = asyncio.get_running_loop()
+        tls = self._tls
+        server = HttpServer(
+            "edge-server", self._handle, LIMITS, tls=(lambda: tls) if tls else None, on_stop=self._disconnect
+        )
 
         def wake(node: str) -> None:
-            with contextlib.suppress(RuntimeError):  # the loop has just been closed
-                loop.call_soon_threadsafe(self._wake, node)
+            with contextlib.suppress(RuntimeError):  # the server does not run, so no node is connected
+                server.call_soon(lambda: self._wake(node))
 
-        application = web.Application()
-        application.router.add_post(PATH, self._take_worker_report)
-        application.router.add_get("/{path:.*}", self._handle)
-        application.on_shutdown.append(self._disconnect)
-        runner = web.AppRunner(application, access_log=None, shutdown_timeout=0.5)
+        self._claims.wake = wake
         try:
-            async with serving(runner, self._host, self._port, tls=self._tls) as port:
-                self._claims.wake = wake
-                self._listening.set_result(port)
-                while not stop.is_set():
-                    await asyncio.sleep(0.1)
+            server.start(self._host, self._port)
         except OSError as error:
             failure = ListenError(f"cannot listen on {self._host}:{self._port}: {error.strerror or error}")
             self._listening.set_exception(failure)
             raise failure from error
+        try:
+            self._listening.set_result(server.port)
+            stop.wait()
+        finally:
+            server.stop(grace=0.5)
 
-    async def _disconnect(self, application: web.Application) -> None:
+    def _disconnect(self) -> None:
         self._claims.wake = _ignore
         for connection in self._connections.values():
             connection.cut()
@@ -105,27 +103,25 @@ class EdgeServer:
         if connection is not None:
             connection.wake.set()
 
-    async def _handle(self, request: web.Request) -> web.StreamResponse:
-        if self._clients >= MAX_CLIENTS:
-            return web.Response(status=503, text="too many connections\n")
-        self._clients += 1
-        try:
+    async def _handle(self, request: web.BaseRequest, body: bytes) -> web.StreamResponse:
+        if request.method == "GET":
             return await self._admit(request)
-        finally:
-            self._clients -= 1
+        if request.method == "POST" and PATH.fullmatch(request.path):
+            return self._take_worker_report(body)
+        return web.Response(status=405, text="expected a WebSocket or a worker's report\n", headers={"Allow": "GET"})
 
-    async def _take_worker_report(self, request: web.Request) -> web.Response:
+    def _take_worker_report(self, body: bytes) -> web.Response:
         if not isinstance(self._identity, AnyClient):  # workers have no credentials
             return web.Response(status=403, text="workers report to the local controller of their node\n")
         try:
-            report = worker_report(await request.read())
+            report = worker_report(body)
         except BadFrame as error:
             return web.Response(status=400, text=f"{error}\n")
         if not self._accept(report):
             return web.Response(status=503, text="too many reports\n")
         return web.json_response({"Status": 200, "Message": "OK"})
 
-    async def _admit(self, request: web.Request) -> web.StreamResponse:
+    async def _admit(self, request: web.BaseRequest) -> web.StreamResponse:
         """Serve a client, or refuse it with an HTTP response, after which a local controller waits for 5 s."""
         certificate = request.transport.get_extra_info("peercert") if request.transport else None
         try:
@@ -148,7 +144,8 @@ class EdgeServer:
             return web.Response(status=503, text="the client has gone\n")
         return await self._serve(request, node)
 
-    async def _serve(self, request: web.Request, node: str) -> web.StreamResponse:
+    async def _serve(self, request: web.BaseRequest, node: str) -> web.StreamResponse:
+        activate()
         connection = Connection(node, self._claims, self._accept, self._save)
         self._connections[node] = connection
         _log.info("node %s has connected", node)

@@ -5,15 +5,14 @@ A worker posts them to `LC_SERVER/sedna/workers/WORKER_NAME/info`. Pure.
 
 from __future__ import annotations
 
-import json
 import re
-from typing import Any
 
 from pysedna.edge.errors import BadFrame
-from pysedna.edge.frames import Report
+from pysedna.edge.frames import Report, parse_json
 from pysedna.edge.objects import Key
+from pysedna.serving.json_size import decoded_size
 
-PATH = "/sedna/workers/{worker}/info"
+PATH = re.compile(r"/sedna/workers/[^/]+/info")
 _UNNAMED_KIND = "default"
 _FEDERATED_WORKER = re.compile(r"trainworker-(.+)-\d+")
 
@@ -23,10 +22,7 @@ def worker_report(body: bytes) -> Report:
 
     Sedna's library gives federated workers an owner of the kind "default", so their owner follows from their name.
     """
-    try:
-        message: Any = json.loads(body)
-    except (ValueError, RecursionError) as error:
-        raise BadFrame(f"the report is not JSON: {error}") from error
+    message = parse_json(body, "the report")
     if not isinstance(message, dict):
         raise BadFrame(f"the report: expected a JSON object, got {type(message).__name__}")
     kind, name = message.get("ownerKind"), message.get("ownerName")
@@ -35,7 +31,7 @@ def worker_report(body: bytes) -> Report:
     owner = {"ownerKind": kind, "namespace": message.get("namespace"), "ownerName": name}
     for field, value in owner.items():
         if not isinstance(value, str) or not value:
-            raise BadFrame(f"the report: expected a text as {field}, got {value!r}")
+            raise BadFrame(f"the report: expected a text as {field}, got {value!r:.80}")
     output = {"models": message.get("results"), "ownerInfo": message.get("ownerInfo")}
     content = {"phase": message.get("kind"), "status": message.get("status"), "output": output}
-    return Report(Key(str(kind).lower(), str(owner["namespace"]), str(name)), content)
+    return Report(Key(str(kind).lower(), str(owner["namespace"]), str(name)), content, decoded_size(body))

@@ -13,8 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pysedna.admission import AdmissionServer, Certificate, Handler, Request, allow, deny, patch
-from pysedna.admission.json_patch import difference
-from pysedna.admission.review import Kind, Resource, User, decode
+from pysedna.admission.review import Kind, Resource, User, decode, encode
 
 Json = dict[str, Any]
 REQUEST: Json = {
@@ -104,7 +103,8 @@ def test_an_unchanged_object_needs_no_patch(certificate: Certificate) -> None:
 
 @given(old=st.dictionaries(st.sampled_from(["a", "b"]), JSON), new=st.dictionaries(st.sampled_from(["a", "b"]), JSON))
 def test_the_patch_leads_from_the_old_object_to_the_new_one(old: Json, new: Json) -> None:
-    patched = jsonpatch.apply_patch(old, [*difference(old, new)])
+    response = json.loads(encode(body(object=old), "1", patch(new)))["response"]
+    patched = jsonpatch.apply_patch(old, base64.b64decode(response["patch"])) if "patch" in response else old
     assert json.dumps(patched, sort_keys=True) == json.dumps(new, sort_keys=True)
 
 
@@ -184,3 +184,13 @@ def test_mistakes_in_the_arguments_are_named(certificate: Certificate) -> None:
         deny("no", code=200)
     with pytest.raises(ValueError, match="expected paths such as '/validate', got 'validate'"):
         AdmissionServer("127.0.0.1:0", certificate, {"validate": lambda request: allow()})
+
+
+def test_an_object_that_expands_too_much_is_denied_whatever_the_failure_policy(certificate: Certificate) -> None:
+    response = ask(certificate, lambda request: allow(), object={"x": [{}] * 400_000})
+    assert (response["allowed"], response["status"]["code"]) == (False, 413)
+
+
+def test_the_largest_config_map_is_reviewed_whatever_it_contains(certificate: Certificate) -> None:
+    config_map = {"data": {"a": '{"[,' * (1 << 18), "b": "\N{ROCKET}"}}
+    assert ask(certificate, lambda request: allow(), object=config_map, oldObject=config_map)["allowed"]

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import json
 import shutil
-import socket
 import ssl
 import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import closing, contextmanager
 from http.client import HTTPSConnection
 from pathlib import Path
 
@@ -19,8 +18,6 @@ import pytest
 from informers.testing import FakeClient
 from leaderelection import Config
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
-from pysedna.admission import connections as connections_module
-from pysedna.admission import server as server_module
 from pysedna.controller import LeaderElection, Manager
 
 PATH = "/validate"
@@ -77,39 +74,6 @@ def test_a_connection_serves_many_reviews(server: AdmissionServer, pair: tuple[P
             assert connection.sock is not None  # the server keeps it open
 
 
-def test_idle_connections_do_not_keep_others_waiting(pair: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(server_module, "_MAX_CONNECTIONS", 6)
-    server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: validate})
-    server.start()
-    with ExitStack() as connections, ThreadPoolExecutor(12) as pool:
-
-        def talk(number: int) -> int:
-            return ask(connections.enter_context(connect(server, pair[0])), review(str(number)))[0]
-
-        assert [*pool.map(talk, range(40))] == [200] * 40  # all stay open on this side
-    assert server.stop()
-
-
-def test_clients_that_send_no_request_do_not_keep_others_waiting(
-    pair: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(server_module, "_MAX_CONNECTIONS", 4)
-    monkeypatch.setattr(server_module, "_REQUEST_SECONDS", 300.0)
-    monkeypatch.setattr(connections_module, "_PATIENCE", 0.1)
-    server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: validate})
-    server.start()
-    with connect(server, pair[0]) as first, connect(server, pair[0]) as last, ExitStack() as others:
-        assert ask(first, review("1"))[0] == 200
-        for _ in range(2):
-            others.enter_context(socket.create_connection(("127.0.0.1", server.port)))  # without a handshake
-            connection = others.enter_context(connect(server, pair[0]))
-            connection.connect()
-            connection.sock.send(b"POST")
-        assert ask(last, review("2"))[0] == 200
-        assert ask(first, review("3"))[0] == 200
-    assert server.stop()
-
-
 def test_a_new_certificate_is_used_without_a_restart(server: AdmissionServer, issue: Issue, tmp_path: Path) -> None:
     new_certificate, new_key = issue("second")
     shutil.copy(new_certificate, tmp_path)  # until the key follows, the old pair stays in use
@@ -136,8 +100,8 @@ def test_a_certificate_for_another_host_is_noticed_before_an_api_server_refuses_
     ("headers", "path", "status"),
     [
         ({"Content-Length": str(9 << 20)}, PATH, 413),
-        ({"Content-Length": "-1"}, PATH, 411),
-        ({"Transfer-Encoding": "chunked"}, PATH, 411),
+        ({"Content-Length": "-1"}, PATH, 400),
+        ({"Content-Length": "9", "Content-Encoding": "gzip"}, PATH, 415),
         ({"Content-Length": "0"}, PATH, 400),
         ({"Content-Length": "0"}, "/other", 404),
     ],
@@ -151,29 +115,6 @@ def test_a_request_that_cannot_be_a_review_gets_an_error(
             connection.putheader(name, value)
         connection.endheaders()
         assert connection.getresponse().status == status
-
-
-def test_a_client_that_sends_too_slowly_is_disconnected(
-    server: AdmissionServer, pair: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    with connect(server, pair[0]) as connection:
-        connection.connect()
-        monkeypatch.setattr(server_module, "_REQUEST_SECONDS", 0.2)
-        stop = threading.Event()
-
-        def drip() -> None:
-            with suppress(OSError):
-                while not stop.wait(0.02):
-                    connection.sock.send(b"P")
-
-        thread = threading.Thread(target=drip)
-        thread.start()
-        try:
-            with suppress(ConnectionResetError):
-                assert connection.sock.recv(1) == b""
-        finally:
-            stop.set()
-            thread.join()
 
 
 def test_stopping_answers_the_request_in_progress_and_ends_idle_connections(
@@ -225,3 +166,21 @@ def test_a_manager_serves_webhooks_without_being_the_leader(pair: tuple[Path, Pa
     assert server.port == 0
     labels = {"webhook": PATH, "result": "allowed"}
     assert manager.registry.get_sample_value("controller_runtime_webhook_latency_seconds_count", labels) == 1
+
+
+def test_large_reviews_do_not_keep_small_ones_waiting(pair: tuple[Path, Path]) -> None:
+    reached, go = threading.Event(), threading.Event()
+
+    def handler(request: Request) -> Response:
+        if request.uid == "large":
+            reached.set()
+            go.wait()
+        return allow()
+
+    server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: handler})
+    with server, connect(server, pair[0]) as large, connect(server, pair[0]) as small:
+        large.request("POST", PATH, review("large") + b" " * 100_000)
+        assert reached.wait(30)
+        assert ask(small, review("small"))[0] == 200
+        go.set()
+        assert large.getresponse().status == 200

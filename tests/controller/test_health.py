@@ -11,8 +11,10 @@ from collections.abc import Iterator
 import pytest
 
 from pysedna.controller.errors import AddressUnavailable
-from pysedna.controller.health import Check, HealthServer, answer, family_of, parse_address
+from pysedna.controller.health import Check, HealthServer, answer
 from pysedna.controller.metrics import CollectorRegistry, ControllerMetrics
+from pysedna.serving.addresses import family_of, parse_address
+from pysedna.serving.connections import MAX_HEADER_BYTES, Limits
 
 
 def ok() -> None:
@@ -167,3 +169,32 @@ def test_a_silent_client_does_not_hold_up_the_stop(server: HealthServer) -> None
         stopper.join(20)
         assert not stopper.is_alive()
     assert server.address is None
+
+
+def connect(server: HealthServer) -> socket.socket:
+    return socket.create_connection(parse_address(server.address or ""), 30)
+
+
+def restart(server: HealthServer, monkeypatch: pytest.MonkeyPatch, limits: Limits) -> None:
+    server.stop()
+    monkeypatch.setattr("pysedna.controller.health._LIMITS", limits)
+    server.start()
+
+
+def test_large_headers_are_refused_before_they_end(server: HealthServer) -> None:
+    with connect(server) as client:
+        client.sendall(b"GET /healthz HTTP/1.1\r\nX: ".ljust(MAX_HEADER_BYTES + 1, b"x"))
+        assert client.recv(12) == b"HTTP/1.0 431"
+
+
+def test_a_silent_client_gives_way_to_a_probe(server: HealthServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    restart(server, monkeypatch, Limits(1, 1 << 20, request_seconds=600, grace_seconds=0))
+    with connect(server) as silent:
+        assert get(server, "/healthz")[0] == 200
+        assert silent.recv(1) == b""
+
+
+def test_a_request_has_a_deadline(server: HealthServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    restart(server, monkeypatch, Limits(9, 1 << 20, request_seconds=0.01))
+    with connect(server) as client:
+        assert client.recv(1) == b""

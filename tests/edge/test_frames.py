@@ -69,3 +69,8 @@ def test_a_damaged_frame_raises_nothing_else(damage: list[tuple[int, int]]) -> N
 def test_a_local_controller_gets_the_object_as_base64() -> None:
     sent = json.loads(encode("insert", KEY, b"{}"))
     assert sent == {"header": {**HEADER, "resourceKind": "dataset", "operation": "insert"}, "content": "e30="}
+
+
+def test_a_frame_that_expands_too_much_is_not_decoded() -> None:
+    with pytest.raises(BadFrame, match="the frame is too large"):
+        decode("[" + "{}," * 500_000 + "0]")

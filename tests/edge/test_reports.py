@@ -126,3 +126,9 @@ def test_a_result_is_written_although_other_reports_about_the_job_follow() -> No
         stop.set()
         thread.join(60)
     assert len(reports) == 0
+
+
+def test_reports_are_not_accepted_when_those_that_wait_take_too_much_memory() -> None:
+    reports = ReportWriter(Manager(FakeClient(kinds=crds()), name="m", http=None))
+    accepted = [reports.accept(Report(Key("dataset", "default", name), {}, 15 << 20)) for name in "aaabc"]
+    assert accepted == [True, True, True, True, False]

@@ -93,3 +93,7 @@ def test_a_continue_token_that_is_nested_too_deeply_is_refused(api: Any) -> None
 def test_yaml_aliases_cannot_fill_the_memory(api: Any, levels: int, status: int) -> None:
     lists = "".join(f", &a{level + 1} [{', '.join(10 * [f'*a{level}'])}]" for level in range(levels))
     assert write(api, "PATCH", APPLY, f"[&a0 {100 * 'x'}{lists}]".encode()).status == status
+
+
+def test_a_body_that_expands_too_much_is_not_decoded(api: Any) -> None:
+    assert write(api, "PATCH", MERGE, b"[" + b"{}," * 1_000_000 + b"0]").status == 413

@@ -17,7 +17,9 @@ from pysedna.localcluster.api.writes import Writes
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.representations import View, negotiate
 from pysedna.localcluster.http.watch_responses import Hub, stream
+from pysedna.serving.json_size import check_decoded_size
 
+_MAX_DECODED = 64 << 20
 MAX_BODY = 3 << 20
 _WATCH_SECONDS = 1800.0
 _MAX_MANAGER = 128
@@ -59,7 +61,7 @@ class Handlers:
         self._stall = stall
         self._pod_access = pod_access
 
-    async def handle(self, request: web.Request, warnings: list[str]) -> web.StreamResponse:
+    async def handle(self, request: web.BaseRequest, body: bytes, warnings: list[str]) -> web.StreamResponse:
         """Handle a request below /api or /apis, and add warnings for the client to `warnings`. Raises `ApiError`."""
         target = self._target(request.path)
         query, method = request.query, request.method
@@ -74,7 +76,8 @@ class Handlers:
             if _flag(query, "watch") and not target.name:
                 return await self._watch(request, target, float(timeout or _WATCH_SECONDS))
             return self._read(request, target)
-        body = await request.read()
+        if request.content_type != protobuf.MEDIA_TYPE:
+            _check_size(body)
         options = _write_options(request, warnings)
         if method == "POST" and (not target.name or target.subresource == "binding"):
             return await self._create(request, target, body, options)
@@ -86,7 +89,7 @@ class Handlers:
             return await self._delete(request, target, body, options)
         raise _not_allowed()
 
-    async def _access_pod(self, request: web.Request, target: Target, subresource: str) -> web.StreamResponse:
+    async def _access_pod(self, request: web.BaseRequest, target: Target, subresource: str) -> web.StreamResponse:
         def read() -> Json:
             return self._backend.store.get(target.kind.resource, target.key).object
 
@@ -96,7 +99,7 @@ class Handlers:
 
     # Verbs
 
-    def _read(self, request: web.Request, target: Target) -> web.Response:
+    def _read(self, request: web.BaseRequest, target: Target) -> web.Response:
         query, store = request.query, self._backend.store
         view = _view(request, target.kind)
         if target.name:
@@ -116,7 +119,7 @@ class Handlers:
         )
         return _answer(view.many(listing))
 
-    async def _watch(self, request: web.Request, target: Target, timeout: float) -> web.StreamResponse:
+    async def _watch(self, request: web.BaseRequest, target: Target, timeout: float) -> web.StreamResponse:
         query, resource = request.query, target.kind.resource
         view = _view(request, target.kind)
         bookmarks = _flag(query, "allowWatchBookmarks")
@@ -146,7 +149,9 @@ class Handlers:
                 stall=self._stall,
             )
 
-    async def _create(self, request: web.Request, target: Target, body: bytes, options: WriteOptions) -> web.Response:
+    async def _create(
+        self, request: web.BaseRequest, target: Target, body: bytes, options: WriteOptions
+    ) -> web.Response:
         kind = target.kind
         decoded = _decoded(request, body, "Binding" if target.subresource else kind.resource.kind)
         if target.subresource == "binding":
@@ -161,14 +166,18 @@ class Handlers:
         stored = await self._writes.create(kind, target.namespace, decoded, options)
         return _answer(view.one(stored), status=201)
 
-    async def _replace(self, request: web.Request, target: Target, body: bytes, options: WriteOptions) -> web.Response:
+    async def _replace(
+        self, request: web.BaseRequest, target: Target, body: bytes, options: WriteOptions
+    ) -> web.Response:
         kind = target.kind
         view = _view(request, kind)
         decoded = _decoded(request, body, "Scale" if target.subresource == "scale" else kind.resource.kind)
         stored = await self._writes.replace(kind, target.key, decoded, target.subresource, options)
         return _answer(self._rendered(target, view, stored))
 
-    async def _patch(self, request: web.Request, target: Target, body: bytes, options: WriteOptions) -> web.Response:
+    async def _patch(
+        self, request: web.BaseRequest, target: Target, body: bytes, options: WriteOptions
+    ) -> web.Response:
         view = _view(request, target.kind)
         patches.check(request.content_type, custom=target.kind.custom is not None)
         patch = patches.read(request.content_type, body)
@@ -187,7 +196,9 @@ class Handlers:
         stored, created = await self._writes.apply(target.kind, target.key, config, target.subresource, options)
         return _answer(self._rendered(target, view, stored), status=201 if created else 200)
 
-    async def _delete(self, request: web.Request, target: Target, body: bytes, options: WriteOptions) -> web.Response:
+    async def _delete(
+        self, request: web.BaseRequest, target: Target, body: bytes, options: WriteOptions
+    ) -> web.Response:
         if not target.name and "deletecollection" not in target.kind.verbs:
             raise _not_allowed()
         query = request.query
@@ -246,7 +257,7 @@ class Handlers:
         return msgspec.json.encode(scale.of(target.kind, stored.object))
 
 
-def _view(request: web.Request, kind: Kind) -> View:
+def _view(request: web.BaseRequest, kind: Kind) -> View:
     return View(kind, negotiate(request.headers.get("Accept", "")), request.query.get("includeObject", "Metadata"))
 
 
@@ -263,7 +274,14 @@ def _not_allowed() -> MethodNotAllowedError:
     return MethodNotAllowedError("the server does not allow this method on the requested resource", details={})
 
 
-def _decoded(request: web.Request, body: bytes, kind: str) -> Json:
+def _check_size(body: bytes) -> None:
+    try:
+        check_decoded_size(body, _MAX_DECODED)
+    except ValueError as error:
+        raise ApiError(f"the request body is too large: {error}", status=413, reason="RequestEntityTooLarge") from error
+
+
+def _decoded(request: web.BaseRequest, body: bytes, kind: str) -> Json:
     """Decode the object in a request body, in JSON or protobuf. Raises 400 and 415."""
     if request.content_type == protobuf.MEDIA_TYPE:
         try:
@@ -277,7 +295,7 @@ def _decoded(request: web.Request, body: bytes, kind: str) -> Json:
     return read_json(body, kind)
 
 
-def _write_options(request: web.Request, warnings: list[str]) -> WriteOptions:
+def _write_options(request: web.BaseRequest, warnings: list[str]) -> WriteOptions:
     query = request.query
     dry_run, manager = query.get("dryRun", ""), query.get("fieldManager", "")
     applies = request.content_type == patches.APPLY
@@ -306,7 +324,7 @@ def _write_options(request: web.Request, warnings: list[str]) -> WriteOptions:
     )
 
 
-def _user_agent(request: web.Request) -> str:
+def _user_agent(request: web.BaseRequest) -> str:
     """Return the name of the client's program, which owns what it writes without a field manager."""
     name = request.headers.get("User-Agent", "").partition("/")[0]
     return "".join(filter(str.isprintable, name))[:_MAX_MANAGER] or "unknown"

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
+import re
 import ssl
-import threading
 from collections.abc import Iterator, Mapping
-from concurrent.futures import Future
-from contextlib import AsyncExitStack, contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 
@@ -15,21 +13,24 @@ from aiohttp import web
 
 from informers import ApiError, Client, NotFoundError, ObjectKey, Resource
 from informers.store import Json
-from pysedna.listening import serving
 from pysedna.localcluster.errors import StartError
 from pysedna.localcluster.http.pod_access import PodAccess
+from pysedna.serving.connections import Limits
+from pysedna.serving.http import HttpServer, activate, text_error
 
 _SUBRESOURCES = {"containerLogs": "log", "exec": "exec"}
 _STREAMS = {"input": "stdin", "tty": "tty"}
 """The kubelet's names of the options of `exec`, and those of the API server."""
 _GRACE_SECONDS = 0.5
+_LIMITS = Limits(connections=256, buffered_bytes=16 << 20)
+_PATH = re.compile(r"/(?P<action>[^/]+)/(?P<namespace>[^/]+)/(?P<pod>[^/]+)/(?P<container>[^/]+)")
 
 
 @contextmanager
 def serve_kubelet_api(
     addresses: Mapping[str, str], access: PodAccess, client: Client, certificate: Path, key: Path
 ) -> Iterator[Mapping[str, int]]:
-    """Serve the API on a thread within the block, which gets the port of each node.
+    """Serve the API on a thread per node within the block, which gets the port of each node.
 
     :param addresses: the address to listen on, by node name.
     :param certificate: self-signed. Clients must present it too.
@@ -39,37 +40,24 @@ def serve_kubelet_api(
     tls.load_cert_chain(certificate, key)
     tls.verify_mode = ssl.CERT_REQUIRED
     handler = partial(_handle, access, client.resource("v1", "Pod"))
-    started: Future[Mapping[str, int]] = Future()
-    stop: Future[None] = Future()
-
-    async def serve() -> None:
-        async with AsyncExitStack() as stack:
-            ports = {}
-            for node, address in addresses.items():
-                application = web.Application()
-                application.router.add_route("*", "/{action}/{namespace}/{pod}/{container}", handler)
-                runner = web.AppRunner(
-                    application, access_log=None, shutdown_timeout=_GRACE_SECONDS, handler_cancellation=True
-                )
-                try:
-                    ports[node] = await stack.enter_async_context(serving(runner, address, 0, tls=tls))
-                except OSError as error:
-                    started.set_exception(StartError(f"node {node} cannot listen on {address}: {error}"))
-                    return
-            started.set_result(ports)
-            await asyncio.wrap_future(stop)
-
-    thread = threading.Thread(target=asyncio.run, args=(serve(),), name="localcluster-kubelet", daemon=True)
-    thread.start()
-    try:
-        yield started.result()
-    finally:
-        stop.set_result(None)
-        thread.join()
+    with ExitStack() as stack:
+        ports = {}
+        for node, address in addresses.items():
+            server = HttpServer("localcluster-kubelet", handler, _LIMITS, tls=lambda: tls, cancel_active=True)
+            try:
+                server.start(address, 0)
+            except OSError as error:
+                raise StartError(f"node {node} cannot listen on {address}: {error}") from error
+            stack.callback(server.stop, _GRACE_SECONDS)
+            ports[node] = server.port
+        yield ports
 
 
-async def _handle(access: PodAccess, pods: Resource, request: web.Request) -> web.StreamResponse:
-    path = request.match_info
+async def _handle(access: PodAccess, pods: Resource, request: web.BaseRequest, body: bytes) -> web.StreamResponse:
+    path = _PATH.fullmatch(request.path)
+    if path is None:
+        return text_error(404, "404 page not found")
+    activate()
     subresource = _SUBRESOURCES.get(path["action"], "")
     streams = {option: "true" for name, option in _STREAMS.items() if request.query.get(name) == "1"}
     url = request.rel_url.update_query(container=path["container"], **streams)

@@ -22,7 +22,7 @@ class PeerCheck:
     def __init__(self) -> None:
         self._accepted: WeakSet[object] = WeakSet()
 
-    def __call__(self, request: web.Request) -> None:
+    def __call__(self, request: web.BaseRequest) -> None:
         """Raise ForbiddenError if another user sends the request."""
         transport = request.transport
         if transport is None:

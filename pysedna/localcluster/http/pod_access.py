@@ -26,7 +26,7 @@ class PodAccess:
         """Whether this pod has the subresource."""
         return subresource in ("exec", "log") and pod["spec"].get("nodeName") in self.nodes
 
-    async def handle(self, request: web.Request, subresource: str, read: Callable[[], Json]) -> web.StreamResponse:
+    async def handle(self, request: web.BaseRequest, subresource: str, read: Callable[[], Json]) -> web.StreamResponse:
         """Handle a request. `read` returns the pod as it is now, or raises NotFoundError. Raises ApiError."""
         pod = read()
         name = _container(pod, request.query.get("container", ""))

@@ -19,13 +19,14 @@ from aiohttp import WSMsgType, web
 
 from informers.errors import BadRequestError
 from pysedna.localcluster.processes.process import SHIM
+from pysedna.serving.http import messages
 
 _PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
 _STDIN, _STDOUT, _STDERR, _ERROR, _RESIZE, _CLOSE = 0, 1, 2, 3, 4, 255
 Write = Callable[[bytes], Coroutine[Any, Any, None]]
 
 
-async def execute(request: web.Request, launch: Path) -> web.StreamResponse:
+async def execute(request: web.BaseRequest, launch: Path) -> web.StreamResponse:
     """Run the command of a request next to the container that `launch` describes."""
     command = request.query.getall("command", [])
     if not command:
@@ -115,7 +116,7 @@ async def _serve(
     """Pass input and output on until the command exits, or end it when the client disconnects."""
 
     async def receive() -> None:
-        async for message in socket:
+        async for message in messages(socket):
             if message.type is not WSMsgType.BINARY or not message.data:
                 continue
             channel, data = message.data[0], message.data[1:]

@@ -49,7 +49,7 @@ class LogOptions:
 
 
 async def stream_log(
-    request: web.Request, path: Path, options: LogOptions, has_ended: Callable[[], bool]
+    request: web.BaseRequest, path: Path, options: LogOptions, has_ended: Callable[[], bool]
 ) -> web.StreamResponse:
     """Send a log, and with `follow` what is added to it until the container has ended or was deleted."""
     response = web.StreamResponse(headers={"Content-Type": "text/plain"})

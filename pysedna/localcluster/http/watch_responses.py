@@ -77,7 +77,7 @@ class Hub:
 
 
 async def stream(
-    request: web.Request,
+    request: web.BaseRequest,
     watch: Watch | ApiError,
     view: View,
     wakeup: Wakeup,
@@ -136,7 +136,7 @@ async def stream(
 class _Writer:
     """Writes to one client, and disconnects it when it stops reading."""
 
-    def __init__(self, request: web.Request, response: web.StreamResponse, stall: float) -> None:
+    def __init__(self, request: web.BaseRequest, response: web.StreamResponse, stall: float) -> None:
         self._request = request
         self._response = response
         self._stall = stall

@@ -14,10 +14,10 @@ from typing import Any
 from informers import Lister, Object, ObjectKey
 from informers.errors import NotFoundError
 from pysedna.controller import Context, EventRecorder, Manager, Watch
-from pysedna.listening import stop_listening
 from pysedna.localcluster.processes.services import Address, host_names, hosts_file, targets, variables
 
 SERVICE, POD = ("v1", "Service"), ("v1", "Pod")
+_MAX_CONNECTIONS = 256  # per port of a Service. As with kube-proxy, timeouts are up to the pod.
 
 
 class Services:
@@ -95,17 +95,23 @@ class Relay:
                 self._recorder.event(service, "Warning", "PortUnavailable", message)
 
     async def _listen(self, key: ObjectKey, address: Address) -> asyncio.Task[None]:
+        slots = asyncio.Semaphore(_MAX_CONNECTIONS)
+
         async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            if slots.locked():
+                writer.transport.abort()
+                return
             behind = self._targets.get(key, {}).get(address) or []
-            first = next(self._turns)
+            first = next(self._turns) % max(len(behind), 1)
             with closing(writer):
-                await _relay(reader, writer, [behind[(first + each) % len(behind)] for each in range(len(behind))])
+                async with slots:
+                    await _relay(reader, writer, behind[first:] + behind[:first])
 
         async def serve(server: asyncio.Server) -> None:
             try:
                 await asyncio.Event().wait()
             finally:
-                await stop_listening(server)
+                await _stop_listening(server)
 
         return asyncio.create_task(serve(await asyncio.start_server(connected, *address)))
 
@@ -140,3 +146,15 @@ async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> N
         target.write_eof()
     except OSError:
         target.transport.abort()
+
+
+async def _stop_listening(listener: asyncio.Server) -> None:
+    """Close the sockets that `listener` listens on. Accepted connections stay open.
+
+    `Server.close` alone loses a connection that was accepted just before: asyncio creates its transport in the next
+    iteration of the event loop, which fails if the server is closed by then, and nothing closes the socket.
+    """
+    for socket in listener.sockets:
+        asyncio.get_running_loop().remove_reader(socket.fileno())
+    await asyncio.sleep(0)
+    listener.close()
