@@ -40,11 +40,6 @@ remove(signal, "SIGHUP SIGKILL SIGCHLD SIGSTOP sigwait sigpending pthread_sigmas
 remove(select, "poll")
 remove(time, "clock_gettime CLOCK_MONOTONIC")
 sys.modules.update(dict.fromkeys(["fcntl", "pty", "termios", "pwd", "grp", "resource"]))
-
-def remove_reader(self, descriptor):  # as in the ProactorEventLoop
-    raise NotImplementedError
-
-asyncio.SelectorEventLoop.remove_reader = remove_reader
 """,
 }
 COMMAND_LINE = "from pysedna.cli import main; main()"
@@ -53,7 +48,8 @@ import informers.testing, pysedna.admission
 from informers import Client
 from leaderelection.clock import BootClock
 from pysedna.controller import Manager
-from pysedna.listening import serving
+from pysedna.serving.connections import Limits
+from pysedna.serving.http import HttpServer
 
 stop = threading.Event()
 manager = Manager(Client.from_kubeconfig(sys.argv[1]), name="test", http="127.0.0.1:0")
@@ -61,11 +57,9 @@ manager.controller("namespaces", ("v1", "Namespace"), lambda key, context: stop.
 manager.run(stop)
 BootClock().now()
 
-async def serve():
-    async with serving(aiohttp.web.AppRunner(aiohttp.web.Application()), "127.0.0.1", 0):
-        pass
-
-asyncio.run(serve())
+server = HttpServer("test", None, Limits(1, 1))
+server.start("127.0.0.1", 0)
+assert server.stop(0)
 """
 STOP_WHEN_A_POD_RUNS = """
 import os, signal

@@ -82,7 +82,7 @@ class Webhooks:
             try:
                 secrets.create({"metadata": {**probe["metadata"], "namespace": self.namespace}}, dry_run=True)
             except ApiError as error:
-                return "denied the request: ready" in error.message
+                return '"ready.example.com" denied the request' in error.message
             return False
 
         self._eventually(in_force)
