@@ -171,6 +171,6 @@ def test_an_api_server_accepts_it_and_applies_defaults_and_limits(cluster: Clust
     assert created.decode(Object).spec == Example(some_name="x", settings={"a": {"b": 1}})
     with pytest.raises(InvalidError, match="count"):
         create("b", someName="x", count=0)
-    with pytest.raises(InvalidError, match=r"spec\.ruled: Invalid value: too big"):
+    with pytest.raises(InvalidError, match=r"spec\.ruled: Invalid value: (\"object\": )?too big"):
         create("b", someName="x", ruled={"size": 10})
     create("b", someName="x", ruled={"size": 8})

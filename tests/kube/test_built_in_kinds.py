@@ -9,22 +9,25 @@ import built_in_types
 import pytest
 
 from informers.store.builtin.kinds import BUILT_IN
-from pysedna.testing import ControlPlane
+from pysedna.testing import Cluster
 
 pytestmark = pytest.mark.kube
 
 
-def test_discovery_shows_the_table_of_kinds(control_plane: ControlPlane) -> None:
+@pytest.mark.parametrize("cluster", ["real"], indirect=True)
+def test_discovery_shows_the_table_of_kinds(cluster: Cluster, server_version: tuple[int, int]) -> None:
     served: dict[tuple[str, str], dict[str, Any]] = {}
     subresources: dict[tuple[str, str], set[str]] = {}
     for version in {version for version, _ in BUILT_IN}:
         path = f"/apis/{version}" if "/" in version else f"/api/{version}"
-        for one in json.loads(control_plane.client.raw("GET", path))["resources"]:
+        for one in json.loads(cluster.client.raw("GET", path))["resources"]:
             plural, _, subresource = one["name"].partition("/")
             if subresource:
                 subresources.setdefault((version, plural), set()).add(subresource)
             else:
                 served[version, one["kind"]] = one
+    if server_version < (1, 37):
+        subresources["storage.k8s.io/v1", "csinodes"] = {"status"}
     for (version, name), kind in BUILT_IN.items():
         found, resource = served[version, name], kind.resource
         assert (found["name"], found["namespaced"]) == (resource.plural, resource.namespaced)
