@@ -42,7 +42,8 @@ kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
 	@$(PIP) py-rattler
 	$(BIN)/pysedna install-kube
 
-test-kube: kube  ## run the tests on a real control plane
+# Nothing is downloaded if KUBEBUILDER_ASSETS has a whole control plane.
+test-kube: $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INSTALLED),kube)  ## run the tests on a real control plane
 	$(PYTEST) -m kube $(PYTEST_ARGS)
 
 bench: $(INSTALLED)  ## compare with client-go, kopf and others, and write docs/internals/benchmarks.md; half an hour

@@ -24,6 +24,8 @@ from pysedna.testing.control_plane import download
 from pysedna.testing.control_plane.binaries import find_binaries
 from pysedna.testing.control_plane.download import PACKAGES, Package
 
+pytestmark = pytest.mark.kube  # `make kube` installs py-rattler
+
 PLATFORM = str(pytest.importorskip("rattler").Subdir.current())
 LAST = f"{PACKAGES[-1].name}-{PACKAGES[-1].version}-0.tar.bz2"
 
@@ -175,7 +177,6 @@ def test_without_py_rattler_the_extra_is_named(channel: Channel, monkeypatch: py
     assert_fails(channel.url, r"pysedna\[kube\]")
 
 
-@pytest.mark.slow
 def test_a_killed_installation_is_not_used_and_does_not_block_the_next(channel: Channel) -> None:
     script = f"""
 from {download.__name__} import PACKAGES, install_binaries
