@@ -4,6 +4,7 @@ import multiprocessing
 import os
 import pickle
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -194,6 +195,22 @@ def test_a_child_does_not_stop_the_cluster(cluster):
     run_in_child(cluster.stop)
     with Client.from_kubeconfig(cluster.kubeconfig) as client:
         assert client.resource(*KIND).get("default/a")
+
+
+def test_a_child_does_not_keep_ports_open(cluster):
+    barrier, started = FORK.Barrier(2, timeout=TIMEOUT), threading.Event()
+    manager = Manager(cluster.client, name="m")
+    manager.controller("c", KIND, lambda key, context: started.set())
+    with ExitStack() as stack:
+        with running(manager.run):
+            assert started.wait(TIMEOUT)
+            addresses = [manager.http_address, cluster.address]
+            stack.enter_context(child(lambda: (barrier.wait(), barrier.wait())))
+            barrier.wait()
+        cluster.stop()
+        for address in addresses:
+            socket.create_server(("127.0.0.1", int(address.rpartition(":")[2]))).close()
+        barrier.wait()
 
 
 def test_sigterm_ends_a_child_at_once_and_still_reaches_the_parent():

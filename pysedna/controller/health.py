@@ -25,6 +25,7 @@ from pysedna.controller.errors import AddressUnavailable
 from pysedna.controller.metrics import CollectorRegistry, exposition
 from pysedna.serving.addresses import listen, parse_address
 from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, Phase
+from workqueue.fork import after_fork, disown_socket
 
 Check = Callable[[], str | None]
 _log = logging.getLogger(__name__)
@@ -207,6 +208,7 @@ class _Server(ThreadingTCPServer):
             if not self._connections.full():
                 client, address = self.socket.accept()
                 client.setblocking(True)
+                after_fork(client, disown_socket)
                 self._connections.add(client, address[0], time.monotonic())
                 return client, address
         time.sleep(0.01)

@@ -2,6 +2,8 @@
 
 import socket
 
+from workqueue.fork import after_fork, disown_socket
+
 _BACKLOG = 2048
 
 
@@ -28,4 +30,5 @@ def listen(host: str, port: int) -> socket.socket:
         reason = str(error.strerror).partition(" (while")[0]  # callers name the address themselves
         raise OSError(error.errno, reason) from None
     listener.setblocking(False)
+    after_fork(listener, disown_socket)  # a forked child must not keep the port open
     return listener

@@ -29,6 +29,7 @@ from aiohttp.http import HttpProcessingError
 
 from pysedna.serving.addresses import listen
 from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, Phase
+from workqueue.fork import after_fork, disown_socket
 
 Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
 """Answers a request, given its body. It may be cancelled until it calls `activate`."""
@@ -185,6 +186,7 @@ class HttpServer:
                 return
             with suppress(OSError):  # fails on macOS if the client has already gone
                 client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            after_fork(client, disown_socket)
             connection = _Connection(self._connections, server())
             self._connections.add(connection, address[0], monotonic())
             yield connection.open(client, address[0], self._tls() if self._tls else None)
