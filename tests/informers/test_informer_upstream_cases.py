@@ -133,7 +133,9 @@ ELSEWHERE = {
     "TestWatchListResourceVersion": f"{PROTOCOL}.test_a_streamed_list_that_expired_is_asked_again_consistently",
     "TestWatchList/not synced without the bookmark":
         f"{REFLECTOR}.test_a_streamed_list_that_never_ends_falls_back_to_pages",
-    "TestWatchList/not supported": f"{PROTOCOL}.test_a_server_without_watch_list_is_listed_at_once_and_for_ever",
+    "TestWatchList/not supported": (
+        f"{PROTOCOL}.test_a_server_without_watch_list_is_listed_at_once_and_for_ever_without_a_failure"
+    ),
     "TestWatchList/any other error falls back": f"{REFLECTOR}.test_after_any_failure_the_sink_equals_the_source",
     "TestWatchList/synced after the bookmark, changes during the stream":
         f"{PROTOCOL}.test_the_streamed_list_is_complete_at_the_annotated_bookmark_and_the_stream_goes_on",
