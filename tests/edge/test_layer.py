@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from informers import ObjectKey, yaml
-from informers.errors import ServiceUnavailableError
+from informers.errors import KindNotFoundError, ServiceUnavailableError
 from informers.testing import FakeClient
 from pysedna.api import crds
 from pysedna.controller import Manager
@@ -133,9 +133,10 @@ def test_a_node_forgets_a_dataset_whose_deletion_the_watch_has_missed(start_site
     assert missed == [True]
 
 
-def test_a_report_is_written_when_the_api_server_is_back(start_site: Any) -> None:
+@pytest.mark.parametrize("error", [ServiceUnavailableError("away"), KindNotFoundError("not served")])
+def test_a_report_is_written_when_the_api_server_is_back(start_site: Any, error: Exception) -> None:
     site = start_site()
-    site.client.fail_next("patch", "Dataset", ServiceUnavailableError("away"), times=3)
+    site.client.fail_next("patch", "Dataset", error, times=3)
     dataset(site)
     with LocalController(site.url, "edge-0", samples={"/data.txt": 12}):
         assert site.status("Dataset", "data")["numberOfSamples"] == 12
