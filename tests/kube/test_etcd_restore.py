@@ -59,20 +59,21 @@ def test_a_manager_follows_a_cluster_that_was_restored(own_control_plane: Contro
     manager.controller("c", OWNER, reconcile, owns=[CHILD])
     stop = threading.Event()
     thread = threading.Thread(target=manager.run, args=(stop,))
-    owners.create(named("kept"))
+    thread.start()
     try:
+        owners.create(named("kept"))
+        expect_child("kept")
         with undone(own_control_plane, tmp_path / "snapshot"):
-            lost = owners.create(named("lost"))
             for number in range(200):  # more versions than the restored cluster reaches during this test
-                owners.patch(lost.key, {"data": {"number": str(number)}})
-            thread.start()
-            expect_child("kept")
+                owners.patch("default/kept", {"data": {"number": str(number)}})
+            lost = owners.create(named("lost"))
             expect_child("lost")
         owners.create(named("new"))
         expect_child("new")
-        expect_child("kept")
         informer.wait_for_deletion(lost.key, lost.uid, WAIT)
+        children.delete("default/kept")
+        expect_child("kept")
+        assert "data" not in informer.lister.get("default/kept")
     finally:
         stop.set()
-        if thread.is_alive():
-            thread.join(WAIT)
+        thread.join(WAIT)
