@@ -101,6 +101,8 @@ def refused_writes(client: Client, namespace: str) -> Iterator[str]:
 def webhook_that_quotes(client: Client, namespace: str, folder: Path) -> Iterator[str]:
     def review(request: Request) -> Response:
         logging.getLogger(__name__).info("%r", request)
+        if request.operation == "UPDATE":
+            raise RuntimeError(f"unexpected {request.object}")
         return replace(deny(f"{MARKER} is weak: {request.old_object}"), warnings=(f"change {MARKER}",))
 
     def is_called() -> bool:

@@ -13,6 +13,7 @@ from types import TracebackType
 
 from aiohttp import web
 
+from informers.redaction import redact, redact_record
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.metrics import AdmissionMetrics, CollectorRegistry
 from pysedna.admission.review import Handler, Request, Response, decode, decode_uid, deny, encode
@@ -29,6 +30,7 @@ _THREADS = 32
 _SMALL_BODY, _SMALL_DECODED = 64 << 10, 512 << 10  # bytes; larger reviews are handled one at a time
 
 _log = logging.getLogger(__name__)
+_log.addFilter(redact_record)
 
 
 class AdmissionServer:
@@ -162,5 +164,5 @@ def _decide(path: str, handler: Handler, request: Request, body: bytes) -> tuple
         # An HTTP error would count as an unreachable webhook, and the failure policy might then admit the object.
         _log.exception("%s failed for %.63s %.63s/%.253s", path, request.kind.kind, request.namespace, request.name)
         problem = traceback.format_exception_only(error)[-1].strip()  # even if str(error) raises an exception
-        message = f"the webhook failed: {problem}".encode(errors="replace").decode()
+        message = f"the webhook failed: {redact(problem)}".encode(errors="replace").decode()
         return "failed", encode(body, request.uid, deny(message, code=500))
