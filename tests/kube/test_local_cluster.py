@@ -107,6 +107,7 @@ def test_run_installs_the_crd_and_starts_the_controller(tmp_path: Path) -> None:
     assert not Path(kubeconfig).parent.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
