@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Annotated, Any, Generic, Literal, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 import jsonpatch
 import msgspec
@@ -29,6 +29,7 @@ __all__ = [
 ]
 
 Json = dict[str, Any]
+_MAX_FIELD = 128  # bytes of the uid and of the operation
 _MAX_TEXT = 16 << 10  # characters of a message or a warning, which often quote the request
 
 
@@ -135,11 +136,11 @@ def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
 class _Header(msgspec.Struct):
     """The fields that responses and errors repeat."""
 
-    uid: Annotated[str, msgspec.Meta(max_length=128)]
-    operation: Annotated[str, msgspec.Meta(max_length=128)] = ""
+    uid: msgspec.Raw
+    operation: msgspec.Raw = msgspec.Raw()
 
 
-_R = TypeVar("_R", Request, _Header)
+_R = TypeVar("_R")
 
 
 class _Review(msgspec.Struct, Generic[_R]):
@@ -148,17 +149,20 @@ class _Review(msgspec.Struct, Generic[_R]):
 
 def decode(body: bytes) -> Request:
     """Read the request from an AdmissionReview. Raises ValueError."""
-    return _decode(body, _Review[Request])
+    return _decode(body, _Review[Request]).request
 
 
 def decode_uid(body: bytes) -> str:
     """Read the uid of the request, without decoding its objects. Raises ValueError."""
-    return _decode(body, _Review[_Header]).uid
+    header = _decode(body, _Review[_Header]).request
+    if max(len(header.uid), len(header.operation)) > _MAX_FIELD:
+        raise ValueError(f"expected an AdmissionReview: uid and operation can have at most {_MAX_FIELD} bytes")
+    return _decode(bytes(header.uid), str)
 
 
-def _decode(body: bytes, schema: type[_Review[_R]]) -> _R:
+def _decode(body: bytes, schema: type[_R]) -> _R:
     try:
-        return msgspec.json.decode(body, type=schema).request
+        return msgspec.json.decode(body, type=schema)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
         raise ValueError(f"expected an AdmissionReview: {error}") from error
 

@@ -1,5 +1,6 @@
 """`pysedna webhook`: runs the admission webhook that rejects pods with an invalid `oom_priority`."""
 
+import threading
 from typing import TYPE_CHECKING
 
 import click
@@ -122,8 +123,11 @@ def handler(rules: "Rules") -> "Handler":
     """Return the handler that admits pods by these rules."""
     from pysedna.admission import allow, deny
 
+    lock = threading.Lock()  # parsing an annotation can take megabytes, and threads do not make it faster
+
     def validate(request: "Request") -> "Response":
-        decision = rules.decide(request.object, request.old_object, namespace=request.namespace)
+        with lock:
+            decision = rules.decide(request.object, request.old_object, namespace=request.namespace)
         if decision.problem:
             return deny(decision.problem, code=decision.code)
         return allow(warnings=decision.warnings)

@@ -137,6 +137,13 @@ class Connections(Generic[C]):
         if state := self._states.get(connection):
             self.charge(connection, -min(size, state.size))
 
+    def should_pause(self, connection: C) -> bool:
+        """Return whether to stop reading a large body for now, so that a larger one can finish within the limit."""
+        state, limit = self._states.get(connection), self._limits.buffered_bytes
+        if state is None or self._size <= limit // 2 or state.size <= limit // 128:
+            return False
+        return any(other.size > state.size for other in self._states.values())
+
     def make_room(self, now: float) -> list[C]:
         """Return the connection that gives way to a new one, if the server is full and there is one.
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import gc
 import io
 import logging
 import os
@@ -24,7 +25,7 @@ from itertools import islice
 from time import monotonic
 from typing import Any, cast
 
-from aiohttp import WSMessage, web
+from aiohttp import StreamReader, WSMessage, web
 from aiohttp.http import HttpProcessingError
 
 from pysedna.serving.addresses import listen
@@ -35,10 +36,12 @@ Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
 """Answers a request, given its body. It may be cancelled until it calls `activate`."""
 
 _POLL = 0.01  # seconds between checks while the server is full or stops
+_MAX_PAUSE = 3.0  # seconds that a large body waits for memory, which stalled clients may hold
 _ACCEPT_BATCH = 64
 _BUFFER = 16 << 10  # bytes; one TLS record
-_LINE_COST = 200  # bytes of memory for a parsed header or chunk, apart from its text
+_LINE_COST = 300  # bytes of memory for a parsed header or chunk, apart from its text
 _HEADER_COPIES = 3  # aiohttp keeps headers as bytes, and as text with up to two bytes per character
+_ERROR_COPIES = 16  # after a malformed chunk, aiohttp queues errors that quote all further input
 _MALFORMED = (HttpProcessingError, web.RequestPayloadError)
 
 _log = logging.getLogger(__name__)
@@ -96,6 +99,7 @@ class HttpServer:
         self._thread = threading.Thread(target=self._run, name=name, daemon=True)
         self._wake = asyncio.Event()
         self._stop_by: float | None = None
+        self._garbage = 0
         self.port = 0
         self.drained = True
         """False if stopping has interrupted a request."""
@@ -173,6 +177,17 @@ class HttpServer:
         _abort(self._connections.expire(monotonic()))
         self._loop.call_later(self._limits.request_seconds / 10, self._expire)
 
+    def _discard(self, size: int) -> None:
+        """Count the bytes of a connection that ended within a request, and collect garbage when they add up.
+
+        Parse errors and cancelled handlers hold the input in reference cycles. Python schedules collections by the
+        number of objects, not by their size, so hundreds of megabytes could pile up.
+        """
+        self._garbage += size
+        if self._garbage > self._limits.buffered_bytes // 4:
+            self._garbage = 0
+            self._loop.call_soon(gc.collect)
+
     def _accept(self, server: web.Server) -> Iterator[Awaitable[None]]:
         """Accept connections while there is room. The others stay in the listen queue."""
         while self._pending.select(0):
@@ -187,7 +202,7 @@ class HttpServer:
             with suppress(OSError):  # fails on macOS if the client has already gone
                 client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             after_fork(client, disown_socket)
-            connection = _Connection(self._connections, server())
+            connection = _Connection(self._connections, server(), self._discard)
             self._connections.add(connection, address[0], monotonic())
             yield connection.open(client, address[0], self._tls() if self._tls else None)
 
@@ -196,16 +211,16 @@ class HttpServer:
             raise asyncio.CancelledError
         connection = cast(_Connection, request.transport.get_protocol())
         _current.set(connection)
-        # Pipelined requests wait in aiohttp's queue, where their memory is not counted.
-        pipelined = self._connections.phase(connection) is Phase.IDLE
-        connection.begin_request()
+        connection.begin_request(request)
         try:
             response = await self._respond(connection, request)
-            await self._send(connection, request, response, close=pipelined)
+            await self._send(connection, request, response)
         except ConnectionError:
             connection.abort()
             return web.Response()
-        except Exception:
+        except Exception as error:
+            if isinstance(error, web.HTTPException):
+                error.force_close()  # as aiohttp does after other exceptions
             connection.enter(Phase.SENDING)  # aiohttp answers, and the client must read that in time
             raise
         finally:
@@ -214,7 +229,9 @@ class HttpServer:
 
     async def _respond(self, connection: _Connection, request: web.BaseRequest) -> web.StreamResponse:
         try:
-            body = await _read_body(request, self._limits.body_bytes)
+            body = await _read_body(
+                request, self._limits.body_bytes, lambda: self._connections.should_pause(connection)
+            )
         except _Refused as error:
             response = self._error_response(*error.args)
             response.force_close()
@@ -222,12 +239,11 @@ class HttpServer:
         connection.enter(Phase.QUEUED)
         return await self._handler(request, body)
 
-    async def _send(
-        self, connection: _Connection, request: web.BaseRequest, response: web.StreamResponse, *, close: bool
-    ) -> None:
+    async def _send(self, connection: _Connection, request: web.BaseRequest, response: web.StreamResponse) -> None:
         size = response.content_length or 0
-        close |= self._tls is not None and size > _BUFFER  # the buffers of TLS never shrink
-        if close or self._stop_by is not None or not self._connections.may_keep_alive():
+        close = self._tls is not None and size > _BUFFER  # the buffers of TLS never shrink
+        close |= "Upgrade" in request.headers  # what follows is not HTTP
+        if close or connection.pipelines or self._stop_by is not None or not self._connections.may_keep_alive():
             response.force_close()
         _abort(self._connections.send(connection, size, monotonic()))
         await response.prepare(request)
@@ -242,7 +258,7 @@ class _Refused(Exception):
     """A request exceeds a limit or is malformed. The arguments are the HTTP status and a message."""
 
 
-async def _read_body(request: web.BaseRequest, limit: int) -> bytes:
+async def _read_body(request: web.BaseRequest, limit: int, should_pause: Callable[[], bool]) -> bytes:
     """Return the body. Unlike `request.read`, this does not keep it in the request. Raises _Refused."""
     if sum(len(name) + len(value) for name, value in request.raw_headers) > MAX_HEADER_BYTES:
         raise _Refused(431, f"the request headers are larger than {MAX_HEADER_BYTES >> 10} KiB")
@@ -257,7 +273,7 @@ async def _read_body(request: web.BaseRequest, limit: int) -> bytes:
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
     with io.BytesIO() as body:  # closing frees the memory, even if a traceback keeps this frame
         try:
-            chunks = 0
+            chunks, pause_until = 0, monotonic() + _MAX_PAUSE
             async for chunk, complete in request.content.iter_chunks():
                 chunks += complete
                 if chunks > 1000 + body.tell() // _LINE_COST:  # parsing them would keep the event loop busy
@@ -265,6 +281,8 @@ async def _read_body(request: web.BaseRequest, limit: int) -> bytes:
                 if body.tell() + len(chunk) > limit:
                     raise _Refused(413, too_large)
                 body.write(chunk)
+                while monotonic() < pause_until and should_pause():
+                    await asyncio.sleep(5 * _POLL)
         except _MALFORMED:
             raise _Refused(400, "the request body is malformed") from None
         return body.getvalue()
@@ -279,11 +297,17 @@ class _Tls(SSLProtocol):
 class _Connection(asyncio.Protocol):
     """Passes the events of a connection on to aiohttp, and reports them to `Connections`."""
 
-    def __init__(self, connections: Connections[_Connection], http: asyncio.Protocol) -> None:
-        self._connections, self._http = connections, http
+    def __init__(
+        self, connections: Connections[_Connection], http: asyncio.Protocol, discard: Callable[[int], None]
+    ) -> None:
+        self._connections, self._http, self._discard = connections, http, discard
+        self._received = 0  # bytes of the current request or message
         self._transport: asyncio.Transport | None = None  # below TLS
         self._request: asyncio.Task[Any] | None = None
-        self._active = False
+        self._body: StreamReader | None = None
+        self._active = self._upgrade = False
+        self.pipelines = False
+        """Whether the client sends requests ahead. It is disconnected after a response, and must repeat the others."""
 
     async def open(self, client: socket.socket, peer: str, tls: ssl.SSLContext | None) -> None:
         """Start to serve `client`. Does not wait for the handshake."""
@@ -311,11 +335,15 @@ class _Connection(asyncio.Protocol):
         return self._request is not None or bool(self._transport and self._transport.get_write_buffer_size())
 
     def enter(self, phase: Phase) -> None:
+        if phase is Phase.IDLE:
+            self._received = 0
         self._connections.enter(self, phase, monotonic())
 
-    def begin_request(self) -> None:
-        self._request = asyncio.current_task()
+    def begin_request(self, request: web.BaseRequest) -> None:
+        self._request, self._body = asyncio.current_task(), request.content
+        self._upgrade = "Upgrade" in request.headers and request.method == "GET"
         if self._connections.phase(self) is Phase.IDLE:
+            self.pipelines = True
             self.enter(Phase.RECEIVING)
 
     def activate(self) -> None:
@@ -323,9 +351,10 @@ class _Connection(asyncio.Protocol):
         self.enter(Phase.ACTIVE)
 
     def end_request(self) -> None:
-        self._request, self._active = None, False
+        self._request, self._body, self._active = None, None, False
 
     def release(self, size: int) -> None:
+        self._received = 0
         self._connections.release(self, size)
 
     def abort(self) -> None:
@@ -334,18 +363,31 @@ class _Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         cast(asyncio.Transport, transport).set_write_buffer_limits(4 * _BUFFER)
+        if hasattr(transport, "set_read_buffer_limits"):  # TLS, which reads ahead while aiohttp pauses
+            transport.set_read_buffer_limits(_BUFFER)
         self._http.connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
         phase = self._connections.phase(self)
         if phase is Phase.IDLE:
             self.enter(Phase.RECEIVING)
+        elif phase in (Phase.QUEUED, Phase.ACTIVE) and not self._upgrade:
+            self.pipelines = True
+            return
         elif phase is Phase.SENDING and self._request is None:
             return  # the rest of a refused request; closing at once could discard the response
-        size = len(data) if self._request else _HEADER_COPIES * len(data) + _LINE_COST * data.count(b"\r\n")
+        body = self._body
+        self._charge(len(data) if body else _HEADER_COPIES * len(data) + _LINE_COST * data.count(b"\r\n"))
+        if self._connections.phase(self) is None:
+            return
+        before = body.total_bytes if body else 0
+        self._http.data_received(data)
+        if phase is Phase.RECEIVING and body and body.total_bytes == before:
+            self._charge(_ERROR_COPIES * len(data))
+
+    def _charge(self, size: int) -> None:
+        self._received += size
         _abort(self._connections.charge(self, size))
-        if self._connections.phase(self) is not None:
-            self._http.data_received(data)
 
     def pause_writing(self) -> None:
         self._http.pause_writing()
@@ -358,6 +400,7 @@ class _Connection(asyncio.Protocol):
         if self._request is not None and not self._active:
             self._request.cancel()
         self._http.connection_lost(exc)
+        self._discard(self._received)
 
 
 def _abort(connections: Iterable[_Connection]) -> None:

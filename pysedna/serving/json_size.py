@@ -29,5 +29,5 @@ def check_decoded_size(text: bytes, limit: int) -> None:
 def _character_width(text: bytes) -> int:
     """Return the bytes per character of the widest string. One wide character widens its whole string."""
     if b"\\ud" in text or b"\\uD" in text or any(lead in text for lead in range(0xF0, 0xF5)):
-        return 4
+        return 8  # four, and the narrower copies that the decoder starts with
     return 1 if text.isascii() and b"\\u" not in text else 2

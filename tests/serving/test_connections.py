@@ -64,3 +64,12 @@ def test_the_largest_connections_give_way_only_when_memory_is_short(steps: list[
             assert sum(sizes.values()) > 800
             assert max(sizes.values()) == sizes.pop(evicted)
         assert sum(sizes.values()) <= 800
+
+
+def test_large_bodies_take_turns_when_half_of_the_memory_is_used() -> None:
+    connections = connected("aaa")
+    for number, size in enumerate((200, 195, 5)):
+        connections.charge(number, size)
+    assert not connections.should_pause(1)
+    connections.charge(0, 1)
+    assert [connections.should_pause(number) for number in range(3)] == [False, True, False]

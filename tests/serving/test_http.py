@@ -99,7 +99,7 @@ REQUESTS = {
 
 @pytest.mark.parametrize("name", REQUESTS)
 def test_a_request_beyond_a_limit_is_refused_before_it_ends(site: Site, name: str) -> None:
-    site.start()
+    site.start(buffered_bytes=8 << 20)
     request, expected = REQUESTS[name]
     assert status(site.send(request)) == expected
 
@@ -157,3 +157,8 @@ def test_stopping_closes_every_connection(site: Site) -> None:
     for client in clients:
         wait_until_closed(client)
     gc.collect()  # a socket that was left open causes a warning
+
+
+def test_a_client_that_pipelines_requests_is_disconnected(site: Site) -> None:
+    site.start()
+    wait_until_closed(site.send(SMALL * 10))
