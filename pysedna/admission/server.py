@@ -7,8 +7,10 @@ import logging
 import threading
 import time
 import traceback
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future
+from functools import partial
+from queue import SimpleQueue
 from types import TracebackType
 
 from aiohttp import web
@@ -77,13 +79,23 @@ class AdmissionServer:
         """Start to listen. Raises OSError if the address is not available."""
         self._small, self._large = asyncio.Semaphore(_THREADS), asyncio.Semaphore(1)
         server = HttpServer("admission-https", self._handle, _LIMITS, tls=self._certificate.context)
+        self._large_reviews: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         server.start(*self._address)
+        # Always the same thread, because the C allocator keeps freed memory per thread.
+        self._worker = threading.Thread(target=_work, args=(self._large_reviews,), name="admission-large", daemon=True)
+        self._worker.start()
         self._server = server
 
     def stop(self, timeout: float = 10.0) -> bool:
         """Stop accepting connections and finish the requests in progress. False if some take longer than `timeout`."""
         server, self._server = self._server, None
-        return server is None or (server.stop(grace=timeout) and server.drained)
+        if server is None:
+            return True
+        deadline = time.monotonic() + timeout
+        server.stop(grace=timeout)
+        self._large_reviews.put(None)
+        self._worker.join(deadline - time.monotonic())
+        return server.drained
 
     def run(self, stop: threading.Event) -> None:
         """Serve until `stop` is set. For `manager.add(server, needs_leadership=False)`."""
@@ -147,10 +159,19 @@ class AdmissionServer:
         small = len(body) <= _SMALL_BODY and decoded_size(body) <= _SMALL_DECODED
         async with self._small if small else self._large:
             activate()
-            # Unlike the thread of an executor, a daemon lets the process exit while a handler hangs.
-            threading.Thread(target=respond, args=(request.path, body), name="admission-review", daemon=True).start()
+            review = partial(respond, request.path, body)
+            if small:  # unlike the thread of an executor, a daemon lets the process exit while a handler hangs
+                threading.Thread(target=review, name="admission-review", daemon=True).start()
+            else:
+                self._large_reviews.put(review)
             status, content_type, answer = await asyncio.wrap_future(result)
         return web.Response(status=status, body=answer, headers={"Content-Type": content_type})
+
+
+def _work(reviews: SimpleQueue[Callable[[], None] | None]) -> None:
+    while review := reviews.get():
+        review()
+        del review  # and with it the body
 
 
 def _decide(path: str, handler: Handler, request: Request, body: bytes) -> tuple[str, bytes]:
