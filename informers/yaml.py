@@ -97,7 +97,8 @@ def dump(document: object) -> str:
     """Return YAML that kubectl reads as `document`. Keys keep their order.
 
     :param document: mappings, sequences, strings, numbers, booleans and None; for example, an `Object`.
-    :raises TypeError: for a value of another type.
+    :raises TypeError: for a value or key of another type.
+    :raises ValueError: for infinity and NaN, which kubectl refuses.
     """
     return yaml.dump(document, Dumper=_Dumper, sort_keys=False)
 
@@ -240,9 +241,14 @@ class _Dumper(yaml.SafeDumper):
             style = "|" if "\n" in data else None if _resolve(data) == data else "'"
             return self.represent_scalar(f"{_TAG}str", data, style)
         if isinstance(data, Mapping):
+            for key in data:
+                if not isinstance(key, str | int | float):
+                    raise TypeError(f"expected a string, a number or a boolean as key, got {type(key).__name__}")
             return self.represent_dict(data)
-        if isinstance(data, Sequence) and not isinstance(data, bytes):
+        if isinstance(data, Sequence) and not isinstance(data, bytes | bytearray | memoryview):
             return self.represent_list(data)
+        if isinstance(data, float) and not math.isfinite(data):
+            raise ValueError(f"expected a finite number, got {data}")
         if data is None or isinstance(data, int | float):
             return super().represent_data(msgspec.to_builtins(data))
         raise TypeError(f"expected a value that JSON can represent, got {type(data).__name__}")

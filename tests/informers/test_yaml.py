@@ -123,3 +123,11 @@ def test_an_alias_is_a_copy() -> None:
 def test_nesting_is_limited(opening: str) -> None:
     with pytest.raises(YAMLError, match="depth"):
         yaml.load(opening * 5000)
+
+
+@pytest.mark.parametrize(
+    "value", [float("nan"), float("-inf"), {None: 1}, {(1, 2): 1}, bytearray(b"a"), memoryview(b"a")]
+)
+def test_what_json_cannot_represent_is_not_written(value: object) -> None:
+    with pytest.raises((TypeError, ValueError), match="expected a"):
+        yaml.dump({"field": value})
