@@ -137,6 +137,9 @@ class Client:
 
         It opens its own connections. Only the certificate files are read again later, because the source of the other
         settings is unknown; the token is refreshed by the configuration's own hook.
+
+        The official client discards the ``as`` fields and the namespace of a kubeconfig, so requests have the user's
+        own rights. To impersonate, use `from_kubeconfig` or pass `impersonate`.
         """
         return cls._over(ApiClientSource(api_client), **options)
 
@@ -172,6 +175,14 @@ class Client:
     def server(self) -> str:
         """The address of the server, for messages. Contains no credentials."""
         return self._backend.server
+
+    @property
+    def namespace(self) -> str:
+        """The namespace that kubectl would use: that of the kubeconfig's context or of the pod, or else "default".
+
+        As with `ClientConfig.Namespace` in client-go, pass it to the calls that should use it.
+        """
+        return self._backend.namespace
 
     def resource(self, api_version: str, kind: str) -> Resource:
         """Return access to a kind. Does no I/O: the first call asks the server how it serves the kind."""

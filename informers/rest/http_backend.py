@@ -43,6 +43,11 @@ class HttpBackend:
         """See `Backend.server`."""
         return self._transport.server
 
+    @property
+    def namespace(self) -> str:
+        """See `Backend.namespace`."""
+        return self._transport.namespace
+
     def streamed_lists(self, resource: str) -> StreamedLists:
         """See `Backend.streamed_lists`."""
         return self._streamed_lists.setdefault(resource, StreamedLists())

@@ -148,6 +148,10 @@ class Backend(Protocol):
     def server(self) -> str:
         """The server's address, for messages."""
 
+    @property
+    def namespace(self) -> str:
+        """The namespace that the configuration names."""
+
     def streamed_lists(self, resource: str) -> StreamedLists:
         """Whether the server streams lists of a resource; shared by all who pass the same name for it."""
 

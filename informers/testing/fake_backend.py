@@ -186,6 +186,11 @@ class FakeBackend:
         """See `Backend.server`."""
         return SERVER
 
+    @property
+    def namespace(self) -> str:
+        """See `Backend.namespace`."""
+        return "default"
+
     def streamed_lists(self, resource: str) -> StreamedLists:
         """See `Backend.streamed_lists`."""
         return StreamedLists()

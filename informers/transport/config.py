@@ -81,6 +81,7 @@ class Endpoint:
     settings: Server | None = None
     """The settings that `pool` was created from."""
     impersonation: Impersonation | None = None
+    namespace: str = ""
 
     def differs_from(self, other: Endpoint) -> bool:
         """Whether a request that failed at `other` because of its address or credentials may succeed here."""
@@ -111,9 +112,17 @@ class InClusterSource:
             token, authority = (read_file(SERVICE_ACCOUNT / name) for name in ("token", "ca.crt"))
             certificates = Certificates.from_pem(authority, None, None)
             server = Server(url, certificates, proxy=environment_proxy(url))
-            return make_endpoint(server, bearer(token), previous, failure)
+            return replace(make_endpoint(server, bearer(token), previous, failure), namespace=_pod_namespace())
         except ConfigError as error:
             raise ConfigError(f"in-cluster configuration: {error}") from error.__cause__
+
+
+def _pod_namespace() -> str:
+    """Return the namespace of this pod from where client-go looks for it, or "" if it is unknown."""
+    try:
+        return os.environ.get("POD_NAMESPACE") or (SERVICE_ACCOUNT / "namespace").read_text("utf-8").strip()
+    except OSError:
+        return ""
 
 
 class UrlSource:

@@ -102,7 +102,7 @@ class KubeconfigSource:
         authorization = login.authorization if login else identity.authorization
         endpoint = make_endpoint(server, authorization, previous, failure, expires=identity.expires)
         self._context = name
-        return replace(endpoint, impersonation=_impersonation(user))
+        return replace(endpoint, impersonation=_impersonation(user), namespace=context.namespace)
 
     def _read(self) -> None:
         """Read the files. They are parsed only when they have changed, because parsing large ones is slow."""

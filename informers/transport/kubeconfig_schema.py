@@ -91,7 +91,7 @@ class Config(Section):
 
 
 class Context(Section):
-    """A cluster and a user. `namespace` is kubectl's default; as in client-go, each call of a client names its own."""
+    """A cluster, a user, and the value of `Client.namespace`."""
 
     cluster: str = ""
     user: str = ""

@@ -157,6 +157,11 @@ class Transport:
         """The server's address, without credentials."""
         return self._credentials.endpoint.server
 
+    @property
+    def namespace(self) -> str:
+        """The namespace that the configuration names, or else "default"."""
+        return self._credentials.endpoint.namespace or "default"
+
     def call(self, call: Call, timeout: float | None) -> bytes:
         """Send a request and return the response body, within `timeout` seconds.
 

@@ -375,3 +375,21 @@ def test_a_url_source_loads_the_same_each_time():
     first = source.load()
     assert first.server == "http://127.0.0.1:1"
     assert source.load(first).pool is first.pool
+
+
+@pytest.mark.parametrize(("given", "expected"), [("team", "team"), ("", "default"), (None, "default")])
+def test_the_namespace_of_a_client_is_that_of_its_context(kubeconfig, given, expected):
+    path = kubeconfig("https://192.0.2.1")
+    config = json.loads(path.read_text())
+    config["contexts"][0]["context"]["namespace"] = given
+    path.write_text(json.dumps(config))
+    with Client.from_kubeconfig(path) as client:
+        assert client.namespace == expected
+
+
+@pytest.mark.parametrize(("variable", "expected"), [("", "team"), ("other", "other")])
+def test_the_namespace_of_a_client_in_a_pod_is_that_of_the_pod(service_account, monkeypatch, variable, expected):
+    (service_account / "namespace").write_text("team\n")
+    monkeypatch.setenv("POD_NAMESPACE", variable)
+    with Client.in_cluster() as client:
+        assert client.namespace == expected
