@@ -46,9 +46,10 @@ _TOKENS = (  # the first group stays
     re.compile(r"()(?<![\w-])eyJ[\w-]++\.[\w-]++\.[\w-]*"),  # a JSON Web Token
     re.compile(r"(?s)(-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----).*?(?=-----END|\Z)"),
 )
-# A Secret that was printed as JSON or as a dict. Its values may contain braces, so the rest of the line is dropped.
-_SECRET_KIND = re.compile(r"""kind\\*["']: ?\\*["']Secret(?:List)?\b|["']stringData\\*["']:""")
-_SECRET_DATA = re.compile(r"""(["'](?:data|stringData)\\*["']: ?)\{.*""")
+# A Secret that was printed as JSON, YAML or a dict. Its values may contain braces, so the rest of the line is dropped,
+# and so are the indented lines that follow.
+_SECRET_KIND = re.compile(r"""kind\\*["']?: ?\\*["']?Secret(?:List)?\b|["']stringData\\*["']:""")
+_SECRET_DATA = re.compile(r"""(\b(?:data|stringData|string_data)\\*["']?: ?)(?:\{.*|(?=\n))(?:\n++[ \t].*)*""")
 
 _SECRET_PATH = re.compile(
     r"/api/v1/(?:namespaces/[^/]+/)?(?:secrets|serviceaccounts/[^/]+/token)(?:[/?]|$)"

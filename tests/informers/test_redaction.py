@@ -1,7 +1,12 @@
 """The rules of `informers.redaction`."""
 
+import json
+import pprint
+from functools import partial
+
 import pytest
 
+from informers import yaml
 from informers.redaction import brief_repr, redact, redact_secret_message, redact_url
 
 
@@ -67,3 +72,12 @@ def test_a_message_about_a_secret_keeps_the_field_and_the_rule(message: str) -> 
 
 def test_a_wrong_argument_is_shown_without_the_values_of_mappings() -> None:
     assert brief_repr([1, {"password": "pw"}]) == "[1, dict with keys ['password']]"
+
+
+@pytest.mark.parametrize("field", ["data", "stringData", "string_data"])
+@pytest.mark.parametrize("render", [partial(json.dumps, indent=2), partial(pprint.pformat, width=20), yaml.dump])
+def test_a_secret_that_is_printed_on_several_lines_is_redacted(render, field):
+    secret = {"kind": "Secret", field: {"a": "MARKER\n\nMARKER", "b": "MARKER"}}
+    text = redact(f"cannot use\n{render(secret)}\nnext message")
+    assert "MARKER" not in text
+    assert text.endswith("\nnext message")
