@@ -150,9 +150,13 @@ class ListView(Sequence[Any]):
 
     def __add__(self, other: Sequence[Any]) -> list[Any]:
         """Concatenation returns a new list."""
+        if not isinstance(other, list | tuple | ListView):
+            return NotImplemented
         return [*self.to_list(), *map(thaw, other)]
 
     def __radd__(self, other: Sequence[Any]) -> list[Any]:
+        if not isinstance(other, list | tuple | ListView):
+            return NotImplemented
         return [*map(thaw, other), *self.to_list()]
 
     def __repr__(self) -> str:

@@ -6,6 +6,7 @@ import pickle
 from itertools import product
 from types import MappingProxyType
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -105,3 +106,11 @@ def test_a_union_is_a_new_plain_dict(x, y):
 def test_a_concatenation_is_a_new_plain_list(x, y):
     for a, b in product(read_only(x), [y, *read_only(y)]):
         assert json.dumps([a + b, b + a]) == json.dumps([x + y, y + x])
+
+
+@pytest.mark.parametrize("other", ["--flag", b"x", {"name": "sidecar"}])
+def test_a_list_view_cannot_be_concatenated_with_a_single_item(other) -> None:
+    items = Object.from_dict({"metadata": {"name": "a"}, "items": ["x"]})["items"]
+    for left, right in [(items, other), (other, items)]:
+        with pytest.raises(TypeError):
+            left + right
