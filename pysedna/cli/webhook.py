@@ -1,5 +1,6 @@
 """`pysedna webhook`: runs the admission webhook that rejects pods with an invalid `oom_priority`."""
 
+import sys
 import threading
 from typing import TYPE_CHECKING
 
@@ -18,6 +19,8 @@ from pysedna.cli.common import (
 if TYPE_CHECKING:
     from pysedna.admission import Handler, Request, Response
     from qrm.webhook import Rules
+
+_M_MMAP_THRESHOLD = -3  # see mallopt(3)
 
 
 @click.command("webhook")
@@ -98,6 +101,7 @@ def command(
         files = (Path(certificate).read_bytes(), Path(key).read_bytes())
         print_yaml(manifests(*files, namespace=namespace, failure_policy=failure_policy))
         return
+    _limit_fragmentation()
     registry = CollectorRegistry()
     server = AdmissionServer(https, pair, {PATH: handler(Rules(last_in or None))}, registry=registry)
     health = HealthServer(http, {"healthz": {}, "readyz": {}}, registry) if http else None
@@ -117,6 +121,15 @@ def command(
             server.stop()
             if health is not None:
                 health.stop()
+
+
+def _limit_fragmentation() -> None:
+    """Make glibc return large blocks when they are freed. Otherwise a series of large reviews can double the peak."""
+    if sys.platform == "linux":
+        import ctypes
+
+        if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
+            mallopt(_M_MMAP_THRESHOLD, 128 << 10)
 
 
 def handler(rules: "Rules") -> "Handler":
