@@ -21,9 +21,17 @@ POD_IP: Mapping[str, Any] = {"fieldRef": {"fieldPath": "status.podIP"}}
 """The value of a variable that tells a worker its own address."""
 
 
+def literal(text: str) -> str:
+    """Escape a variable's value or an argument, in which the kubelet would expand `$(NAME)` and reduce `$$` to `$`."""
+    return text.replace("$", "$$")
+
+
 def variables(values: Mapping[str, str | Mapping[str, Any]]) -> list[Variable]:
-    """Variables in the order of the mapping. A mapping becomes `valueFrom`."""
-    return [{"name": name, "value" if isinstance(value, str) else "valueFrom": value} for name, value in values.items()]
+    """Variables in the order of the mapping. A string reaches the worker as it is; a mapping becomes `valueFrom`."""
+    return [
+        {"name": name, "value": literal(value)} if isinstance(value, str) else {"name": name, "valueFrom": value}
+        for name, value in values.items()
+    ]
 
 
 def kafka(supported: bool | None) -> dict[str, str]:

@@ -20,7 +20,7 @@ from typing import Any
 from urllib.parse import SplitResult, urlsplit
 
 from informers.redaction import redact_url
-from pysedna.jobs.children.environment import Variable, secret_variable, variables
+from pysedna.jobs.children.environment import Variable, literal, secret_variable, variables
 from pysedna.jobs.children.problems import CREDENTIAL_CLASH, INVALID_URL, SECRET_INVALID, Problem
 
 HOST_PREFIX = "/home/data"
@@ -154,7 +154,7 @@ def _initializer(
         "name": INITIALIZER,
         "image": INITIALIZER_IMAGE,
         "imagePullPolicy": "IfNotPresent",
-        "args": [part for fetch in fetches for part in fetch],
+        "args": [literal(part) for fetch in fetches for part in fetch],
         "env": [*keys, *variables({"INDIRECT_URL_MARK": INDIRECT_MARK})],
         "resources": {"limits": {"cpu": "1", "memory": "1Gi"}},
         "terminationMessagePolicy": "FallbackToLogsOnError",
