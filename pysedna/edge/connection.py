@@ -7,6 +7,7 @@ import contextlib
 import logging
 import time
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 
 from aiohttp import WSCloseCode, WSMsgType, web
 
@@ -155,7 +156,7 @@ class Connection:
                     await self._socket.close(code=WSCloseCode.POLICY_VIOLATION, message=b"bad frame")
                     return
                 if report is not None:
-                    await self._pass_on(report)
+                    await self._pass_on(replace(report, node=self.node))
 
     async def _pass_on(self, report: Report) -> None:
         await asyncio.sleep(0)  # a flood of reports must not keep other connections waiting

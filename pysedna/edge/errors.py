@@ -5,6 +5,7 @@ EdgeError
 ├── InvalidCredential   a Secret lacks what local controllers need to open a store
 ├── ListenError         the server cannot listen on its address
 ├── BadFrame            a peer sent something that is not a frame of the protocol
+├── BadReport           a report names a location that its job does not allow, or is malformed
 └── Refused             a client may not connect as the node that it names
 """
 
@@ -29,6 +30,10 @@ class ListenError(EdgeError):
 
 class BadFrame(EdgeError):
     """A peer sent something that is not a frame of the protocol."""
+
+
+class BadReport(EdgeError):
+    """A report names a location that its job does not allow, or is malformed."""
 
 
 class Refused(EdgeError):

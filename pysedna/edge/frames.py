@@ -31,6 +31,8 @@ class Report:
     content: dict[str, Any]
     size: int = field(default=0, compare=False)
     """About how many bytes of memory it takes."""
+    node: str | None = field(default=None, compare=False)
+    """The node whose connection it came from; None if a worker has posted it."""
 
 
 def encode(operation: Operation, key: Key, content: bytes) -> str:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import json
 from typing import Any
 
 import msgspec
 
 from pysedna.api.lifelong_learning import KnowledgeBase, KnownClasses, KnownModel, KnownModels, UnseenSamples
+from pysedna.edge.model_metrics import is_number
+
+MAX_LENGTH = 64 << 10  # characters of JSON
 
 
 class _Reported(msgspec.Struct):
@@ -19,7 +23,7 @@ class _Reported(msgspec.Struct):
 
 
 def knowledge_base(models: Any) -> dict[str, Any] | None:
-    """Return the knowledge base for the status of a job; None if the models do not describe one.
+    """Return the knowledge base for the status of a job; None if the models describe none, or too large a one.
 
     The status has one number per task model: its first metric in alphabetical order.
     """
@@ -35,7 +39,7 @@ def knowledge_base(models: Any) -> dict[str, Any] | None:
         )
         for one in reported
         for name, metrics in sorted(one.current_metric.items())
-        if metrics
+        if metrics and is_number(metrics[min(metrics)])
     ]
     if not known:
         return None
@@ -49,4 +53,6 @@ def knowledge_base(models: Any) -> dict[str, Any] | None:
         classes=KnownClasses(number=len(classes), classes=classes),
         samples=samples,
     )
-    return dict(msgspec.to_builtins(found))
+    fields = dict(msgspec.to_builtins(found))
+    text = json.dumps(fields, ensure_ascii=False)
+    return fields if len(text) <= MAX_LENGTH and text.isprintable() else None

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from informers import Object
+from pysedna.edge.model_metrics import edge_metrics, edge_trigger
 from pysedna.edge.objects import CREDENTIAL, EdgeObject, Key, Memory, content_of, digest, to_json
 from pysedna.edge.stages import (
     AT_WORK,
@@ -24,6 +25,7 @@ from pysedna.edge.stages import (
     WAITING,
     Condition,
     data_of,
+    models_of,
     newest,
     round_of,
     state,
@@ -65,7 +67,8 @@ def edge_learning_job(job: Object, credential: Mapping[str, str] | None = None, 
             _ROUNDS: str(rounds),
             _SAMPLES: str(samples),
         }
-        return content_of(job, spec, annotations, status={"conditions": [_complete(one) for one in shown]})
+        status = {"conditions": [_complete(_with_scores(condition, job)) for condition in shown]}
+        return content_of(job, spec, annotations, status=status)
 
     spec = _spec(job)
     rehearsal = None
@@ -115,9 +118,18 @@ def _spec(job: Object) -> dict[str, Any]:
     """The spec, with an index for the metric of the trigger. A metric is a list, and a list never exceeds a number."""
     spec: dict[str, Any] = copy.deepcopy(job.to_dict()["spec"])
     condition = (spec["deploySpec"].get("trigger") or {}).get("condition")
-    if condition is not None and "[" not in condition["metric"]:
-        condition["metric"] += "[0]"
+    if condition is not None:
+        condition["metric"] = edge_trigger(condition["metric"])
     return spec
+
+
+def _with_scores(condition: Condition, job: Object) -> Condition:
+    """The result of an evaluation with only the numbers to compare. Other conditions stay as they are."""
+    if job.kind != "IncrementalLearningJob" or state([condition]) != (EVAL, COMPLETED):
+        return condition
+    trigger = job["spec"]["deploySpec"]["trigger"]["condition"]["metric"]
+    models = [{**model, "metrics": edge_metrics(model, trigger)} for model in models_of(condition, "output")]
+    return {**condition, "data": to_json({"output": {"models": [model for model in models if model["metrics"]]}})}
 
 
 def _complete(condition: Condition) -> dict[str, Any]:

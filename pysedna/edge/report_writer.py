@@ -1,6 +1,6 @@
 """`ReportWriter`: writes the reports of local controllers into the status of their objects.
 
-Local controllers never repeat a report, so each is kept until it is written. Of several reports about an object with
+Local controllers never repeat a report, so each is kept until it is written. Of a node's reports about an object with
 the same phase and status, only the latest counts. Each object is retried on its own, so one that cannot be written
 delays no other.
 """
@@ -9,27 +9,28 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeAlias
 
 from informers import KindNotFoundError, NotFoundError, ObjectKey
 from informers.errors import ApiError, ConflictError
 from pysedna.api.common import API_VERSION
-from pysedna.controller import Context, Controller, Manager, TerminalError, rfc3339
+from pysedna.controller import BoundClient, Context, Controller, Manager, TerminalError, rfc3339
 from pysedna.edge.frames import Report
 from pysedna.edge.objects import Key
-from pysedna.edge.reports import REPORTED, status_change
+from pysedna.edge.reports import REPORTED, apply_report, federated_metrics
 from workqueue import ItemExponentialFailureRateLimiter
 
 LIMIT = 10_000
-MOST = 30  # reports about one object; there are fewer combinations of phase and status
+MOST = 30  # reports of one node about one object; there are fewer combinations of phase and status
 MAX_BYTES = 32 << 20  # of all waiting reports
 WORKERS = 2
 
 
-_Reports: TypeAlias = dict[tuple[str, str], Report]
-"""The reports about one object by phase and status, the oldest first."""
+_Reports: TypeAlias = dict[tuple[str | None, str, str], Report]
+"""The reports about one object by node, phase and status, the oldest first."""
 
 
 class ReportWriter:
@@ -47,14 +48,14 @@ class ReportWriter:
         controller = self._controllers.get(report.key.kind)
         if controller is None:
             return True
-        subject = (str(report.content.get("phase")), str(report.content.get("status")))
+        subject = (report.node, str(report.content.get("phase")), str(report.content.get("status")))
         with self._lock:
             if report.key not in self._waiting and len(self._waiting) >= self._limit:
                 return False
             if self._bytes + report.size > MAX_BYTES:
                 return False
             reports = self._waiting.setdefault(report.key, {})
-            if subject not in reports and len(reports) >= MOST:
+            if subject not in reports and sum(node == report.node for node, _, _ in reports) >= MOST:
                 return False
             if replaced := reports.pop(subject, None):
                 self._bytes -= replaced.size
@@ -85,13 +86,16 @@ class ReportWriter:
         resource = context.client.resource(API_VERSION, kind)
         try:
             live = resource.get(name)
-            status, now = live.to_dict().get("status") or {}, rfc3339(self._now())
+            obj, now = live.to_dict(), rfc3339(self._now())
+            status, related = obj.get("status") or {}, _LiveObjects(context.client, name.namespace)
             fields: dict[str, Any] = {}
             for report in reports.values():
-                fields |= status_change(kind, {**status, **fields}, report.content, now) or {}
+                fields |= apply_report({**obj, "status": {**status, **fields}}, report, related, now) or {}
             if fields:
                 version = {"resourceVersion": live.resource_version}
                 resource.patch(name, {"metadata": version, "status": fields}, subresource="status")
+            if kind == "FederatedLearningJob":
+                _write_model_metrics(context.client, obj, reports, now)
         except NotFoundError:
             pass
         except ApiError as error:
@@ -111,3 +115,32 @@ class ReportWriter:
                     del reports[subject]
             if not reports:
                 del self._waiting[key]
+
+
+def _write_model_metrics(client: BoundClient, job: Mapping[str, Any], reports: _Reports, now: str) -> None:
+    """Write the newest metrics into the Model of a federated job, which may be complete by now."""
+    for report in reversed(reports.values()):
+        if metrics := federated_metrics(report.content):
+            key = ObjectKey(report.key.namespace, job["spec"]["aggregationWorker"]["model"]["name"])
+            patch = {"status": {"metrics": metrics, "updateTime": now}}
+            client.resource(API_VERSION, "Model").patch(key, patch, subresource="status")
+            return
+
+
+@dataclass(frozen=True, slots=True)
+class _LiveObjects:
+    """Implements `Related` without caches: a report that was dropped because of a stale cache would be lost."""
+
+    client: BoundClient
+    namespace: str
+
+    def spec(self, kind: str, name: str) -> Mapping[str, Any]:
+        try:
+            return dict(self.client.resource(API_VERSION, kind).get(ObjectKey(self.namespace, name))["spec"])
+        except NotFoundError:
+            return {}
+
+    def nodes(self, labels: Mapping[str, str]) -> Iterable[str]:
+        selector = ",".join(f"{key}={value}" for key, value in labels.items())
+        pods = self.client.resource("v1", "Pod").iterate(namespace=self.namespace, label_selector=selector)
+        return [node for pod in pods if (node := pod["spec"].get("nodeName"))]

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
 
+from pysedna.edge.errors import BadReport
+from pysedna.edge.frames import Report
 from pysedna.edge.knowledge import knowledge_base
-from pysedna.edge.stages import reported
+from pysedna.edge.model_metrics import status_metrics
+from pysedna.edge.screening import Related, has_turn, screen
+from pysedna.edge.stages import FAILED, put, reported, state
 
 Status: TypeAlias = Mapping[str, Any]
 Fields: TypeAlias = dict[str, Any]
@@ -16,24 +19,52 @@ _ROUND = ("Training", "DoTraining")
 """The type and reason of the condition that says which round a federated job is in."""
 
 
+def apply_report(obj: Mapping[str, Any], report: Report, related: Related, now: str) -> Fields | None:
+    """Return the fields of an object's status that an untrusted report changes, or None if it does not count.
+
+    If the node whose turn it is sends a bad report, the stage fails and says why: the node will send no other.
+
+    :param now: the time as RFC 3339.
+    """
+    kind, status = obj["kind"], obj.get("status") or {}
+    if kind == "Dataset" and report.node != obj["spec"]["nodeName"]:
+        return None
+    fields = status_change(kind, status, report.content, now)
+    if fields is None or REPORTED[kind] is not _stage:
+        return fields
+    if not has_turn(report.node, obj, related):
+        return None
+    try:
+        fields = _stage(status, screen(report.content, obj, related), now)
+    except BadReport as error:
+        stage, _ = state(status["conditions"])
+        message = f"refused a report from {f'node {report.node}' if report.node else 'a worker'}: {error}"
+        return {"conditions": put(status["conditions"], stage, FAILED, now, reason="BadReport", message=message)}
+    if fields and kind == "LifelongLearningJob" and (known := knowledge_base(_models(report.content))):
+        fields["knowledgeBase"] = known
+    return fields
+
+
+def federated_metrics(content: Mapping[str, Any]) -> list[dict[str, str]]:
+    """Return the metrics for the Model of a federated job: as in Sedna, those of the first model in the report."""
+    first = next(iter(_models(content)), None)
+    return status_metrics(first.get("metrics")) if isinstance(first, dict) else []
+
+
 def status_change(kind: str, status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    """Return the fields of the status that a report changes, or None if it says nothing new. `now`: as RFC 3339."""
+    """Return the fields of the status that a trusted report changes, or None if it says nothing new."""
     return REPORTED[kind](status, content, now)
 
 
 def _samples(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
     samples = content.get("numberOfSamples")
-    if type(samples) is not int or samples < 0 or samples == status.get("numberOfSamples"):
+    if type(samples) is not int or not 0 <= samples < 2**63 or samples == status.get("numberOfSamples"):
         return None
     return {"numberOfSamples": samples, "updateTime": now}
 
 
 def _metrics(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    metrics = [
-        {"key": key, "value": value if isinstance(value, str) else json.dumps(value)}
-        for key, value in sorted(_of_workers(content).items())
-        if key and key not in ("startTime", "updateTime")
-    ]
+    metrics = [item for item in status_metrics(_of_workers(content)) if item["key"] not in ("startTime", "updateTime")]
     return {"metrics": metrics} if metrics and metrics != status.get("metrics") else None
 
 
@@ -42,7 +73,7 @@ def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | Non
     number = _of_workers(content).get("currentRound")
     conditions = list(status.get("conditions") or ())
     finished = any(one.get("type") in ("Complete", "Failed") and one.get("status") == "True" for one in conditions)
-    if type(number) is not int or number <= 0 or finished:
+    if type(number) is not int or not 0 < number < 2**31 or finished:
         return None
     earlier = [one for one in conditions if (one.get("type"), one.get("reason")) == _ROUND]
     if earlier and str(earlier[-1].get("message", "")).startswith(f"Round {number} "):
@@ -58,12 +89,10 @@ def _stage(status: Status, content: Mapping[str, Any], now: str) -> Fields | Non
     return None if conditions is None else {"conditions": conditions}
 
 
-def _learned(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    """The stage, and what the job has learned in it."""
-    fields = _stage(status, content, now)
+def _models(content: Mapping[str, Any]) -> list[Any]:
     output = content.get("output")
-    known = knowledge_base(output.get("models")) if fields and isinstance(output, dict) else None
-    return fields if fields is None or known is None else {**fields, "knowledgeBase": known}
+    models = output.get("models") if isinstance(output, dict) else None
+    return models if isinstance(models, list) else []
 
 
 def _of_workers(content: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -78,6 +107,6 @@ REPORTED: Mapping[str, Callable[[Status, Mapping[str, Any], str], Fields | None]
     "JointInferenceService": _metrics,
     "FederatedLearningJob": _round,
     "IncrementalLearningJob": _stage,
-    "LifelongLearningJob": _learned,
+    "LifelongLearningJob": _stage,
 }
 """The kinds whose status has what local controllers report."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,7 +14,7 @@ from pysedna.api import crds
 from pysedna.controller import Manager
 from pysedna.edge import Key, Report
 from pysedna.edge.report_writer import ReportWriter
-from pysedna.edge.reports import status_change
+from pysedna.edge.reports import apply_report, status_change
 from pysedna.edge.stages import put
 
 NOW = "2026-01-02T03:04:05Z"
@@ -73,6 +74,11 @@ def test_a_report_changes_the_status_if_it_says_something_new(
     assert status_change(kind, status, content, NOW) == change
 
 
+def lifelong_change(status: Any, content: Any) -> dict[str, Any]:
+    job = {"kind": "LifelongLearningJob", "spec": {"outputDir": "/out"}, "status": status}
+    return apply_report(job, Report(Key("lifelonglearningjob", "default", "a"), content), Mock(), NOW) or {}
+
+
 def test_a_lifelong_learning_job_shows_what_it_has_learned() -> None:
     running = {"conditions": put([], "Train", "Running", NOW)}
     model: dict[str, Any] = {
@@ -83,9 +89,9 @@ def test_a_lifelong_learning_job_shows_what_it_has_learned() -> None:
     report = {
         "phase": "train",
         "status": "completed",
-        "output": {"models": [{**model, **numbers, "url": "/index.pkl"}]},
+        "output": {"models": [{**model, **numbers, "url": "/out/index.pkl"}]},
     }
-    change = status_change("LifelongLearningJob", running, report, NOW) or {}
+    change = lifelong_change(running, report)
     known = {"modelID": "day", "averagePrecision": 0.9, "numberOfTrainSamples": 7}
     assert change["knowledgeBase"] == {
         "AIModels": {"numberOfAIModels": 1, "listOfAIModels": [known]},
@@ -94,12 +100,23 @@ def test_a_lifelong_learning_job_shows_what_it_has_learned() -> None:
     }
 
 
-@pytest.mark.parametrize("metric", [None, 0.9, {}, {"day": "good"}, {"day": {"recall": "good"}}])
+@pytest.mark.parametrize(
+    "metric",
+    [
+        None,
+        0.9,
+        {},
+        {"day": "good"},
+        {"day": {"recall": "good"}},
+        {"day": {"recall": float("nan")}},
+        {"x" * 99_999: {"recall": 1}},
+    ],
+)
 def test_a_result_counts_even_if_it_does_not_say_what_was_learned(metric: Any) -> None:
     running = {"conditions": put([], "Train", "Running", NOW)}
-    models = [{"url": "/index.pkl", "current_metric": metric}]
+    models = [{"url": "/out/index.pkl", "current_metric": metric}]
     report = {"phase": "train", "status": "completed", "output": {"models": models}}
-    assert (status_change("LifelongLearningJob", running, report, NOW) or {}).keys() == {"conditions"}
+    assert (lifelong_change(running, report)).keys() == {"conditions"}
 
 
 def test_reports_are_not_accepted_when_too_many_objects_wait_for_theirs() -> None:
@@ -114,7 +131,7 @@ def test_a_result_is_written_although_other_reports_about_the_job_follow() -> No
     manager = Manager(client, name="m", http=None)
     reports = ReportWriter(manager)
     jobs, name = client.resource("sedna.io/v1alpha1", "LifelongLearningJob"), ObjectKey("default", "a")
-    jobs.create({"metadata": {"name": "a", "namespace": "default"}})
+    jobs.create({"metadata": {"name": "a", "namespace": "default"}, "spec": {"outputDir": "/out"}})
     jobs.patch(name, {"status": {"conditions": put([], "Train", "Running", NOW)}}, subresource="status")
     for phase, status in (("train", "completed"), ("inference", "running")):
         reports.accept(Report(Key("lifelonglearningjob", *name), {"phase": phase, "status": status}))

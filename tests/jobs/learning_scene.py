@@ -5,6 +5,7 @@ Time is that of the manager's clock. Everything happens in steps, so a test can 
 
 from __future__ import annotations
 
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
 
@@ -12,7 +13,7 @@ from informers.objects.timestamps import rfc3339
 from pysedna.edge import Claims, Key, Report
 from pysedna.edge.frames import encode
 from pysedna.edge.node import Save, Send
-from pysedna.edge.reports import status_change
+from pysedna.edge.reports import apply_report
 from pysedna.edge.stages import data_of, newest, state
 from pysedna.jobs import incremental_learning, lifelong_learning
 from pysedna.jobs.learning import edge_controller
@@ -164,9 +165,17 @@ class Scene:
         kind = next(kind for kind in ("Dataset", self.kind[1]) if kind.lower() == report.key.kind)
         found = self.cluster.find((self.kind[0], kind), report.key.name)
         if found is not None:
-            change = status_change(kind, found.get("status") or {}, report.content, rfc3339(1e9 + self.now))
+            related = SimpleNamespace(spec=self._spec_of, nodes=self._nodes_of)
+            change = apply_report(found, replace(report, node=node), related, rfc3339(1e9 + self.now))
             if change is not None:
                 self.cluster.patch((self.kind[0], kind), report.key.name, {"status": change}, subresource="status")
+
+    def _spec_of(self, kind: str, name: str) -> Any:
+        return (self.cluster.find((self.kind[0], kind), name) or {}).get("spec", {})
+
+    def _nodes_of(self, labels: Any) -> list[str]:
+        pods = [pod for pod in self.pods().values() if labels.items() <= pod["metadata"]["labels"].items()]
+        return [pod["spec"].get("nodeName") for pod in pods]
 
     def _work(self) -> bool:
         """Workers for training and evaluation work, report their result, and end."""

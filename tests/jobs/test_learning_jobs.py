@@ -349,10 +349,9 @@ def test_the_secret_of_the_job_is_for_its_output_only(make: Any, url: str, secre
 @pytest.mark.parametrize(
     ("metrics", "said"),
     [
-        ({}, "reported the metrics: none"),
-        ({"recall": [0.9]}, "reported the metrics: recall"),
-        ({"precision": 0.9}, "as lists of the same length"),
-        ({"precision": [0.9, 0.8]}, "as lists of the same length"),
+        ({}, "for the new model: {}"),
+        ({"recall": [0.9]}, "for the new model: {'recall'"),
+        ({"precision": "good"}, "needs a number or a list of numbers"),
     ],
 )
 def test_results_that_a_local_controller_cannot_compare_fail(learning_scene: Any, metrics: Any, said: str) -> None:

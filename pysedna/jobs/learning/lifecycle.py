@@ -6,8 +6,7 @@ two trainers, and the logs of the last one are kept until the next one starts. `
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -17,6 +16,7 @@ from informers import Object, ObjectKey
 from informers.objects.timestamps import unix_time
 from pysedna.api import Dataset, IncrementalLearningJobSpec, Model
 from pysedna.edge import stages
+from pysedna.edge.model_metrics import status_metrics
 from pysedna.edge.stages import Condition, models_of, newest, state
 from pysedna.jobs.children import labels
 from pysedna.jobs.children.job import Job
@@ -116,7 +116,8 @@ class LearnsInRounds:
         said = (last.get("reason", ""), last.get("message", ""))
         is_trouble = problem is not None or last.get("type") == stages.FAILED
         is_news = is_trouble and said != (before.get("reason", ""), before.get("message", ""))
-        return StatusChange(fields, conditions, [Note("Warning", *said)] if is_news else [])
+        notes = [Note("Warning", *said)] if is_news else []
+        return StatusChange(fields, conditions, [*notes, *_overwrite_warning(job, found)])
 
     def refused(self, conditions: Sequence[Condition], problem: Problem, now: str) -> Said:
         """The conditions of a job whose spec cannot be read."""
@@ -221,16 +222,38 @@ def _update_model(job: Job[Any], found: Found) -> list[Action]:
         return []
     time, updated = deployed.get("lastTransitionTime"), model.status.update_time if model.status is not None else None
     before = max(unix_time(one, 0.0) for one in (updated, model.metadata.creation_timestamp))
-    new = next(iter(models_of(deployed, "input")), {})
-    if unix_time(time, 0.0) <= before or not isinstance(new.get("metrics"), Mapping):
+    # The report of a deployment has the metrics of the training, so take those of the evaluation before it.
+    evaluation = newest(job.conditions[: job.conditions.index(deployed)], stages.EVAL, stages.COMPLETED)
+    metrics = status_metrics(next(iter(models_of(evaluation, "output")), {}).get("metrics"))
+    if unix_time(time, 0.0) <= before or not metrics:
         return []
-    metrics = [{"key": name, "value": json.dumps(value)} for name, value in sorted(new["metrics"].items()) if name]
     patch = {
         "metadata": {"resourceVersion": model.metadata.resource_version},
         "status": {"updateTime": time, "metrics": metrics},
     }
     key = ObjectKey(job.namespace, model.metadata.name)
     return [Patch(MODEL, key, patch, f"{job.kind} {job.name} has deployed a new version", subresource="status")]
+
+
+def _overwrite_warning(job: Job[Any], found: Found) -> list[Note]:
+    """Warns of a deployment that copies a model between paths of a node, which does not truncate the target.
+
+    The index of a lifelong job is safe: it is a pickle, which marks its own end.
+    """
+    spec = job.spec
+    if not isinstance(spec, IncrementalLearningJobSpec) or state(job.conditions) != (stages.DEPLOY, stages.READY):
+        return []
+    models = [found.models.get(ref.name) for ref in (spec.deploy_spec.model, spec.eval_spec.initial_eval_model) if ref]
+    files = [model.spec.url for model in models if isinstance(model, Model) and model.spec.url.startswith("/")]
+    if spec.deploy_spec.model.hot_update_enabled:
+        files.append("the file for hot updates")
+    if not files or not spec.output_dir.startswith("/"):
+        return []
+    message = (
+        f"the local controller overwrites {' and '.join(files)} without truncating, so a smaller model keeps the end "
+        "of the old one; if the size of the model can shrink, use an s3 URL as outputDir"
+    )
+    return [Note("Warning", "ModelNotTruncated", message)]
 
 
 def _trouble(job: Job[Any], workloads: Sequence[Workload], observed: Observed) -> Problem | None:

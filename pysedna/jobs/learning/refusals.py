@@ -9,6 +9,7 @@ from typing import Any, TypeAlias
 from informers.redaction import redact_url
 from pysedna.api import IncrementalLearningJobSpec, LifelongLearningJobSpec
 from pysedna.edge import stages
+from pysedna.edge.model_metrics import score
 from pysedna.edge.stages import models_of, state
 from pysedna.jobs.children.job import Job
 from pysedna.jobs.children.problems import DATASET_INVALID, INVALID_SPEC, Problem
@@ -16,8 +17,6 @@ from pysedna.jobs.children.references import Found, missing, storage_of
 from pysedna.jobs.children.worker import Input, Worker
 
 LearningSpec: TypeAlias = IncrementalLearningJobSpec | LifelongLearningJobSpec
-
-_METRIC = re.compile(r"(.+?)(_delta)?(\[(\d+)\])?")
 
 
 def check(job: Job[Any]) -> Problem | None:
@@ -69,25 +68,16 @@ def unfit(job: Job[Any], found: Found) -> str:
 
 
 def _unfit_metrics(models: Sequence[Mapping[str, Any]], trigger: str) -> str:
-    """The local controller compares the metrics of the new model with those of the deployed one, number by number."""
+    """The local controller compares the score of the new model with that of the deployed one."""
     if len(models) != 2:
         return f"the eval worker must report the new and the deployed model, but reported {len(models)} models"
-    sizes = [_sizes(one.get("metrics")) for one in models]
-    if sizes[0] != sizes[1] or None in sizes[0].values():
-        return "the eval worker must report the same metrics for both models, as lists of the same length"
-    metric = _METRIC.fullmatch(trigger)
-    name, index = (metric[1], int(metric[4] or 0)) if metric else (trigger, 0)
-    if (sizes[0].get(name) or 0) <= index:
-        reported = ", ".join(sorted(sizes[0])) or "none"
-        return f"deploySpec.trigger.condition.metric is {trigger}, but the eval worker reported the metrics: {reported}"
+    for role, model in zip(("new", "deployed"), models, strict=True):
+        if score(model, trigger) is None:
+            return (
+                f"deploySpec.trigger.condition.metric is {trigger}, which needs a number or a list of numbers, "
+                f"but the eval worker reported for the {role} model: {model.get('metrics')!r:.300}"
+            )
     return ""
-
-
-def _sizes(metrics: Any) -> dict[str, int | None]:
-    """The length of each metric; None if it is not a list."""
-    if not isinstance(metrics, dict):
-        return {}
-    return {name: len(value) if isinstance(value, list) else None for name, value in metrics.items()}
 
 
 def _invalid(field: str, said: str) -> Problem:
