@@ -65,7 +65,7 @@ rules:
   # Children.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete] # patch: only to adopt the pods of Sedna's Global Manager
   - apiGroups: [""]
     resources: [services]
     verbs: [get, list, watch, create, patch]

@@ -55,6 +55,7 @@ class Cluster:
 
     def __init__(self, *kinds: Kind) -> None:
         self.jobs = [*JOBS, *kinds]
+        self._revisions: dict[str, tuple[Any, int]] = {}  # template and its first generation, by Deployment
         self.time = 1.0e9  # Unix time of the API server
         self.api = FakeClient(kinds=[*DEFINITIONS, *kinds], now=lambda: self.time, clock=ImpatientClock())
 
@@ -145,7 +146,9 @@ class Cluster:
         metadata, template = deployment["metadata"], deployment["spec"]["template"]
         if "deletionTimestamp" in metadata:
             return False
-        name = f"{metadata['name']}-{metadata['generation']}"
+        if self._revisions.get(metadata["uid"], (None, 0))[0] != template:
+            self._revisions[metadata["uid"]] = template, metadata["generation"]
+        name = f"{metadata['name']}-{self._revisions[metadata['uid']][1]}"
         old = [pod for pod in self._dependents(metadata["uid"]) if pod != name]
         for pod in old:
             self.delete(POD, pod, grace=0)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from informers import Client, Object, ObjectKey
+from pysedna.controller import owner_reference
 from pysedna.edge.stages import put
 
 SEDNA = "sedna.io/v1alpha1"
@@ -50,6 +51,7 @@ def play(client: Client, namespace: str, wait: float) -> None:
     for kind, spec in SERVICES.items():
         client.resource(SEDNA, kind).wait_until(create(kind, kind.lower(), spec), runs, wait)
     learn(client, create)
+    adopt(client, create, wait)
     for kind, key in jobs:
         client.resource(SEDNA, kind).wait_until(key, lambda job: job is None, wait)
     search = ObjectKey(namespace, "objectsearchservice")
@@ -60,6 +62,22 @@ def play(client: Client, namespace: str, wait: float) -> None:
         client.resource(SEDNA, kind).delete(ObjectKey(namespace, kind.lower()))
     for kind in ("Model", "Dataset"):
         client.resource(SEDNA, kind).delete(ObjectKey(namespace, "small"))
+
+
+def adopt(client: Client, create: Callable[[str, str, dict[str, Any]], ObjectKey], wait: float) -> None:
+    """Give a job that waits for its Model a pod like those of Sedna's Global Manager."""
+    jobs, pods = client.resource(SEDNA, "VideoAnalyticsJob"), client.resource("v1", "Pod")
+    job = jobs.get(create("VideoAnalyticsJob", "old", {**ENDLESS, "model": {"name": "missing"}}))
+    labels = {"name": job.name, "uid": job.uid, "worker-type": "videoanalytics"}
+    metadata = {
+        "generateName": "old-videoanalytics-",
+        "namespace": job.namespace,
+        "labels": {f"videoanalyticsjob.sedna.io/{name}": value for name, value in labels.items()},
+        "ownerReferences": [owner_reference(job)],
+    }
+    key = pods.create({"metadata": metadata, **ENDLESS["template"]}).key
+    pods.wait_until(key, lambda pod: pod is not None and "sedna.io/adopted-spec-hash" in pod.annotations, wait)
+    jobs.delete(job.key)
 
 
 def learn(client: Client, create: Callable[[str, str, dict[str, Any]], ObjectKey]) -> None:

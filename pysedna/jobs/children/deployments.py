@@ -58,6 +58,16 @@ def updated(live: Object, desired: Mapping[str, Any]) -> dict[str, Any]:
     return result
 
 
+def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dict[str, Any]:
+    """A Deployment of Sedna's manager with its hash in an annotation. A label in the template would restart it."""
+    result: dict[str, Any] = live.to_dict()
+    added = {labels.GENERATION: str(job.generation), labels.ADOPTED: spec_hash}
+    result["metadata"]["annotations"] = {**live.annotations, **added}
+    if recreate:
+        result["spec"]["strategy"] = {"type": "Recreate"}
+    return result
+
+
 def scaled(live: Object, desired: Mapping[str, Any]) -> dict[str, Any] | None:
     """The live Deployment with the desired number of replicas; None if it has that, or none is desired."""
     wanted = desired["spec"].get("replicas")
@@ -84,12 +94,12 @@ def _as_new_revision(template: Mapping[str, Any], live: Object) -> dict[str, Any
 
 
 def template_hash(live: Object, kind: str) -> str:
-    """The spec hash in the labels of the Deployment's template; empty if there is none.
+    """The spec hash in the labels of the Deployment's template, or else the adopted one; empty if there is none.
 
     A rollback by hand restores the earlier template with its hash.
     """
     metadata = ((live.get("spec") or {}).get("template") or {}).get("metadata") or {}
-    return str((metadata.get("labels") or {}).get(labels.hash_label(kind)) or "")
+    return str((metadata.get("labels") or {}).get(labels.hash_label(kind)) or live.annotations.get(labels.ADOPTED, ""))
 
 
 def replicas(live: Object) -> int:

@@ -19,6 +19,7 @@ from pysedna.jobs.children.job import Job
 
 GENERATION = f"{GROUP}/job-generation"
 ROLL = f"{GROUP}/roll"
+ADOPTED = f"{GROUP}/adopted-spec-hash"
 APP = "app.sedna.io"
 
 

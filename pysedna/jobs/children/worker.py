@@ -46,6 +46,7 @@ class Worker:
     - `host_network`: use the network of the node, whatever the template says
     - `independent`: its pod is not replaced when another worker of the job changes
     - `must_succeed`: the job is complete when all workers with this mark have succeeded
+    - `adoptable`: a pod that Sedna's Global Manager has started for this worker may keep running
     - `shape`: further parts of the spec that replace the worker when they change. The template and the inputs always
       do. The environment does not, so a new release of the manager restarts no worker
     """
@@ -62,5 +63,6 @@ class Worker:
     host_network: bool = False
     independent: bool = False
     must_succeed: bool = True
+    adoptable: bool = True
     shape: Any = None
     autoscaling: HorizontalPodAutoscaling | None = None

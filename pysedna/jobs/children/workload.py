@@ -43,6 +43,11 @@ class Workload:
     spec_hash: str
     worker: Worker
 
+    @property
+    def recreate(self) -> bool:
+        """Whether the old pod of a Deployment must stop before a new one starts."""
+        return self.worker.at_edge or self.worker.exclusive or needs_node_ports(self.template["spec"])
+
 
 def workload_name(job: Job[Any], worker: Worker, kind: Kind) -> str:
     """The name of the pod or Deployment that runs a worker. It never changes, so no worker can be created twice."""
@@ -144,5 +149,4 @@ def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, 
     )
     if is_pod:
         return bare_pod(job, workload.name, template)
-    recreate = worker.at_edge or worker.exclusive or needs_node_ports(template["spec"])
-    return deployment(job, worker, template, spec_hash=workload.spec_hash, recreate=recreate)
+    return deployment(job, worker, template, spec_hash=workload.spec_hash, recreate=workload.recreate)

@@ -57,16 +57,18 @@ def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, r
         if labels.spec_hash_of(pod, job.kind) == workloads[0].spec_hash:
             by_worker.setdefault(labels.worker_of(pod.labels, job.kind), []).append(pod)
             count += pod_state(pod) is PodState.FAILED
-            count += restarts(pod) if is_active(pod) else 0
+            # Sedna's manager has no limit, and by default its pods restart even after they have succeeded.
+            count += restarts(pod) if is_active(pod) and labels.ADOPTED not in pod.annotations else 0
     current, past = [], []
     for workload in workloads:
         worker = workload.worker
         tries = by_worker.get((worker.type, str(worker.index or 0)), [])
-        newest = max(tries, key=lambda pod: names.attempt_of(pod.name, workload.name), default=None)
-        attempt = 0 if newest is None else names.attempt_of(newest.name, workload.name)
+        first = names.pod_name(job.name, worker.type, worker.index or 0)
+        newest = max(tries, key=lambda pod: names.attempt_of(pod.name, first), default=None)
+        attempt = 0 if newest is None else names.attempt_of(newest.name, first)
         if newest is not None and pod_state(newest) is PodState.FAILED and count <= retries:
             attempt += 1
-        name = names.pod_name(job.name, worker.type, worker.index or 0, attempt)
+        name = names.pod_name(job.name, worker.type, worker.index or 0, attempt) if attempt else workload.name
         current.append(replace(workload, name=name))
         past += [pod for pod in tries if pod.name != name and pod_state(pod) is PodState.FAILED]
     earlier = {pod.name for pod in past}

@@ -23,6 +23,6 @@ def edge_nodes(job: Job[Any], workloads: Iterable[Workload], observed: Observed)
             continue
         for pod in observed.pods_of(workload, job):
             bound = (pod.get("spec") or {}).get("nodeName")
-            if bound and labels.spec_hash_of(pod, job.kind) == workload.spec_hash:
+            if bound and labels.spec_hash_of(pod, job.kind) in (workload.spec_hash, ""):  # "": adopted Deployment
                 nodes[bound] = None
     return list(nodes)

@@ -36,6 +36,7 @@ from pysedna.jobs.reconcile.indexes import label_index, owner_index
 from pysedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.jobs.reconcile.observed import Observed, any_newer
 from pysedna.jobs.reconcile.status import StatusChange, why, write_status
+from pysedna.jobs.reconcile.takeover import take_over
 from workqueue import Clock
 
 S = TypeVar("S", bound=Base)
@@ -108,8 +109,11 @@ class JobReconciler(Generic[S]):
         )
         invalid = self._kind.check(job) or check(job, workloads)
         now = self._now()
+        takeover = take_over(job, workloads, found, observed)
+        workloads, observed = takeover.workloads, takeover.observed
         plan = lifecycle.plan(job, workloads, found, observed, invalid, now=now)
-        due = failed.due(plan.actions)
+        actions = [*takeover.actions, *plan.actions]
+        due = failed.due(actions)
         outcome = Outcome()
         if due:
             if not self._is_current(job, context):
@@ -118,7 +122,7 @@ class JobReconciler(Generic[S]):
                 outcome.behind = True
             else:
                 outcome = carry_out(due, failed, client=context.client, recorder=self._recorder, job=job)
-        writes = [write_of(action) for action in plan.actions]
+        writes = [write_of(action) for action in actions]
         problem = combined([*([plan.problem] if plan.problem else []), *outcome.problems, *failed.problems(writes)])
         done = not outcome.behind and failed.retry_after(writes) is None
 

@@ -14,7 +14,7 @@ from typing import Any
 from informers import Object
 from pysedna.jobs.children import deployments, labels
 from pysedna.jobs.children.job import Job
-from pysedna.jobs.children.kinds import DEPLOYMENT
+from pysedna.jobs.children.kinds import DEPLOYMENT, POD
 from pysedna.jobs.children.pod_state import PodState, may_run, not_started, pod_state, pod_trouble, still_there
 from pysedna.jobs.children.problems import Problem, combined
 from pysedna.jobs.children.workload import Workload
@@ -60,6 +60,8 @@ def status(
 
 def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
     worker = workload.worker.type
+    if workload.kind == POD:  # adopted from Sedna's manager
+        return _state_of_pod(job, workload, observed.of(POD)[workload.name])
     found = observed.of(DEPLOYMENT).get(workload.name)
     if found is None:
         return _State(worker)
@@ -67,16 +69,23 @@ def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
     if found.deletion_timestamp is not None:
         return _State(worker, waits=_waits(found, pods))
     digest = deployments.template_hash(found, job.kind)
+    # The pods of an adopted Deployment have no hash.
     troubles = [
         trouble
         for pod in pods
-        if labels.spec_hash_of(pod, job.kind) == digest and (trouble := pod_trouble(pod)) is not None
+        if labels.spec_hash_of(pod, job.kind) in (digest, "") and (trouble := pod_trouble(pod)) is not None
     ]
     stuck = deployments.trouble(found)
     if stuck is not None:
         troubles.append(stuck)
     active = digest == workload.spec_hash and deployments.available(found)
     return _State(worker, active, _waits(found, pods), combined(troubles))
+
+
+def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
+    trouble, wait = pod_trouble(pod), not_started(pod)
+    runs = pod_state(pod) is PodState.RUNNING and labels.spec_hash_of(pod, job.kind) == workload.spec_hash
+    return _State(workload.worker.type, runs and trouble is None, [wait] if wait else [], trouble)
 
 
 def _waits(found: Object, pods: Sequence[Object]) -> list[str]:

@@ -1,0 +1,207 @@
+"""Jobs that Sedna's Global Manager has started go on with the same workers.
+
+The children and conditions here have the shape that sedna-gm gives them on a real API server.
+"""
+
+from __future__ import annotations
+
+import copy
+from typing import Any
+
+import pytest
+
+from informers import Object
+from informers.errors import ForbiddenError
+from pysedna.controller import owner_reference
+from pysedna.jobs.children.drift import drift
+from pysedna.jobs.children.references import Found
+from pysedna.jobs.children.worker import Worker
+from pysedna.jobs.kinds import JOB_KINDS
+from pysedna.jobs.reconcile.controller import add_job_controller
+from pysedna.testing import FakeRecorder
+
+SEDNA = "sedna.io/v1alpha1"
+FEDERATED, SEARCH = "FederatedLearningJob", "ObjectSearchService"
+KINDS = [FEDERATED, SEARCH, "ReidJob", "VideoAnalyticsJob", "JointInferenceService", "FeatureExtractionService"]
+
+
+class Upstream:
+    """Creates the children of the job "a" as Sedna's manager does."""
+
+    def __init__(self, cluster: Any, kind: str) -> None:
+        self.cluster, self.job = cluster, Object.from_dict(cluster.find((SEDNA, kind), "a"))
+        self.spec = self.job.to_dict()["spec"]
+        self._suffixes = (letter * 5 for letter in "zxwvtsrq")  # the names sort against the order of creation
+
+    def start(self) -> None:
+        spec = self.spec
+        match self.job.kind:
+            case "FederatedLearningJob":
+                common = {"PARTICIPANTS_COUNT": "2", "TRANSMITTER": "ws"}
+                self.pod("aggregation", spec["aggregationWorker"], **common)
+                for worker in spec["trainingWorkers"]:
+                    self.pod("train", worker, DATASET_NAME=worker["dataset"]["name"], MODEL_NAME="model", **common)
+            case "ObjectSearchService":
+                self.deployment("reidworker", spec["reidWorkers"])
+                self.deployment("userworker", spec["userWorker"])
+                for worker in spec["trackingWorkers"]:
+                    self.pod("trackingworker", worker)
+            case "JointInferenceService":
+                self.deployment("Cloud", spec["cloudWorker"])
+                self.deployment("Edge", spec["edgeWorker"], HEM_NAME="IBT")
+            case "FeatureExtractionService":
+                self.deployment("fe", spec)
+            case "ReidJob":
+                self.pod("reid", spec)
+            case "VideoAnalyticsJob":
+                self.pod("videoanalytics", spec, MODEL_NAME="model")
+
+    def pod(self, type: str, worker: Any, phase: str = "Running", **environment: str) -> str:
+        self.cluster.time += 1
+        name = f"a-{type}-{next(self._suffixes)}"
+        metadata = {**self._metadata(name, type), "generateName": f"a-{type}-"}
+        spec = self._pod_spec(worker, environment)
+        self.cluster.create({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+        self.cluster.set_phase(name, phase)
+        return name
+
+    def deployment(self, type: str, worker: Any, **environment: str) -> None:
+        metadata = self._metadata(f"a-deployment-{type.lower()}", type.lower())
+        metadata["labels"]["app.sedna.io"] = f"a-{type}-svc"
+        template = {"metadata": {"labels": metadata["labels"]}, "spec": self._pod_spec(worker, environment)}
+        spec = {"selector": {"matchLabels": metadata["labels"]}, "template": template}
+        self.cluster.create({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec})
+        self.cluster.run_deployments()
+
+    def _metadata(self, name: str, type: str) -> dict[str, Any]:
+        values = {"name": "a", "uid": self.job.uid, "worker-type": type}
+        labels = {f"{self.job.kind.lower()}.sedna.io/{key}": value for key, value in values.items()}
+        return {"name": name, "namespace": "ns", "labels": labels, "ownerReferences": [owner_reference(self.job)]}
+
+    def _pod_spec(self, worker: Any, environment: dict[str, str]) -> Any:
+        spec = copy.deepcopy(worker["template"]["spec"])
+        spec["containers"][0]["env"] += [{"name": name, "value": value} for name, value in environment.items()]
+        return spec
+
+
+class Switch:
+    """A job with the workers of Sedna's manager, and our manager, which has not run yet."""
+
+    def __init__(self, make: Any, world: Any, kind: str) -> None:
+        self.make, self.world, self.kind, self.cluster = make, world, kind, world.Cluster()
+        for manifest in (make.model("model"), make.model("little"), make.dataset("data-0"), make.dataset("data-1")):
+            self.cluster.create(manifest)
+        metadata = {"name": "a", "namespace": "ns"}
+        self.cluster.create({"apiVersion": SEDNA, "kind": kind, "metadata": metadata, "spec": self._spec("32")})
+        self.upstream = Upstream(self.cluster, kind)
+        self.upstream.start()
+        self.before = self.pods()
+        self.manager = world.HandManager(self.cluster, [self._setup], recorder=FakeRecorder())
+
+    def _setup(self, manager: Any, **options: Any) -> None:
+        add_job_controller(manager, JOB_KINDS[self.kind], **options)
+
+    def _spec(self, value: str) -> Any:
+        return self.make.spec_of(self.kind, workers=2 if self.kind in (FEDERATED, SEARCH) else 1, value=value)
+
+    def edit(self, value: str) -> None:
+        self.cluster.patch((SEDNA, self.kind), "a", {"spec": self._spec(value)})
+
+    def settle(self, *, kubelets: bool = True) -> None:
+        self.world.settle(self.cluster, self.manager, kubelets=kubelets)
+        assert not self.manager.errors
+
+    def pods(self) -> dict[str, str]:
+        return {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in self.cluster.all(self.world.POD)}
+
+    def status(self) -> Any:
+        return self.cluster.find((SEDNA, self.kind), "a")["status"]
+
+
+@pytest.fixture
+def switch(make: Any, world: Any, kind: str) -> Switch:
+    return Switch(make, world, kind)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_workers_keep_running_until_their_spec_changes(switch: Switch) -> None:
+    switch.edit("64")
+    switch.edit("32")  # only the workers of an edited job are compared with its spec
+    switch.settle()
+    switch.manager.restart()
+    switch.settle()
+    assert switch.pods() == switch.before
+    assert switch.status()["active"] == len(switch.before)
+    assert "reason" not in switch.status()
+    switch.edit("64")
+    switch.settle()
+    assert len(switch.pods()) == len(switch.before)
+    assert not switch.pods().items() & switch.before.items()
+
+
+@pytest.mark.parametrize("kind", [FEDERATED, SEARCH])
+def test_workers_of_an_earlier_spec_are_replaced(switch: Switch) -> None:
+    switch.edit("64")
+    switch.settle()
+    assert len(switch.pods()) == len(switch.before)
+    assert not switch.pods().items() & switch.before.items()
+
+
+@pytest.mark.parametrize(
+    ("kind", "old", "new"),
+    [(FEDERATED, "a-train-wwwww", "a-train-1"), (SEARCH, "a-trackingworker-xxxxx", "a-trackingworker-1-1")],
+)
+def test_a_deleted_worker_comes_back_alone_and_only_after_it_has_stopped(switch: Switch, old: str, new: str) -> None:
+    switch.settle()
+    switch.cluster.delete(switch.world.POD, old)
+    switch.settle(kubelets=False)
+    assert switch.pods() == switch.before
+    switch.settle()
+    assert switch.pods().keys() ^ switch.before.keys() == {old, new}
+
+
+@pytest.mark.parametrize("kind", [SEARCH])
+def test_of_duplicates_the_newest_is_kept(switch: Switch) -> None:
+    newest = switch.upstream.pod("trackingworker", switch.upstream.spec["trackingWorkers"][0])
+    switch.settle()
+    assert switch.pods().keys() ^ switch.before.keys() == {"a-trackingworker-zzzzz", newest}
+
+
+@pytest.mark.parametrize("kind", [FEDERATED, "ReidJob"])
+def test_workers_that_succeed_during_the_switch_complete_the_job(switch: Switch) -> None:
+    for name in switch.before:
+        switch.cluster.set_phase(name, "Succeeded")
+    switch.settle()
+    assert (switch.status()["phase"], switch.pods()) == ("Succeeded", switch.before)
+
+
+@pytest.mark.parametrize("kind", ["ReidJob"])
+def test_restarts_under_sedna_do_not_fail_the_job(switch: Switch) -> None:
+    status = {"containerStatuses": [{"name": "worker", "restartCount": 50}]}
+    switch.cluster.patch(switch.world.POD, "a-reid-zzzzz", {"status": status}, subresource="status")
+    switch.settle()
+    assert (switch.status()["phase"], switch.pods()) == ("Running", switch.before)
+
+
+@pytest.mark.parametrize("kind", [FEDERATED])
+def test_a_refused_adoption_is_reported_and_costs_no_worker(switch: Switch) -> None:
+    switch.manager.fault = lambda verb, kind, key: ForbiddenError("no") if (verb, kind[1]) == ("patch", "Pod") else None
+    switch.world.pass_time(switch.cluster, switch.manager, 5)
+    assert (switch.status()["reason"], switch.pods()) == ("WorkerRejected", switch.before)
+
+
+@pytest.mark.parametrize(
+    ("wanted", "live", "same"),
+    [
+        ({"resources": {"limits": {"cpu": "0.5"}}}, {"resources": {"limits": {"cpu": "500m"}}}, True),
+        ({"resources": {"limits": {"cpu": "0.5"}}}, {"resources": {"limits": {"cpu": "200m"}}}, False),
+        ({"env": [{"name": "a", "value": ""}]}, {"env": [{"name": "b"}, {"name": "a"}]}, True),
+        ({"env": [{"name": "a", "value": "1"}]}, {}, False),
+        ({"args": ["a", "b"]}, {"args": ["b", "a"]}, False),
+        ({}, {"args": ["a"]}, False),
+        ({}, {"imagePullPolicy": "IfNotPresent"}, True),
+    ],
+)
+def test_what_the_cluster_adds_or_normalizes_is_no_drift(wanted: Any, live: Any, same: bool) -> None:
+    worker = Worker("train", {"spec": {"containers": [{"name": "c", **wanted}]}}, {}, [])
+    assert (drift(worker, {"containers": [{"name": "c", **live}]}, Found({}, {}, {})) == 0) is same
