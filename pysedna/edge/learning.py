@@ -2,11 +2,15 @@
 
 A local controller reads the last condition and the results of earlier stages. It keeps track of new samples in memory
 only, so it gets the number of the round and of the samples used so far, and sometimes a rehearsal (see `EdgeObject`).
+
+From its second training on, it looks up a trained model in the format of the initial Model, and panics if there is
+none. It counts trainings itself, also while the manager is away. So it is always shown one, if only the initial model.
 """
 
 from __future__ import annotations
 
 import copy
+import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -24,7 +28,9 @@ from pysedna.edge.stages import (
     TRAIN,
     WAITING,
     Condition,
+    base_models,
     data_of,
+    model_reference,
     models_of,
     newest,
     round_of,
@@ -48,11 +54,13 @@ def hot_update_folder(job: Object) -> str:
     return f"{HOT_UPDATE_FOLDER}/{job.namespace}/{job.kind.lower()}/{job.name}"
 
 
-def edge_learning_job(job: Object, credential: Mapping[str, str] | None = None, *, decides: bool = True) -> EdgeObject:
+def edge_learning_job(
+    job: Object, credential: Mapping[str, str] | None = None, *, decides: bool = True, initial: EdgeObject | None = None
+) -> EdgeObject:
     """Return what a local controller needs of a job, which must have conditions.
 
     `decides`: it is the one on the node of the Dataset, which starts the stages. All others only relay what the workers
-    on their nodes report. `credential`: the annotations and data of the job's Secret.
+    on their nodes report. `credential`: the annotations and data of the job's Secret. `initial`: its initial Model.
     """
     conditions = job.to_dict()["status"]["conditions"]
     base = data_of(newest(conditions, TRAIN, WAITING))
@@ -71,15 +79,20 @@ def edge_learning_job(job: Object, credential: Mapping[str, str] | None = None, 
         return content_of(job, spec, annotations, status=status)
 
     spec = _spec(job)
+    fallback = [] if initial is None else [model_reference(json.loads(initial.content)["spec"])]
+    starting_point = _result(TRAIN, [*base_models(conditions), *fallback])
+    # A local controller does one hot update, and the next only after it has handled Train/Waiting, which takes the
+    # Dataset. So one that only relays gets the job anew for each round (kubeedge/sedna#381).
+    epoch = [] if decides else [str(base.get("round", 0))]
     rehearsal = None
     if decides and current == (EVAL, WAITING):
         patient = {**spec, "trainSpec": {**spec["trainSpec"], "trigger": _NEVER}}
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
-        rehearsal = content([waiting], patient, base.get("samples", 0))
+        rehearsal = content([starting_point, waiting], patient, base.get("samples", 0))
     return EdgeObject(
         Key.of(job),
-        content([_IDLE] if rests else _shown(conditions), spec, samples),
-        digest(job.uid, str(base.get("start", 0))),
+        content([_IDLE] if rests else _shown(conditions, starting_point), spec, samples),
+        digest(job.uid, str(base.get("start", 0)), *epoch),
         secret=credential is not None,
         needs=_NEEDS.get(current, Memory.UNKNOWN) if decides else Memory.UNKNOWN,
         rehearsal=rehearsal,
@@ -87,14 +100,22 @@ def edge_learning_job(job: Object, credential: Mapping[str, str] | None = None, 
     )
 
 
-def _shown(conditions: Sequence[Condition]) -> list[Condition]:
-    """The last condition, after the results that a local controller looks up."""
-    last = conditions[-1]
-    results = [newest(conditions, stage, COMPLETED) for stage in (TRAIN, EVAL)]
-    if state(conditions) == (DEPLOY, RUNNING):
-        results.append(newest(conditions, DEPLOY, READY))
-    shown = [one for one in results if one is not None and one is not last]
-    return [*sorted(shown, key=conditions.index), last]
+def _shown(conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:
+    """The last condition, after the results that a local controller looks up in its stage."""
+    stage, _ = state(conditions)
+    if stage == TRAIN:
+        return [starting_point, conditions[-1]]
+    trained, evaluated = (models_of(newest(conditions, done, COMPLETED), "output") for done in (TRAIN, EVAL))
+    results = [_result(TRAIN, [model_reference(model) for model in trained])]
+    if stage == DEPLOY:
+        results.append(
+            _result(EVAL, [{**model_reference(model), "metrics": model.get("metrics")} for model in evaluated])
+        )
+    return [*results, conditions[-1]]
+
+
+def _result(stage: str, models: Sequence[Mapping[str, Any]]) -> Condition:
+    return {"type": COMPLETED, "status": "True", "stage": stage, "data": to_json({"output": {"models": models}})}
 
 
 def _progress(conditions: Sequence[Condition], base: Mapping[str, Any]) -> tuple[int, int]:

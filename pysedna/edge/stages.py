@@ -26,6 +26,7 @@ WAITING, READY, STARTING, RUNNING, COMPLETED, FAILED = (
     "Failed",
 )
 AT_WORK = (STARTING, RUNNING)
+DEVICES = "device_soc_versions"
 
 _FITS = {READY: (WAITING,), COMPLETED: AT_WORK, FAILED: (WAITING, *AT_WORK)}
 """What can be reported, and the states in which it counts."""
@@ -95,6 +96,29 @@ def models_of(condition: Condition | None, side: str) -> list[dict[str, Any]]:
     part = data_of(condition).get(side)
     models = part.get("models") if isinstance(part, dict) else None
     return [one for one in models if isinstance(one, dict)] if isinstance(models, list) else []
+
+
+def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
+    """Return what the last complete round has trained, which the next training starts from; empty before the first.
+
+    Train/Completed holds the latest attempt, which may be unfit or belong to a round that has failed. So the result is
+    copied to Train/Waiting when its round ends. Sedna's manager keeps no such copy, but all old conditions.
+    """
+    kept = data_of(newest(conditions, TRAIN, WAITING)).get("models")
+    if isinstance(kept, list) and state(conditions) != (DEPLOY, COMPLETED):
+        return [model for model in kept if isinstance(model, dict)]
+    ends = [index for index, condition in enumerate(conditions) if state([condition]) == (DEPLOY, COMPLETED)]
+    models = models_of(newest(conditions[: max(ends, default=0)], TRAIN, COMPLETED), "output")
+    return [model_reference(model) for model in models]
+
+
+def model_reference(model: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the format, URL and devices of a model, without values of a type that a local controller cannot decode."""
+    reference = {name: model[name] for name in ("format", "url") if isinstance(model.get(name), str)}
+    devices = model.get(DEVICES)
+    if isinstance(devices, list) and all(isinstance(device, str) for device in devices):
+        reference[DEVICES] = devices
+    return reference
 
 
 def round_of(ready: Condition | None) -> int:

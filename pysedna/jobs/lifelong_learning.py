@@ -8,7 +8,7 @@ from __future__ import annotations
 from pysedna.api import LifelongLearningJobSpec
 from pysedna.controller import Controller, Manager
 from pysedna.edge import EdgeSink, stages
-from pysedna.edge.stages import models_of, newest
+from pysedna.edge.stages import base_models
 from pysedna.jobs.children.job import Job
 from pysedna.jobs.children.worker import Input, Worker
 from pysedna.jobs.learning.edge_controller import add_learning_controllers
@@ -38,7 +38,7 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
     spec = job.spec
     for_training, for_eval = (prepared(job, stage, options) for stage in (stages.TRAIN, stages.EVAL))
     knowledge = {"KB_SERVER": options.knowledge_base_server}
-    known = [str(model.get("url", "")) for model in models_of(newest(job.conditions, *_LEARNED), "output")][:1]
+    known = [str(model.get("url", "")) for model in base_models(job.conditions)][:1]
     made = [
         learning_worker(
             job,
@@ -72,9 +72,6 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
         template = spec.deploy_spec.template
         made.append(learning_worker(job, INFERENCE, template, inputs, options, shape={"deployed": deployed}))
     return made
-
-
-_LEARNED = (stages.TRAIN, stages.COMPLETED)
 
 
 def _output(job: Job[LifelongLearningJobSpec], given: Prepared) -> Input:

@@ -36,6 +36,8 @@ class LocalControllerState:
         self.samples = dict(samples or {})
         self._counted: dict[Key, int] = {}
         self._learning = LearningJobs()
+        self.hot_updates = self._learning.hot_updates
+        """The URLs of the models that it has handed to running inference workers."""
         self._last = float("-inf")
         self._last_about: dict[Key, float] = {}
         self._deleted: dict[Key, float] = {}
@@ -92,7 +94,7 @@ class LocalControllerState:
 
     def _insert(self, key: Key, content: Any) -> None:
         self._learning.insert(key, content)
-        self.objects[key] = _overlay(self.objects.get(key), content)
+        self.objects[key] = content if key.kind == "model" else _overlay(self.objects.get(key), content)
         self.database.add(key)
         self._deleted.pop(key, None)
 

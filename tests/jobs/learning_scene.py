@@ -5,6 +5,8 @@ Time is that of the manager's clock. Everything happens in steps, so a test can 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
@@ -27,7 +29,7 @@ LOOK, WORK = 10.0, 5.0  # seconds between two looks of a local controller, and f
 
 
 class Scene:
-    """`workers_report`: whether workers report a result before they end."""
+    """`workers_report`: whether workers report a result before they end. `trained`: overrides in a trainer's result."""
 
     def __init__(self, make: Any, world: Any, patch: Any, kind: str = "IncrementalLearningJob") -> None:
         self.make, self.world, self.kind = make, world, ("sedna.io/v1alpha1", kind)
@@ -40,6 +42,8 @@ class Scene:
         self.manager = world.HandManager(self.cluster, setups, recorder=self.recorder, sink=self.claims)
         for module in (controller, edge_controller):
             patch(module, "time", SimpleNamespace(time=lambda: 1e9 + self.manager.clock.now()))
+        self.trained: dict[str, Any] = {}
+        self._unsent: dict[str, list[Report]] = {}
         self._looked = 0.0
         self._working: dict[str, float] = {}
         self.connect()
@@ -86,6 +90,16 @@ class Scene:
         if restart:
             self.nodes[node].restart(self.now)
         self.claims.connected(node, self.now)
+
+    @contextmanager
+    def offline(self, node: str) -> Iterator[None]:
+        """The node works on without a connection, and sends its reports afterwards."""
+        self.claims.disconnected(node)
+        self._unsent[node] = []
+        yield
+        self.claims.connected(node, self.now)
+        for report in self._unsent.pop(node):
+            self._deliver(node, report)
 
     # What can be seen
 
@@ -160,6 +174,9 @@ class Scene:
 
     def _deliver(self, node: str, report: Report) -> None:
         """The manager writes a report into the status, if the object is on that node."""
+        if node in self._unsent:
+            self._unsent[node].append(report)
+            return
         if not self.claims.reported(node, report.key):
             return
         kind = next(kind for kind in ("Dataset", self.kind[1]) if kind.lower() == report.key.kind)
@@ -197,7 +214,7 @@ class Scene:
         job, type, _ = name.rsplit("-", 2)
         if self.workers_report:
             variables = self.environment(name)
-            urls = [variables.get("MODEL_URL", "/home/data/output") + "/model.pb"]
+            urls = [(variables.get("MODEL_URL") or variables.get("OUTPUT_URL", "")) + "/model.pb"]
             if type == "eval":
                 urls = variables.get("MODEL_URLS", "").split(";")
             metrics = [self.metrics, {name: [0.5] for name in self.metrics}]
@@ -205,6 +222,8 @@ class Scene:
                 {"format": "pb", "url": url.removeprefix("/home/data"), "metrics": measured}
                 for url, measured in zip(urls, metrics, strict=False)
             ]
+            if type == "train":
+                models[0] |= self.trained
             content = {"phase": type, "status": "completed", "output": {"models": models}}
             self.report(pod["spec"]["nodeName"], job, **content)
         ended = {"terminated": {"exitCode": 0, "finishedAt": rfc3339(1e9 + self.now)}}

@@ -57,7 +57,7 @@ ENVIRONMENTS = {
         },
         "a-eval-0": {
             "WORKER_NAME": "eval-worker-a",
-            "MODEL_URLS": "/home/data/output/model.pb",
+            "MODEL_URLS": "/home/data/output/train/1/model.pb",
             "OUTPUT_URL": "/home/data/output",
             **KNOWLEDGE,
             **TEST_DATA,
@@ -376,7 +376,7 @@ def test_a_node_that_does_not_answer_fails_the_stage(learning_scene: Any) -> Non
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Eval/Waiting")
     scene.nodes["edge-0"].look = list
-    scene.until(lambda: scene.state() == "Eval/Failed", 100)
+    scene.until(lambda: scene.state() == "Eval/Failed", 120)
     assert scene.reason() == "NoAnswer"
 
 

@@ -12,7 +12,7 @@ from pysedna.jobs.children.pod_state import PodState
 from pysedna.jobs.learning.rounds import Facts, seconds_left, step
 
 BEGAN, NOW, LATER = "2026-01-02T03:04:00Z", "2026-01-02T03:04:05Z", "2026-01-02T03:05:05Z"
-BASE = {"dataset": "d", "basis": "b", "round": 1, "samples": 20, "start": 3, "failures": 0}
+BASE = {"dataset": "d", "basis": "b", "round": 1, "samples": 20, "start": 3, "failures": 0, "models": []}
 FACTS = {"dataset": "d", "basis": "b", "samples": 45}
 OUTPUT = {"input": {"outputDir": "/output/train/2"}}
 
@@ -57,15 +57,9 @@ def test_the_manager_takes_one_step(before: str, facts: dict[str, Any], after: s
     assert "/".join(state(found)) == after
 
 
-def test_a_worker_that_has_succeeded_gets_a_minute_to_report() -> None:
-    running, ended = conditions("Eval", "Running"), Facts(**FACTS, worker=PodState.SUCCEEDED)
-    assert seconds_left(running, ended, NOW) == 55
-    assert state(step(running, ended, LATER)) == ("Eval", "Failed")
-
-
 @pytest.mark.parametrize(("failures", "seconds"), [(0, 10), (2, 40), (50, 360)])
 def test_the_pause_after_a_failure_doubles(failures: int, seconds: int) -> None:
-    assert seconds_left(conditions("Train", "Failed", failures=failures), Facts(), BEGAN) == seconds
+    assert seconds_left(conditions("Train", "Failed", failures=failures), BEGAN) == seconds
 
 
 @pytest.mark.parametrize(

@@ -2,6 +2,9 @@
 
 The local controller on the node of the Dataset starts the stages. It gets the job with its Dataset and its Models. The
 local controllers on the nodes of other workers only relay reports.
+
+The time for an answer runs only while an answer could arrive: the node is connected and knows the job, and the manager
+is running and reaches the API server. After any interruption it starts again.
 """
 
 from __future__ import annotations
@@ -9,6 +12,7 @@ from __future__ import annotations
 import functools
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from informers import Object, ObjectKey
@@ -22,11 +26,12 @@ from pysedna.edge.stages import Condition, put, state
 from pysedna.jobs.children import names
 from pysedna.jobs.children.job import Job, read_job
 from pysedna.jobs.children.kinds import DATASET, MODEL, POD, SECRET, Kind
+from pysedna.jobs.children.pod_state import PodState, pod_state
 from pysedna.jobs.children.problems import Problem
 from pysedna.jobs.children.references import gather, references
 from pysedna.jobs.children.worker import Worker
 from pysedna.jobs.learning.lifecycle import NOT_SENT, explained, facts_of_round
-from pysedna.jobs.learning.refusals import check_references
+from pysedna.jobs.learning.refusals import check_references, unfit
 from pysedna.jobs.learning.rounds import is_based_on
 from pysedna.jobs.learning.workers import INFERENCE
 from pysedna.jobs.reconcile import indexes
@@ -38,6 +43,27 @@ from workqueue import Clock
 
 ANSWER_SECONDS = 90.0  # a local controller answers within 10 s, after a rehearsal within 35 s
 HOT_UPDATE_SECONDS = 600.0  # for an inference worker to load a new model, after it has noticed it
+RESULT_SECONDS = 60.0  # for the result of a worker that has succeeded
+CHECK_SECONDS = 15.0  # between two checks for an answer; a gap of twice as much means that the manager was away
+
+
+@dataclass(frozen=True, slots=True)
+class _Answer:
+    """What a node owes within `seconds`. `reason` and `omission` describe the failure if it does not come."""
+
+    node: str
+    seconds: float
+    reason: str = "NoAnswer"
+    omission: str = "has not answered"
+
+
+@dataclass(frozen=True, slots=True)
+class _Timer:
+    """Since when the manager has waited for an answer without interruption, and when it last checked."""
+
+    answer: _Answer
+    started: float
+    checked: float
 
 
 def add_learning_controllers(
@@ -89,9 +115,11 @@ class LearningClaims:
     ) -> None:
         self._kind, self._listers, self._recorder, self._sink = kind, listers, recorder, sink
         self._options, self._clock, self._now = options, clock, now
+        self._timers: dict[ObjectKey, _Timer] = {}
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """State which nodes have to know a job, unless its state is about to change."""
+        timer = self._timers.pop(key, None)  # it goes on only if this run gets to the end
         seen = look_up(self._listers[self._kind.resource], *key)
         job = read_job(seen, self._kind.spec) if seen is not None else None
         if seen is None or not isinstance(job, Job):
@@ -107,7 +135,7 @@ class LearningClaims:
             return None
         if state(job.conditions)[1] in (stages.READY, stages.COMPLETED):
             return None
-        if not is_based_on(job.conditions, facts_of_round(job, workers, found)):
+        if not is_based_on(job.conditions, facts_of_round(job, workers, found)) or unfit(job, found):
             return None
 
         def wanted() -> Mapping[str, Iterable[EdgeObject]]:
@@ -117,7 +145,8 @@ class LearningClaims:
         if obstacle is not None or job.conditions[-1].get("reason") == NOT_SENT:
             self._write(job, functools.partial(_with_obstacle, obstacle=obstacle), context)
             return None
-        return self._expect_answer(job, found.datasets[job.spec.dataset.name], context)
+        answer = self._due_answer(job, found.datasets[job.spec.dataset.name])
+        return None if answer is None else self._expect(job, answer, timer, context)
 
     def _find(self, job: Job[Any], of: Kind, name: str) -> Object | None:
         return look_up(self._listers[of], job.namespace, name)
@@ -138,7 +167,9 @@ class LearningClaims:
         credential = credential_of(job.object, client)
         relayed = edge_learning_job(job.object, credential, decides=False)
         wanted = {node: [*models, relayed] for node in self._nodes_of_workers(job)}
-        decided = edge_learning_job(job.object, credential)
+        name = job.spec.initial_model.name if isinstance(job.spec, IncrementalLearningJobSpec) else None
+        initial = next((model for model in models if model.key.name == name), None)
+        decided = edge_learning_job(job.object, credential, initial=initial)
         data = edge_dataset(dataset, credential_of(dataset, client))
         return {**wanted, dataset["spec"]["nodeName"]: [data, *models, decided]}
 
@@ -148,27 +179,49 @@ class LearningClaims:
         types = [stage.lower()] if type in stages.AT_WORK else []
         if isinstance(job.spec, IncrementalLearningJobSpec) and job.spec.deploy_spec.model.hot_update_enabled:
             types.append(INFERENCE)
-        pods = [self._find(job, POD, names.pod_name(job.name, type, 0)) for type in types]
-        ours = [pod for pod in pods if pod is not None and pod.controller is not None and pod.controller.uid == job.uid]
-        return [node for pod in ours if (node := (pod.get("spec") or {}).get("nodeName"))]
+        return [node for type in types if (node := _node_of(self._pod(job, type)))]
 
-    def _expect_answer(self, job: Job[Any], dataset: Any, context: Context) -> Result | None:
-        """Let the stage fail if the node of the Dataset has known the job for long enough and does not answer."""
-        limit = _limit(job)
-        if limit is None:
-            return None
-        since = self._sink.told_since(dataset.spec.node_name, Key.of(job.object))
-        left = limit if since is None else since + limit - self._clock.now()
+    def _pod(self, job: Job[Any], type: str) -> Object | None:
+        pod = self._find(job, POD, names.pod_name(job.name, type, 0))
+        return pod if pod is not None and pod.controller is not None and pod.controller.uid == job.uid else None
+
+    def _due_answer(self, job: Job[Any], dataset: Any) -> _Answer | None:
+        """The answer that the job waits for, if it has a time limit."""
+        stage, type = state(job.conditions)
+        if type == stages.WAITING and stage != stages.TRAIN:
+            return _Answer(dataset.spec.node_name, ANSWER_SECONDS)
+        if (stage, type) == (stages.DEPLOY, stages.RUNNING):
+            node = _node_of(self._pod(job, INFERENCE)) or dataset.spec.node_name
+            return _Answer(node, HOT_UPDATE_SECONDS + job.spec.deploy_spec.model.poll_period_seconds)
+        pod = self._pod(job, stage.lower()) if type in stages.AT_WORK else None
+        if pod is not None and pod_state(pod) is PodState.SUCCEEDED:
+            return _Answer(_node_of(pod), RESULT_SECONDS, "NoResult", f"has not reported the result of pod {pod.name}")
+        return None
+
+    def _expect(self, job: Job[Any], answer: _Answer, timer: _Timer | None, context: Context) -> Result | None:
+        """Let the stage fail if the answer is overdue."""
+        key, now = job.object.key, self._clock.now()
+        told = self._sink.told_since(answer.node, Key.of(job.object))
+        if told is None:
+            return Result(requeue_after=CHECK_SECONDS)
+        started = now
+        if timer is not None and timer.answer == answer:
+            # Raises while the API server is away: the answer may have arrived, and be waiting to be written.
+            context.client.resource(*self._kind.resource).get(key)
+            if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
+                started = max(timer.started, told)
+        left = started + answer.seconds - now
         if left > 0:
-            return Result(requeue_after=left)
-        current, now = state(job.conditions), rfc3339(self._now())
-        message = f"node {dataset.spec.node_name} is connected, but has not answered for {limit:g} seconds"
+            self._timers[key] = _Timer(answer, started, now)
+            return Result(requeue_after=min(left, CHECK_SECONDS))
+        stage, _ = state(job.conditions)
+        message = f"node {answer.node} is connected, but {answer.omission} for {answer.seconds:g} seconds"
 
         def fail(conditions: Sequence[Condition]) -> list[Condition]:
-            return put(conditions, current[0], stages.FAILED, now, reason="NoAnswer", message=message)
+            return put(conditions, stage, stages.FAILED, rfc3339(self._now()), reason=answer.reason, message=message)
 
-        self._recorder.event(job.object, "Warning", "NoAnswer", message)
         self._write(job, fail, context)
+        self._recorder.event(job.object, "Warning", answer.reason, message)
         return None
 
     def _write(
@@ -191,11 +244,6 @@ def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> 
     return explained(conditions, Problem(NOT_SENT, obstacle) if obstacle is not None else None)
 
 
-def _limit(job: Job[Any]) -> float | None:
-    """How long the node may take to answer; None if it need not."""
-    stage, type = state(job.conditions)
-    if type == stages.WAITING and stage != stages.TRAIN:
-        return ANSWER_SECONDS
-    if (stage, type) == (stages.DEPLOY, stages.RUNNING):
-        return HOT_UPDATE_SECONDS + float(job.spec.deploy_spec.model.poll_period_seconds)
-    return None
+def _node_of(pod: Object | None) -> str:
+    """The node that a pod is bound to; empty if there is none."""
+    return "" if pod is None else str((pod.get("spec") or {}).get("nodeName") or "")

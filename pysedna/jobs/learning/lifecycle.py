@@ -90,7 +90,7 @@ class LearnsInRounds:
         actions += deletions(failed, job, "it has failed")
         missing_pods = any(one.name not in pods for one in [*due, *soon])
         old = old_workers(observed.earlier) if missing_pods else []
-        left = seconds_left(job.conditions, _facts(job, workloads, found, observed), now)
+        left = seconds_left(job.conditions, now)
         again = min([wait for wait in (left, pause) if wait is not None and wait > 0], default=None)
         waits = combined([*problems.values(), *old, *names_taken(wanted, observed, job)])
         return Plan(actions, lacking or waits, again)
@@ -166,7 +166,6 @@ def _facts(
         facts_of_round(job, [one.worker for one in workloads], found),
         blocked=blocked,
         worker=None if pod is None else pod_state(pod),
-        ended=0.0 if pod is None else ended_at(pod) or 0.0,
         failure=failed,
         unfit=unfit(job, found),
         hot_update=model is not None and bool(model.hot_update_enabled),
@@ -265,6 +264,9 @@ def _trouble(job: Job[Any], workloads: Sequence[Workload], observed: Observed) -
     old = observed.of(POD).get(current.name) if current is not None else None
     if old is not None and pod_state(old) is PodState.STOPPING:
         waits.append(still_there(old))
+    if old is not None and pod_state(old) is PodState.SUCCEEDED and state(job.conditions)[1] in stages.AT_WORK:
+        message = f"pod {old.name} has succeeded; the local controller of its node has yet to report the result"
+        troubles.append(Problem("WaitingForResult", message))
     return combined([*troubles, *(Problem("WorkersStarting", said) for said in waits)])
 
 

@@ -10,7 +10,7 @@ from informers.redaction import redact_url
 from pysedna.api import IncrementalLearningJobSpec, LifelongLearningJobSpec
 from pysedna.edge import stages
 from pysedna.edge.model_metrics import score
-from pysedna.edge.stages import models_of, state
+from pysedna.edge.stages import model_reference, models_of, newest, state
 from pysedna.jobs.children.job import Job
 from pysedna.jobs.children.problems import DATASET_INVALID, INVALID_SPEC, Problem
 from pysedna.jobs.children.references import Found, missing, storage_of
@@ -47,13 +47,25 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: Found) -> 
 
 
 def unfit(job: Job[Any], found: Found) -> str:
-    """Why the result of the current stage cannot be used; empty if it can."""
+    """Why a result of this round cannot be used; empty if all can.
+
+    Earlier results are checked again in each later state, because another manager may have accepted them.
+    """
     stage, type = state(job.conditions)
-    if type != stages.COMPLETED or stage == stages.DEPLOY:
+    if type == stages.FAILED or (stage, type) == (stages.DEPLOY, stages.COMPLETED):
         return ""
-    models = models_of(job.conditions[-1], "output")
+    done = {stages.EVAL: [stages.TRAIN], stages.DEPLOY: [stages.TRAIN, stages.EVAL]}.get(stage, [])
+    if type == stages.COMPLETED:
+        done.append(stage)
+    return next(filter(None, (_unfit_result(job, name, found) for name in done)), "")
+
+
+def _unfit_result(job: Job[Any], stage: str, found: Found) -> str:
+    models = models_of(newest(job.conditions, stage, stages.COMPLETED), "output")
     if not models:
         return f"the {stage.lower()} worker reported no model"
+    if stage == stages.TRAIN and not all(model_reference(model).get("url") for model in models):
+        return "the train worker reported a model without a URL"
     spec: LearningSpec = job.spec
     if not isinstance(spec, IncrementalLearningJobSpec):
         return ""
@@ -61,10 +73,22 @@ def unfit(job: Job[Any], found: Found) -> str:
         return _unfit_metrics(models, spec.deploy_spec.trigger.condition.metric)
     formats = [one.get("format") for one in models]
     for name, model in sorted(found.models.items()):
-        if not isinstance(model, Problem) and model.spec.format not in formats:
+        if isinstance(model, Problem):
+            continue
+        if model.spec.format not in formats:
             expected = f"{model.spec.format}, the format of Model {name}"
             return f"the train worker reported models of the formats {formats}, but none in {expected}"
+        devices = model.spec.device_soc_versions
+        candidates = [trained for trained in models if trained.get("format") == model.spec.format]
+        if devices and not any(_runs_on(trained, devices) for trained in candidates):
+            return f"the train worker reported no model for {' or '.join(devices)}, the devices of Model {name}"
     return ""
+
+
+def _runs_on(model: Mapping[str, Any], devices: Sequence[str]) -> bool:
+    """The local controller compares devices only if the trained model names exactly one."""
+    named = model_reference(model).get(stages.DEVICES, ())
+    return len(named) != 1 or named[0] in devices
 
 
 def _unfit_metrics(models: Sequence[Mapping[str, Any]], trigger: str) -> str:

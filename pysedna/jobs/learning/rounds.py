@@ -7,17 +7,18 @@ The state of a job is its last condition. `step` makes these transitions:
 | none | | Train/Waiting |
 | Train, Eval/Ready | the old pod is gone and a new one can be created | Starting |
 | Train, Eval/Starting | the pod runs | Running |
-| Train, Eval/Starting, Running | the pod has failed, or succeeded a minute ago without a result | Failed |
+| Train, Eval/Starting, Running | the pod has failed | Failed |
 | Train, Eval/Completed | the result is fit | Waiting, in the next stage |
-| | the result is unfit | Failed |
+| from Train/Completed on | a result of the round is unfit | Failed |
 | Deploy/Ready | | Completed; with hot updates, Running |
 | Deploy/Completed | | Train/Waiting, in the next round |
 | any/Failed | after a pause | Train/Waiting, in the same round |
 | any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
 
 The others are reported (`pysedna.edge.stages`): the local controller answers Waiting with Ready, and the workers report
-Completed. The data of Train/Waiting says where the round starts: the rounds and samples before it, and `start`, which
-counts how often the round was started over.
+Completed. The data of Train/Waiting says where the round starts: the rounds and samples before it, the `models` that
+they led to, and `start`, which counts how often the round was started over. Whether an answer is overdue depends on the
+connections to the nodes, so `edge_controller` decides that.
 """
 
 from __future__ import annotations
@@ -28,11 +29,10 @@ from typing import Any
 
 from informers.objects.timestamps import unix_time
 from pysedna.edge import stages
-from pysedna.edge.stages import Condition, data_of, newest, put, round_of, state
+from pysedna.edge.stages import Condition, base_models, data_of, newest, put, round_of, state
 from pysedna.jobs.children.pod_state import PodState
 from pysedna.jobs.reconcile.attempts import FIRST_DELAY, MAX_DELAY
 
-RESULT_SECONDS = 60.0
 _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
 
 
@@ -43,9 +43,9 @@ class Facts:
     - `dataset` and `basis`: identify the data, and what else a round is based on. Empty if something is missing
     - `samples`: the number of samples in the Dataset
     - `blocked`: whether a worker cannot be created
-    - `worker`: the state of the pod of the current stage, None if there is none. `ended`: the Unix time of its end
+    - `worker`: the state of the pod of the current stage, None if there is none
     - `failure`: why that worker has failed
-    - `unfit`: why the result of the stage cannot be used
+    - `unfit`: why a result of this round cannot be used
     - `hot_update`: whether the inference worker loads a new model while it runs
     """
 
@@ -54,7 +54,6 @@ class Facts:
     samples: int = 0
     blocked: bool = False
     worker: PodState | None = None
-    ended: float = 0.0
     failure: str = ""
     unfit: str = ""
     hot_update: bool = False
@@ -65,13 +64,13 @@ def step(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Co
     if not conditions or (facts.basis and not is_based_on(conditions, facts)):
         return _start_over(conditions, facts, now)
     stage, type = state(conditions)
+    if facts.unfit:
+        return put(conditions, stage, stages.FAILED, now, reason="UnfitResult", message=facts.unfit)
     if type == stages.READY:
         return _prepare(conditions, facts, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
         return _watch(conditions, facts, now)
     if type == stages.COMPLETED:
-        if facts.unfit:
-            return put(conditions, stage, stages.FAILED, now, reason="UnfitResult", message=facts.unfit)
         if stage != stages.DEPLOY:
             return put(conditions, _NEXT[stage], stages.WAITING, now)
         base = _base(conditions)
@@ -81,25 +80,19 @@ def step(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Co
             "failures": 0,
         }
         return put(conditions, stages.TRAIN, stages.WAITING, now, data={**base, **done})
-    if type == stages.FAILED and seconds_left(conditions, facts, now) == 0:
+    if seconds_left(conditions, now) == 0:
         base = _base(conditions)
         again = {"start": base.get("start", 0) + 1, "failures": base.get("failures", 0) + 1}
         return put(conditions, stages.TRAIN, stages.WAITING, now, data={**base, **again})
     return conditions
 
 
-def seconds_left(conditions: Sequence[Condition], facts: Facts, now: str) -> float | None:
-    """Return in how many seconds the job goes on without any event; None if it does not."""
-    stage, type = state(conditions)
-    if type == stages.FAILED:
-        since, limit = 0.0, min(FIRST_DELAY * 2 ** min(_base(conditions).get("failures", 0), 10), MAX_DELAY)
-    elif type in stages.AT_WORK and stage != stages.DEPLOY and facts.worker is PodState.SUCCEEDED:
-        since, limit = facts.ended, RESULT_SECONDS
-    else:
+def seconds_left(conditions: Sequence[Condition], now: str) -> float | None:
+    """Return in how many seconds a round that has failed starts again; None if it has not failed."""
+    if state(conditions)[1] != stages.FAILED:
         return None
-    since = max(since, unix_time(conditions[-1].get("lastTransitionTime"), 0.0))
-    left: float = since + limit - unix_time(now, 0.0)
-    return max(0.0, left)
+    pause: float = min(FIRST_DELAY * 2 ** min(_base(conditions).get("failures", 0), 10), MAX_DELAY)
+    return max(0.0, unix_time(conditions[-1].get("lastTransitionTime"), 0.0) + pause - unix_time(now, 0.0))
 
 
 def is_based_on(conditions: Sequence[Condition], facts: Facts) -> bool:
@@ -115,6 +108,7 @@ def _start_over(conditions: Sequence[Condition], facts: Facts, now: str) -> list
         "samples": base.get("samples", 0) if base.get("dataset") == facts.dataset else 0,
         "start": base["start"] + 1 if "start" in base else 0,
         "failures": 0,
+        "models": base["models"],
     }
     data = {**before, "dataset": facts.dataset, "basis": facts.basis}
     return put(conditions, stages.TRAIN, stages.WAITING, now, data=data)
@@ -139,9 +133,6 @@ def _watch(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[
     stage, type = state(conditions)
     if facts.failure:
         return put(conditions, stage, stages.FAILED, now, reason="WorkerFailed", message=facts.failure)
-    if seconds_left(conditions, facts, now) == 0:
-        message = "the worker has succeeded, but its result was not reported by the local controller of its node"
-        return put(conditions, stage, stages.FAILED, now, reason="NoResult", message=message)
     if type == stages.STARTING and facts.worker is PodState.RUNNING:
         return put(conditions, stage, stages.RUNNING, now)
     return conditions
@@ -149,4 +140,4 @@ def _watch(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[
 
 def _base(conditions: Sequence[Condition]) -> Mapping[str, Any]:
     """Where the round starts."""
-    return data_of(newest(conditions, stages.TRAIN, stages.WAITING))
+    return {**data_of(newest(conditions, stages.TRAIN, stages.WAITING)), "models": base_models(conditions)}
