@@ -33,6 +33,7 @@ _ADVICE = {
 _SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash")
 _TROUBLE = {
     "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
+    "ContainerExited": ("has exited", "Read the log of the container to see why it ended."),
     "InvalidImageName": ("has an invalid image name", "Correct the name of the image in the job's template."),
     "ErrImageNeverPull": ("has no image", "Load the image onto the node, or change imagePullPolicy."),
     "CreateContainerConfigError": ("has an incomplete configuration", "Create what the container refers to."),
@@ -135,7 +136,7 @@ def _of_worker(job: Job, worker: Worker, title: str, advice: str) -> Finding:
     if worker.restarts:
         message += f" ({worker.restarts} restart{'s' if worker.restarts > 1 else ''})"
     command: Sequence[str] = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
-    if worker.reason == "CrashLoopBackOff":
+    if worker.reason == "CrashLoopBackOff" and worker.container:
         command = ("kubectl", "logs", worker.pod, "-n", job.namespace, "-c", worker.container, "--previous")
     return Finding(f"{job.id}/{worker.pod}", title, message, advice, command, worker.since, worker.node, (job.id,))
 

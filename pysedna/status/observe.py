@@ -17,7 +17,7 @@ from informers.objects.timestamps import unix_time
 from informers.redaction import redact
 from pysedna.edge import stages
 from pysedna.jobs.children import labels
-from pysedna.jobs.children.pod_state import PodState, failure, pod_state, pod_trouble, restarts
+from pysedna.jobs.children.pod_state import CRASH_LOOP, PodState, failure, pod_state, pod_trouble, restarts
 from pysedna.status.snapshot import Condition, Job, Link, Node, State, Worker, WorkerState
 
 LIMIT = 1000
@@ -35,7 +35,6 @@ ROLES = {
     "fe": "feature extraction worker",
 }
 STUCK = 30.0
-CRASH = "CrashLoopBackOff"
 _STATES: Mapping[PodState, WorkerState] = {
     PodState.WAITING: "starting",
     PodState.STOPPING: "starting",  # it will be replaced
@@ -179,8 +178,8 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
     state, reason, message = _STATES[phase], "", ""
     if trouble is not None or (bad and phase is PodState.RUNNING):
         state = "trouble"
-        reason, message = (trouble.reason, trouble.message) if trouble is not None else (CRASH, "")
-        if reason == CRASH and (exit_ := _last_exit(bad)):
+        reason, message = (trouble.reason, trouble.message) if trouble is not None else (CRASH_LOOP, "")
+        if reason == CRASH_LOOP and (exit_ := _last_exit(bad)):
             message = f"pod {pod.name}: container {bad.get('name')} keeps exiting with {exit_}"
     elif phase is PodState.FAILED:
         message = failure(pod)
@@ -210,6 +209,8 @@ def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
         state = one.get("state") or {}
         if (state.get("waiting") or {}).get("reason") not in (None, "ContainerCreating", "PodInitializing"):
             return dict(one)
+        if (state.get("terminated") or {}).get("exitCode"):
+            return dict(one)
         started = unix_time((state.get("running") or {}).get("startedAt"), None)
         is_new = started is not None and now - started < CRASHING
         if is_new and one.get("restartCount", 0) > 1 and _last_exit(one):
@@ -219,7 +220,8 @@ def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
 
 def _last_exit(container: Mapping[str, Any]) -> str:
     """How a container failed the last time that it ran; empty if it has not."""
-    ended = (container.get("lastState") or {}).get("terminated") or {}
+    current, last = (container.get(name) or {} for name in ("state", "lastState"))
+    ended = current.get("terminated") or last.get("terminated") or {}
     reason = ended.get("reason")
     why = f" ({reason})" if reason and reason != "Error" else ""
     return f"code {ended['exitCode']}{why}" if ended.get("exitCode") else ""

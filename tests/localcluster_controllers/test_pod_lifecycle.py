@@ -133,13 +133,14 @@ def test_a_pod_that_is_restarted_stays_running_and_backs_off(policy: str, code: 
     # The second one does, 10 s; the phase stays.
     life.at(10)
     assert life.phase == "Running"
-    assert life.container()["state"]["waiting"]["reason"] == "CrashLoopBackOff"
+    assert life.container()["state"]["terminated"]["exitCode"] == code
+    assert life.at(15).container()["state"]["waiting"]["reason"] == "CrashLoopBackOff"
     assert life.conditions["Ready"] == "False"
     assert life.wake == 20
     assert life.at(19.9).container()["restartCount"] == 1
     assert life.at(20).container()["restartCount"] == 2
     # The third one twice as long.
-    assert life.at(25).wake == 45
+    assert life.at(25).at(35).wake == 45
 
 
 def test_the_back_off_has_an_upper_limit() -> None:
@@ -148,6 +149,7 @@ def test_the_back_off_has_an_upper_limit() -> None:
     now = 0.0
     waits = []
     for _ in range(4):
+        life.at(life.wake or 0.0)  # from terminated to waiting
         assert life.wake is not None
         waits.append(life.wake - now)
         now = life.wake
@@ -283,3 +285,10 @@ def test_several_containers_end_a_pod_together() -> None:
     life = Life(pod(containers=both, restartPolicy="Never"), options).at(0).at(1)
     assert [one["name"] for one in life.status["containerStatuses"]] == ["a", "b"]
     assert life.phase == "Succeeded"
+
+
+@pytest.mark.parametrize(("code", "phase"), [("0", "Succeeded"), ("143", "Failed")])
+def test_the_phase_of_an_evicted_pod_follows_from_its_exit_code(code: str, phase: str) -> None:
+    life = Life(pod(annotations={PREFIX + "evict-seconds": "5", PREFIX + "stop-exit-code": code})).at(0).at(1)
+    assert (life.phase, life.wake) == ("Running", 5.0)
+    assert (life.at(5).phase, life.conditions["DisruptionTarget"], life.last.remove) == (phase, "True", False)

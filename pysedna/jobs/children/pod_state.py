@@ -1,7 +1,8 @@
 """What the status of a pod says about its worker: whether it runs or has ended, and what keeps it from running.
 
 The phase of a pod that is being deleted is ignored: its containers are being stopped, and the kubelet may report them
-as failed or as succeeded.
+as failed or as succeeded. For the same reason, a pod that the kubelet has stopped has failed whatever its exit codes.
+See https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions.
 """
 
 from __future__ import annotations
@@ -14,9 +15,15 @@ from informers import Object
 from informers.objects.timestamps import unix_time
 from pysedna.jobs.children.problems import Problem
 
+CRASH_LOOP = "CrashLoopBackOff"
+
+# Reasons of the condition DisruptionTarget with which the control plane announces that it deletes a pod.
+_DELETIONS = ("DeletionByPodGC", "DeletionByTaintManager", "EvictionByEvictionAPI", "PreemptionByScheduler")
+# Values of status.reason of a pod that its kubelet has stopped. Not every kubelet sets the condition too.
+_TERMINATIONS = ("Evicted", "Preempting", "Terminated", "Shutdown", "NodeShutdown", "DeadlineExceeded")
 _WAITING_TROUBLE = frozenset(
     {
-        "CrashLoopBackOff",
+        CRASH_LOOP,
         "ImagePullBackOff",
         "ErrImagePull",
         "ErrImageNeverPull",
@@ -44,9 +51,15 @@ _PHASES = {"Running": PodState.RUNNING, "Succeeded": PodState.SUCCEEDED, "Failed
 def pod_state(pod: Object) -> PodState:
     """The state of a pod."""
     status = pod.get("status") or {}
-    if pod.deletion_timestamp is not None or _is_collected(status):
+    if pod.deletion_timestamp is not None:
         return PodState.STOPPING
-    return _PHASES.get(str(status.get("phase")), PodState.WAITING)
+    state = _PHASES.get(str(status.get("phase")), PodState.WAITING)
+    if state in (PodState.WAITING, PodState.RUNNING):
+        return state
+    disruption = _disruption(status)
+    if disruption.get("reason") in _DELETIONS:
+        return PodState.STOPPING
+    return PodState.FAILED if disruption or status.get("reason") in _TERMINATIONS else state
 
 
 def is_active(pod: Object) -> bool:
@@ -73,6 +86,8 @@ def pod_trouble(pod: Object) -> Problem | None:
         if reason in _WAITING_TROUBLE:
             said = _last_exit(container) or waiting.get("message") or ""
             return Problem(reason, f"pod {pod.name}: container {container.get('name')} is in {reason}{_tail(said)}")
+        if (crash := _crash(pod, container)) is not None:
+            return crash
     for condition in status.get("conditions") or ():
         if condition.get("type") == "PodScheduled" and condition.get("status") == "False":
             reason = condition.get("reason") or "Unschedulable"
@@ -107,7 +122,8 @@ def still_there(pod: Object) -> str:
 def failure(pod: Object) -> str:
     """Why a pod has failed, as one sentence."""
     status = pod.get("status") or {}
-    parts = [part for part in (status.get("reason"), status.get("message")) if part]
+    cause = status if status.get("reason") else _disruption(status) or status
+    parts = [part for part in (cause.get("reason"), cause.get("message")) if part]
     for container in _containers(status):
         ended = (container.get("state") or {}).get("terminated") or {}
         if ended.get("exitCode"):
@@ -129,10 +145,29 @@ def ended_at(pod: Object) -> float | None:
     return max((end for end in ends if end is not None), default=unix_time(pod.creation_timestamp, None))
 
 
-def _is_collected(status: Mapping[str, Any]) -> bool:
-    """Whether the pod garbage collector has marked the pod as failed, which it does just before it deletes the pods
-    of a node that does not exist."""
-    return any(condition.get("reason") == "DeletionByPodGC" for condition in status.get("conditions") or ())
+def _disruption(status: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The condition DisruptionTarget if it is True; empty otherwise."""
+    for condition in status.get("conditions") or ():
+        if condition.get("type") == "DisruptionTarget" and condition.get("status") == "True":
+            return dict(condition)
+    return {}
+
+
+def _crash(pod: Object, container: Mapping[str, Any]) -> Problem | None:
+    """The problem of a container of an active pod that has exited although its work is not done.
+
+    In a crash loop, a kubelet alternates between the states terminated and waiting. Both get the same message.
+    """
+    ended = (container.get("state") or {}).get("terminated")
+    if not ended:
+        return None
+    spec, name = pod.get("spec") or {}, container.get("name")
+    is_init = any(init.get("name") == name for init in spec.get("initContainers") or ())
+    if not ended.get("exitCode") and (is_init or spec.get("restartPolicy") != "Always"):
+        return None
+    if container.get("restartCount"):
+        return Problem(CRASH_LOOP, f"pod {pod.name}: container {name} is in {CRASH_LOOP}: {_exit(ended)}")
+    return Problem("ContainerExited", f"pod {pod.name}: container {name} {_exit(ended)}")
 
 
 def _node(pod: Object) -> str:

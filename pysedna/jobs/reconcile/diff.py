@@ -13,7 +13,7 @@ from informers import Object
 from pysedna.jobs.children import deployments, labels, services
 from pysedna.jobs.children.job import Job
 from pysedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
-from pysedna.jobs.children.pod_state import is_active, may_run
+from pysedna.jobs.children.pod_state import PodState, is_active, may_run, pod_state
 from pysedna.jobs.children.problems import Problem
 from pysedna.jobs.children.workload import Children
 from pysedna.jobs.reconcile.actions import Action, Create, Delete, Patch, Replace
@@ -157,6 +157,8 @@ def _outdated(pod: Object, manifest: Mapping[str, Any] | None, job: Job[Any]) ->
         return "the spec of the job has changed"
     if not labels.is_selected(pod, job, manifest["metadata"]["labels"][labels.type_label(job.kind)]):
         return "its labels were changed, so the Service of the job does not select it"
+    if pod.deletion_timestamp is None and pod_state(pod) is PodState.STOPPING:
+        return "it has ended after it was marked for eviction"  # the deletion that was announced may never come
     return ""
 
 

@@ -117,7 +117,9 @@ def _after_exit(
     delay = _backoff(plan, status, moments)
     if delay > 0:
         message = f"back-off {delay:g}s restarting failed container={status['name']}"
-        return {**past, "state": {"waiting": {"reason": "CrashLoopBackOff", "message": message}}}, None
+        waiting = {**past, "state": {"waiting": {"reason": "CrashLoopBackOff", "message": message}}}
+        # A kubelet reports the back-off only at its next sync of the pod. Until then the container is terminated.
+        return _when(moments[status["name"]] + delay / 2, now, lambda at: waiting)
     due = moments[status["name"]] + plan.start_seconds
     return _when(due, now, lambda at: _run(past, at, moments, uid, restarts=1))
 

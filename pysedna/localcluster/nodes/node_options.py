@@ -1,7 +1,6 @@
 """`NodeOptions`: how the pods of simulated nodes behave, and the annotations that change it for one pod.
 
-The annotations are `simulate.pysedna.io/start-seconds`, `run-seconds`, `exit-code`, `stop-seconds`, `init-seconds` and
-`init-exit-code`. Invalid values are ignored.
+The annotations have the names of the options, as in `simulate.pysedna.io/run-seconds`. Invalid values are ignored.
 """
 
 from __future__ import annotations
@@ -9,6 +8,8 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+
+from pysedna.localcluster.nodes.container_status import KILLED
 
 PREFIX = "simulate.pysedna.io/"
 KUBELET_VERSIONS = {"simulated": "v1.0.0-simulated", "process": "v1.0.0-process"}
@@ -23,13 +24,16 @@ class NodeOptions:
     it exits with `exit_code`; None runs for ever. `init_seconds`, `init_exit_code`: the same for init containers.
     `stop_seconds`: how long a deleted pod takes to stop, unless its grace period is shorter. `backoff_base`,
     `backoff_max`: the delay before the second restart, doubled for each further one, as in a kubelet (the first restart
-    is immediate). `heartbeat_seconds`: how often a node updates its status.
+    is immediate). `heartbeat_seconds`: how often a node updates its status. `stop_exit_code`: the exit code of a
+    container that is stopped. `evict_seconds`: how long after its start the node evicts a pod; None never does.
     """
 
     start_seconds: float = 0.05
     run_seconds: float | None = None
     exit_code: int = 0
     stop_seconds: float = 0.05
+    stop_exit_code: int = KILLED
+    evict_seconds: float | None = None
     init_seconds: float = 0.0
     init_exit_code: int = 0
     backoff_base: float = 10.0
@@ -39,11 +43,11 @@ class NodeOptions:
     def for_pod(self, annotations: Mapping[str, str]) -> NodeOptions:
         """These options with the changes from the annotations of a pod."""
         changes: dict[str, float | int] = {}
-        for name in ("start-seconds", "run-seconds", "stop-seconds", "init-seconds"):
+        for name in ("start-seconds", "run-seconds", "stop-seconds", "init-seconds", "evict-seconds"):
             seconds = _number(annotations.get(PREFIX + name))
             if seconds is not None and seconds >= 0:
                 changes[name.replace("-", "_")] = seconds
-        for name in ("exit-code", "init-exit-code"):
+        for name in ("exit-code", "init-exit-code", "stop-exit-code"):
             code = _number(annotations.get(PREFIX + name))
             if code is not None and 0 <= code <= 255 and code == int(code):
                 changes[name.replace("-", "_")] = int(code)

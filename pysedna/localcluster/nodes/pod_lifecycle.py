@@ -14,7 +14,7 @@ from pysedna.localcluster.nodes import containers as c
 from pysedna.localcluster.nodes.container_status import Json
 from pysedna.localcluster.nodes.containers import Moments
 from pysedna.localcluster.nodes.node_options import NodeOptions
-from pysedna.localcluster.nodes.pod_status import begun, ended, in_order, is_over, removable, summary
+from pysedna.localcluster.nodes.pod_status import begun, ended, in_order, is_over, mark_evicted, removable, summary
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,12 @@ def look(
         moments = {"stop": now, **moments}
         until = _grace_over(pod, now, options, moments)
         if until <= now:
-            return PodLook(ended(status, spec, now), None, removable(metadata), moments)
+            return PodLook(ended(status, spec, now, options.stop_exit_code), None, removable(metadata), moments)
+    elif options.evict_seconds is not None:
+        moments = {"pod/start": now, **moments}
+        until = moments["pod/start"] + options.evict_seconds
+        if until <= now:
+            return PodLook(mark_evicted(ended(status, spec, now, options.stop_exit_code), now))
     else:
         until = None
     status, wake, moments = _containers(status, pod, now, options, moments)

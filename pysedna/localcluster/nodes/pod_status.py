@@ -96,14 +96,23 @@ def _initialized(one: Json, *, sidecar: bool) -> bool:
     return bool(one.get("started")) if sidecar else c.exit_code(one) == 0
 
 
-def ended(status: Json, spec: Mapping[str, Any], now: float) -> Json:
-    """The status of a deleted pod when its containers have stopped."""
+def ended(status: Json, spec: Mapping[str, Any], now: float, exit_code: int = c.KILLED) -> Json:
+    """The status of a pod that was stopped. `exit_code`: of the containers that were still running."""
     for name in (INIT, "containerStatuses"):
         if name in status:
-            status = {**status, name: [c.stopped(one, now) for one in status[name]]}
+            status = {**status, name: [c.stopped(one, now, exit_code) for one in status[name]]}
     codes = [c.exit_code(one) for one in status["containerStatuses"]]
     phase = "Failed" if any(codes) else "Succeeded"
     return _conditions({**status, "phase": phase}, spec, now)
+
+
+def mark_evicted(status: Json, now: float) -> Json:
+    """The status with the marks of a node-pressure eviction. The phase still follows from the exit codes."""
+    message = "The node was low on resource: memory."
+    conditions = set_condition(
+        status["conditions"], "DisruptionTarget", True, reason="TerminationByKubelet", message=message, now=rfc3339(now)
+    )
+    return {**status, "conditions": conditions}
 
 
 def summary(status: Json, spec: Mapping[str, Any], now: float) -> Json:

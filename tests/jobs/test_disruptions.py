@@ -1,0 +1,75 @@
+"""A worker that was stopped has not succeeded, and one that has crashed does not run."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from informers import Object
+from pysedna.jobs.children.pod_state import pod_trouble
+
+NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
+
+
+@pytest.fixture
+def running(federated_scene: Any) -> Any:
+    federated_scene.references()
+    federated_scene.job()
+    federated_scene.settle()
+    return federated_scene
+
+
+def disruption(reason: str, status: str = "True") -> dict[str, Any]:
+    return {"conditions": [{"type": "DisruptionTarget", "status": status, "reason": reason}]}
+
+
+def report(running: Any, **status: Any) -> None:
+    running.cluster.patch(running.world.POD, NAMES[0], {"status": status}, subresource="status")
+    running.settle()
+
+
+@pytest.mark.parametrize(
+    ("marks", "phase"),
+    [
+        (disruption("TerminationByKubelet"), "Failed"),
+        ({"reason": "Evicted"}, "Failed"),
+        ({"reason": "Terminated"}, "Failed"),  # node shutdown
+        (disruption("EvictionByEvictionAPI"), "Running"),
+        (disruption("PreemptionByScheduler"), "Running"),
+        (disruption("DeletionByTaintManager"), "Running"),
+        (disruption("PreemptionByScheduler", "False"), "Succeeded"),
+    ],
+)
+def test_a_disrupted_worker_that_exits_with_0_fails_or_is_replaced(running: Any, marks: Any, phase: str) -> None:
+    for name in NAMES[1:]:
+        running.cluster.set_phase(name, "Succeeded")
+    report(running, phase="Succeeded", **marks)
+    assert running.status()["phase"] == phase
+
+
+def test_the_status_is_the_same_in_both_states_of_a_crash_loop(running: Any) -> None:
+    exited = {"terminated": {"exitCode": 1, "reason": "Error"}}
+    container = {"name": "worker", "restartCount": 2, "lastState": exited}
+    report(running, containerStatuses=[{**container, "state": {"waiting": {"reason": "CrashLoopBackOff"}}}])
+    before = running.status()
+    report(running, containerStatuses=[{**container, "state": exited}])
+    assert running.status() == before
+
+
+@pytest.mark.parametrize(
+    ("policy", "name", "code", "is_trouble"),
+    [
+        ("Always", "main", 0, True),
+        ("Always", "init", 0, False),
+        ("OnFailure", "init", 1, True),
+        ("OnFailure", "main", 0, False),
+        ("Never", "main", 1, True),
+    ],
+)
+def test_an_exit_is_trouble_unless_the_container_is_done(policy: str, name: str, code: int, is_trouble: bool) -> None:
+    field = "initContainerStatuses" if name == "init" else "containerStatuses"
+    status = {"phase": "Running", field: [{"name": name, "state": {"terminated": {"exitCode": code}}}]}
+    spec = {"restartPolicy": policy, "initContainers": [{"name": "init"}]}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec, "status": status}
+    assert (pod_trouble(Object.from_dict(pod)) is not None) is is_trouble
