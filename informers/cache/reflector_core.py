@@ -33,8 +33,9 @@ class ProtocolConfig:
     streamed list may be silent for `initial_silence` and take `initial_total`. A watch that ends within `short_watch`
     without any event counts as a failure.
 
-    `backoff` sets the waits between retries. They are limited to `not_found_cap` while a kind does not exist, and to
-    `resume_cap` before a watch is resumed. They do not apply while connections are refused; see `Outage`.
+    `backoff` sets the waits between retries. They are limited to `not_found_cap` while a kind does not exist, to
+    `credentials_cap` while a certificate or token is rejected, as during a rotation, and to `resume_cap` before a watch
+    is resumed. They do not apply while connections are refused; see `Outage`.
     """
 
     page_size: int = 500
@@ -47,6 +48,7 @@ class ProtocolConfig:
     initial_total: float = 300.0
     short_watch: float = 1.0
     not_found_cap: float = 5.0
+    credentials_cap: float = 5.0
     resume_cap: float = 10.0
     max_retry_after: float = 300.0
     backoff: BackoffConfig = field(default_factory=BackoffConfig)
@@ -458,6 +460,8 @@ class ReflectorCore:
     def _pause(self, now: float, failure: Failure | None, *, cap: float | None = None) -> None:
         if failure is not None and failure.kind is FailureKind.NOT_FOUND:
             cap = self._config.not_found_cap
+        elif failure is not None and failure.kind in (FailureKind.TLS, FailureKind.UNAUTHORIZED):
+            cap = self._config.credentials_cap
         elif failure is not None and failure.kind is FailureKind.REFUSED:
             self._outage.refused(now, self._refused_pause())
             self._pause_for(now, failure, 0.0)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from informers import ProtocolConfig
 from informers.cache.failure import FailureKind
 from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch, Verdict, Wait
-from informers.errors import KindNotFoundError
+from informers.errors import KindNotFoundError, TlsError, UnauthorizedError
 
 
 def watching() -> ReflectorCore:
@@ -35,6 +37,16 @@ def test_a_kind_that_does_not_exist_yet_is_waited_for_at_a_bounded_pace():
         assert now - before <= 5
         core.failed(now, KindNotFoundError("no such kind"))
     assert core.failure.kind is FailureKind.NOT_FOUND
+
+
+@pytest.mark.parametrize("error", [TlsError("unknown authority", address="server"), UnauthorizedError("Unauthorized")])
+def test_rotated_credentials_are_tried_within_seconds_however_long_the_old_ones_failed(error):
+    core, now = ReflectorCore(ProtocolConfig(), random=lambda: 1.0), 0.0
+    for _ in range(20):
+        before = now
+        _, now = next_request(core, now)
+        assert now - before <= 5
+        core.failed(now, error)
 
 
 def test_a_kind_that_comes_back_is_listed_again():
