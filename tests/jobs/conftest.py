@@ -13,7 +13,6 @@ from typing import Any
 import pytest
 
 from informers import Object
-from informers.objects.timestamps import rfc3339
 from pysedna.api import Dataset, FederatedLearningJobSpec, JointInferenceServiceSpec, Model
 from pysedna.jobs import JobOptions
 from pysedna.jobs.children.job import Job, read_job
@@ -22,7 +21,6 @@ from pysedna.jobs.children.problems import Problem, combined
 from pysedna.jobs.children.references import Found
 from pysedna.jobs.children.workload import Children, Workload, check, manifests, workloads_of
 from pysedna.jobs.reconcile.job_kind import JobKind
-from pysedna.jobs.reconcile.lifecycle import Plan
 from pysedna.jobs.reconcile.observed import Observed
 
 UID = "uid-1"
@@ -223,14 +221,6 @@ def problem(kind: JobKind[Any], job: Job[Any], found: Found) -> Problem | None:
     return kind.check(job) or check(job, planned) or combined(list(manifests(job, planned, found)[1].values()))
 
 
-def plan(kind: JobKind[Any], manifest: Mapping[str, Any], *live: Object, now: float) -> Plan:
-    """What is to be done at a Unix time for a job that refers to nothing."""
-    job = read_job(Object.from_dict(manifest), kind.spec)
-    assert not isinstance(job, Problem), job
-    service = [Object.from_dict(one) for one in children(kind, job, found())[SERVICE].values()]
-    return kind.lifecycle.plan(job, workloads(kind, job), found(), observed(*live, *service), None, now=rfc3339(now))
-
-
 class Make:
     """All of the above under one name, for tests that take it as a fixture."""
 
@@ -251,7 +241,6 @@ class Make:
     workloads = staticmethod(workloads)
     children = staticmethod(children)
     problem = staticmethod(problem)
-    plan = staticmethod(plan)
 
 
 @pytest.fixture(scope="session")

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from informers.objects.timestamps import rfc3339
 from pysedna.jobs import reid
+from pysedna.jobs.reconcile import controller
 from pysedna.testing import FakeRecorder
 
 REID = ("sedna.io/v1alpha1", "ReidJob")
@@ -28,8 +29,8 @@ class Scene:
         self.cluster.create({"apiVersion": REID[0], "kind": REID[1], "metadata": metadata, "spec": spec})
         self.settle()
 
-    def settle(self) -> None:
-        self.world.pass_time(self.cluster, self.manager, 1.0)
+    def settle(self, seconds: float = 30.0) -> None:
+        self.world.pass_time(self.cluster, self.manager, seconds)
 
     def pods(self) -> dict[str, str]:
         return {pod["metadata"]["name"]: pod["status"]["phase"] for pod in self.cluster.all(self.world.POD)}
@@ -46,8 +47,10 @@ class Scene:
 
 
 @pytest.fixture
-def scene(make: Any, world: Any) -> Scene:
-    return Scene(make, world)
+def scene(make: Any, world: Any, monkeypatch: pytest.MonkeyPatch) -> Scene:
+    scene = Scene(make, world)
+    monkeypatch.setattr(controller, "time", SimpleNamespace(time=lambda: 2e9 + scene.manager.clock.now()))
+    return scene
 
 
 def test_as_many_workers_run_at_once_as_parallelism_allows_until_all_have_succeeded(scene: Scene) -> None:
@@ -102,29 +105,17 @@ def test_restarts_of_containers_count_as_retries(scene: Scene) -> None:
     assert (scene.status["phase"], scene.status["reason"], scene.pods()) == ("Failed", "BackoffLimitExceeded", {})
 
 
-def test_the_next_attempt_waits_ten_seconds_and_then_twice_as_long(scene: Scene, make: Any) -> None:
+@pytest.mark.parametrize("node_time", [LONG_AGO, "2099-01-01T00:00:00Z", None])
+def test_the_next_attempt_waits_ten_seconds_and_then_twice_as_long(scene: Scene, node_time: str | None) -> None:
     scene.job()
-    job = scene.cluster.find(REID, "reid")
-    ended = {"terminated": {"exitCode": 1, "finishedAt": rfc3339(1000)}}
-    pods = []
-    for name, now, delay in (("reid-reid-0", 1004, 6), ("reid-reid-0-1", 1004, 16)):
-        pod = scene.cluster.find(scene.world.POD, "reid-reid-0")
-        pod["metadata"]["name"] = name
-        pod["status"] = {"phase": "Failed", "containerStatuses": [{"name": "worker", "state": ended}]}
-        pods.append(make.live(pod))
-        assert (plan := make.plan(reid.REID, job, *pods, now=now)).again == delay
-        assert plan.actions == []
-    (action,) = make.plan(reid.REID, job, *pods, now=1020).actions
-    assert action.manifest["metadata"]["name"] == "reid-reid-0-2"
-
-
-def test_the_next_attempt_also_waits_after_a_pod_that_the_node_rejected(scene: Scene, make: Any) -> None:
-    scene.job()
-    job, pod = scene.cluster.find(REID, "reid"), scene.cluster.find(scene.world.POD, "reid-reid-0")
-    pod["metadata"]["creationTimestamp"] = rfc3339(1000)
-    pod["status"] = {"phase": "Failed", "reason": "OutOfcpu"}
-    plan = make.plan(reid.REID, job, make.live(pod), now=1004)
-    assert (plan.actions, plan.again) == ([], 6)
+    container = {"name": "worker", "state": {"terminated": {"exitCode": 1, "finishedAt": node_time}}}
+    status = {"phase": "Failed", "containerStatuses": [container] if node_time else []}
+    for name, delay, successor in (("reid-reid-0", 10, "reid-reid-0-1"), ("reid-reid-0-1", 20, "reid-reid-0-2")):
+        scene.cluster.patch(scene.world.POD, name, {"status": status}, subresource="status")
+        scene.settle(delay - 2)
+        assert successor not in scene.pods()
+        scene.settle(4)
+        assert successor in scene.pods()
 
 
 def test_a_job_that_runs_too_long_has_failed_and_its_workers_are_stopped(scene: Scene) -> None:

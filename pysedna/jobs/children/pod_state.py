@@ -12,7 +12,6 @@ from collections.abc import Mapping
 from typing import Any
 
 from informers import Object
-from informers.objects.timestamps import unix_time
 from pysedna.jobs.children.problems import Problem
 
 CRASH_LOOP = "CrashLoopBackOff"
@@ -134,15 +133,6 @@ def failure(pod: Object) -> str:
 def restarts(pod: Object) -> int:
     """How often the containers of a pod have been started again."""
     return sum(int(container.get("restartCount") or 0) for container in _containers(pod.get("status") or {}))
-
-
-def ended_at(pod: Object) -> float | None:
-    """The Unix time at which the last container of a pod ended, or at which the pod was created if none ever ran."""
-    ends = [
-        unix_time(((container.get("state") or {}).get("terminated") or {}).get("finishedAt"), None)
-        for container in _containers(pod.get("status") or {})
-    ]
-    return max((end for end in ends if end is not None), default=unix_time(pod.creation_timestamp, None))
 
 
 def _disruption(status: Mapping[str, Any]) -> Mapping[str, Any]:

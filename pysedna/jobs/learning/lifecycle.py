@@ -24,9 +24,9 @@ from pysedna.jobs.children.kinds import MODEL, POD, Kind
 from pysedna.jobs.children.limits import RETRIES
 from pysedna.jobs.children.pod_state import (
     PodState,
-    ended_at,
     failure,
     is_active,
+    may_run,
     not_started,
     pod_state,
     pod_trouble,
@@ -181,11 +181,11 @@ def _current(job: Job[Any], workloads: Sequence[Workload]) -> Workload | None:
 def _failed_inference(due: Sequence[Workload], observed: Observed, now: str) -> tuple[list[Object], float | None]:
     """The pod for inference, if it must be replaced because it has failed, or the seconds until then.
 
-    The kubelet restarts containers, but not a pod that was evicted.
+    The kubelet restarts containers, but not a pod that was evicted. Inference never ends, so any end is a failure.
     """
     pods = [observed.of(POD).get(one.name) for one in due if one.worker.type == INFERENCE]
-    failed = [pod for pod in pods if pod is not None and pod_state(pod) is PodState.FAILED]
-    left = max([(ended_at(pod) or 0.0) + FIRST_DELAY - unix_time(now, 0.0) for pod in failed], default=0.0)
+    failed = [pod for pod in pods if pod is not None and not may_run(pod)]
+    left = max([observed.ended.get(pod.uid, 0.0) + FIRST_DELAY - unix_time(now, 0.0) for pod in failed], default=0.0)
     return ([], left) if left > 0 else (failed, None)
 
 

@@ -14,7 +14,7 @@ from informers import Object
 from pysedna.jobs.children import labels, names
 from pysedna.jobs.children.job import Job
 from pysedna.jobs.children.kinds import POD
-from pysedna.jobs.children.pod_state import PodState, ended_at, is_active, pod_state, restarts
+from pysedna.jobs.children.pod_state import PodState, is_active, pod_state, restarts
 from pysedna.jobs.children.workload import Workload
 from pysedna.jobs.reconcile.observed import Observed
 
@@ -37,9 +37,9 @@ class Attempts:
     past: Sequence[Object] = ()
     count: int = 0
 
-    def next_start(self) -> float:
+    def next_start(self, observed: Observed) -> float:
         """The Unix time at which more pods may start: 10 s after the first failure, then twice as long, and so on."""
-        ends = [end for pod in self.past if (end := ended_at(pod)) is not None]
+        ends = [end for pod in self.past if (end := observed.ended.get(pod.uid)) is not None]
         return max(ends) + min(FIRST_DELAY * 2 ** min(len(self.past) - 1, 10), MAX_DELAY) if ends else 0.0
 
 

@@ -106,7 +106,7 @@ class Progress:
             "succeeded": len(self.succeeded),
             "failed": len(failed) + len(tries.past),
         }
-        self.delay = max(0.0, tries.next_start() - time)
+        self.delay = max(0.0, tries.next_start(observed) - time)
         started = unix_time(job.status.get("startTime"), None)
         self.left = None if limits.seconds is None or started is None else started + limits.seconds - time
         self.failure = _failure(limits, tries, failed, self.left)

@@ -28,6 +28,8 @@ class Observed:
     - `pods`: the pods that were made for the job, also those that have lost their owner
     - `earlier`: pods that may still run for an earlier job of the same name
     - `known`: the uids of all pods whose labels name the job
+    - `ended`: by uid, the Unix time at which this manager first saw that a pod had ended. The times in the status of a
+      pod are of no use for that, because they come from the clock of its node
     """
 
     owned: Mapping[Kind, Mapping[str, Object]] = field(default_factory=dict)
@@ -35,6 +37,7 @@ class Observed:
     pods: Sequence[Object] = ()
     earlier: Sequence[Object] = ()
     known: Set[str] = frozenset()
+    ended: Mapping[str, float] = field(default_factory=dict)
 
     def of(self, kind: Kind) -> Mapping[str, Object]:
         """The job's children of one kind, by name."""

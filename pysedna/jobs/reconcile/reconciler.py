@@ -1,7 +1,7 @@
 """The reconciler of a kind of job: reads the caches, lets the pure parts decide, writes children and status.
 
 A run compares what the job wants with what exists and does what is missing. Between runs it remembers only which writes
-have failed, so that events do not repeat them too early.
+have failed, so that events do not repeat them too early, and when it saw pods end.
 
 Before a run changes children it reads the job itself from the server. So a run with an old copy of the job does
 nothing, and nothing is created for a job that has been deleted or has finished meanwhile.
@@ -15,6 +15,7 @@ from typing import Any, Generic, TypeVar
 
 from informers import KindNotFoundError, NotFoundError, Object, ObjectKey
 from informers.errors import ForbiddenError, InformersError
+from informers.objects.timestamps import unix_time
 from pysedna.api.common import Base
 from pysedna.controller import Context, EventRecorder, Result
 from pysedna.edge import EdgeSink, Key, edge_object
@@ -67,6 +68,7 @@ class JobReconciler(Generic[S]):
         self._recorder = recorder
         self._sink = sink
         self._failed = FailureMemory(clock)
+        self._ended: dict[ObjectKey, dict[str, float]] = {}
         self._options = options
         self._now = now
 
@@ -84,6 +86,7 @@ class JobReconciler(Generic[S]):
         seen = look_up(self._listers[self._kind.resource], *key)
         if seen is None:
             self._failed.gone(key)
+            self._ended.pop(key, None)
             self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
             return None
         failed = self._failed.of(seen)
@@ -168,7 +171,14 @@ class JobReconciler(Generic[S]):
             pods=[pod for pod in pods if _is_for(pod, job)],
             earlier=[pod for pod in pods if not _is_for(pod, job) and may_run(pod)],
             known=frozenset(pod.uid for pod in pods),
+            ended=self._note_ends(job.object.key, owned.get(POD, {})),
         )
+
+    def _note_ends(self, job: ObjectKey, pods: Mapping[str, Object]) -> Mapping[str, float]:
+        """Record which pods of a job have ended, and return `Observed.ended`."""
+        known, now = self._ended.get(job, {}), unix_time(self._now(), 0.0)
+        self._ended[job] = {pod.uid: known.get(pod.uid, now) for pod in pods.values() if not may_run(pod)}
+        return self._ended[job]
 
     def _autoscalers(self, job: Job[S], workers: Sequence[Worker], context: Context) -> list[Object]:
         """The autoscalers under the names that the job uses, read from the server.
