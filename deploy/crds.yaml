@@ -81,14 +81,18 @@ spec:
                 in ['csv', 'txt', 'CSV', 'TXT'])
               message: credentialName is required to count the samples in an S3 store
           status:
-            description: What the node's local controller has counted, and whether
-              jobs can use the data.
+            description: |-
+              What the node's local controller has counted, and whether jobs can use the data.
+
+              `location` identifies the node and the URL to which the count belongs.
             type: object
             properties:
               numberOfSamples:
                 format: int32
                 type: integer
                 minimum: 0
+              location:
+                type: string
               updateTime:
                 format: date-time
                 type: string
@@ -96,7 +100,7 @@ spec:
                 type: array
                 items:
                   description: 'A condition of an object that jobs refer to. Type:
-                    Ready, False while the URL or its Secret cannot be used.'
+                    Ready, False while the URL, Secret or data is unusable.'
                   type: object
                   properties:
                     type:
@@ -124,6 +128,21 @@ spec:
                   required:
                   - type
                   - status
+              disconnectedNodes:
+                type: array
+                items:
+                  description: A node that the object needs, and whose local controller
+                    is not connected to the manager.
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                    since:
+                      format: date-time
+                      type: string
+                  required:
+                  - name
+                  - since
         required:
         - spec
 ---
@@ -223,7 +242,7 @@ spec:
                 type: array
                 items:
                   description: 'A condition of an object that jobs refer to. Type:
-                    Ready, False while the URL or its Secret cannot be used.'
+                    Ready, False while the URL, Secret or data is unusable.'
                   type: object
                   properties:
                     type:
@@ -812,6 +831,21 @@ spec:
                   required:
                   - key
                   - value
+              disconnectedNodes:
+                type: array
+                items:
+                  description: A node that the object needs, and whose local controller
+                    is not connected to the manager.
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                    since:
+                      format: date-time
+                      type: string
+                  required:
+                  - name
+                  - since
         required:
         - spec
 ---
@@ -1336,6 +1370,21 @@ spec:
                   required:
                   - type
                   - status
+              disconnectedNodes:
+                type: array
+                items:
+                  description: A node that the object needs, and whose local controller
+                    is not connected to the manager.
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                    since:
+                      format: date-time
+                      type: string
+                  required:
+                  - name
+                  - since
         required:
         - spec
 ---
@@ -2156,6 +2205,21 @@ spec:
               completionTime:
                 format: date-time
                 type: string
+              disconnectedNodes:
+                type: array
+                items:
+                  description: A node that the object needs, and whose local controller
+                    is not connected to the manager.
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                    since:
+                      format: date-time
+                      type: string
+                  required:
+                  - name
+                  - since
         required:
         - spec
 ---
@@ -2851,6 +2915,21 @@ spec:
               completionTime:
                 format: date-time
                 type: string
+              disconnectedNodes:
+                type: array
+                items:
+                  description: A node that the object needs, and whose local controller
+                    is not connected to the manager.
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                    since:
+                      format: date-time
+                      type: string
+                  required:
+                  - name
+                  - since
               knowledgeBase:
                 description: What the job has learned.
                 type: object

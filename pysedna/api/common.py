@@ -84,7 +84,14 @@ class Condition(Base, frozen=True, kw_only=True):
 
 
 class ReferenceCondition(Condition, frozen=True, kw_only=True):
-    """A condition of an object that jobs refer to. Type: Ready, False while the URL or its Secret cannot be used."""
+    """A condition of an object that jobs refer to. Type: Ready, False while the URL, Secret or data is unusable."""
+
+
+class DisconnectedNode(Base, frozen=True, kw_only=True):
+    """A node that the object needs, and whose local controller is not connected to the manager."""
+
+    name: str
+    since: Time
 
 
 class ObjectMeta(Base, frozen=True, kw_only=True):

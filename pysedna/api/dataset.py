@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pysedna.api.common import Base, Count, Format, Name, ReferenceCondition, Resource, Time, Url
+from pysedna.api.common import Base, Count, DisconnectedNode, Format, Name, ReferenceCondition, Resource, Time, Url
 from pysedna.crd import rule
 
 
@@ -24,11 +24,16 @@ _KEYS = rule(
 
 
 class DatasetStatus(Base, frozen=True, kw_only=True):
-    """What the node's local controller has counted, and whether jobs can use the data."""
+    """What the node's local controller has counted, and whether jobs can use the data.
+
+    `location` identifies the node and the URL to which the count belongs.
+    """
 
     number_of_samples: Count | None = None
+    location: str | None = None
     update_time: Time | None = None
     conditions: list[ReferenceCondition] | None = None
+    disconnected_nodes: list[DisconnectedNode] | None = None
 
 
 class Dataset(Resource, frozen=True, kw_only=True):

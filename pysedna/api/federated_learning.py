@@ -6,7 +6,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from pysedna.api.common import NOT_EMPTY, Base, Condition, Reference, Resource, Time, Worker
+from pysedna.api.common import NOT_EMPTY, Base, Condition, DisconnectedNode, Reference, Resource, Time, Worker
 from pysedna.api.workloads import CompletionStatus
 
 
@@ -59,6 +59,7 @@ class FederatedLearningJobStatus(CompletionStatus, frozen=True, kw_only=True):
     """The observed state."""
 
     conditions: list[FederatedLearningCondition] | None = None
+    disconnected_nodes: list[DisconnectedNode] | None = None
 
 
 class FederatedLearningJob(Resource, frozen=True, kw_only=True):

@@ -6,7 +6,16 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from pysedna.api.common import Base, HardExampleMining, KeyValue, OpenObject, Reference, Resource, Worker
+from pysedna.api.common import (
+    Base,
+    DisconnectedNode,
+    HardExampleMining,
+    KeyValue,
+    OpenObject,
+    Reference,
+    Resource,
+    Worker,
+)
 from pysedna.api.workloads import ServiceStatus
 from pysedna.crd import rule
 
@@ -57,6 +66,7 @@ class JointInferenceServiceStatus(ServiceStatus, frozen=True, kw_only=True):
     """The observed state, and what the edge worker has reported."""
 
     metrics: list[KeyValue] | None = None
+    disconnected_nodes: list[DisconnectedNode] | None = None
 
 
 class JointInferenceService(Resource, frozen=True, kw_only=True):

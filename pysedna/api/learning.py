@@ -10,7 +10,7 @@ from typing import Annotated, Literal, TypeAlias
 
 from msgspec import Meta
 
-from pysedna.api.common import Base, Condition, Name, Time, Worker
+from pysedna.api.common import Base, Condition, DisconnectedNode, Name, Time, Worker
 from pysedna.crd import rule
 
 TimeOfDay: TypeAlias = Annotated[
@@ -100,3 +100,4 @@ class LearningStatus(Base, frozen=True, kw_only=True):
     conditions: list[LearningCondition] | None = None
     start_time: Time | None = None
     completion_time: Time | None = None
+    disconnected_nodes: list[DisconnectedNode] | None = None

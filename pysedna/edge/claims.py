@@ -118,6 +118,16 @@ class Claims:
         with self._lock:
             return {name: NodeStatus(node.connected, node.outstanding) for name, node in self._nodes.items()}
 
+    def unreachable(self) -> dict[Key, set[str]]:
+        """Return, by owner, the nodes on which it claims objects and that have no connection."""
+        found: dict[Key, set[str]] = {}
+        with self._lock:
+            for (node, _), claims in self._claims.items():
+                for owner in claims:
+                    if not self._nodes[node].connected:
+                        found.setdefault(owner, set()).add(node)
+        return found
+
     def _update(self, place: tuple[str, Key], owner: Key, obj: EdgeObject | None) -> bool:
         """Change an owner's claim for an object on a node, and return whether it differs from the one before.
 

@@ -11,6 +11,7 @@ from pysedna.api.common import API_VERSION
 from pysedna.controller import Manager
 from pysedna.edge.claims import Claims
 from pysedna.edge.datasets import add_dataset_controller
+from pysedna.edge.disconnections import DisconnectionWriter
 from pysedna.edge.identity import Identity
 from pysedna.edge.ledger import Ledger
 from pysedna.edge.metrics import EdgeMetrics
@@ -67,6 +68,7 @@ class EdgeLayer:
         )
         EdgeMetrics(manager.registry, self.claims.status, reports.__len__)
         add_dataset_controller(manager, self.claims)
+        manager.add(DisconnectionWriter(manager, self.claims, KINDS))
         manager.add(self)
 
     def port(self, timeout: float | None = None) -> int:

@@ -18,7 +18,7 @@ from informers.testing import FakeClient
 from pysedna.api import crds
 from pysedna.controller import Manager
 from pysedna.controller.metrics import exposition
-from pysedna.edge import Key, edge_object
+from pysedna.edge import Key, disconnections, edge_object
 from pysedna.edge.identity import AnyClient, ClientCertificates, Identity
 from pysedna.edge.layer import EdgeLayer
 from pysedna.edge.service import own_address, point_service
@@ -228,3 +228,16 @@ def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: An
     used = {(one.verb, f"{one.kind.lower()}s{'/' if one.subresource else ''}{one.subresource}") for one in ours}
     assert used - allowed("edge.yaml") - allowed("rbac.yaml") == set(), "requests that are not allowed"
     assert allowed("edge.yaml") - used == {("create", "tokenreviews")}, "permissions that nothing needs"
+
+
+def test_a_node_is_listed_as_disconnected_until_it_connects_to_any_leader(start_site: Any, monkeypatch: Any) -> None:
+    monkeypatch.setattr(disconnections, "INTERVAL", 0.01)
+    monkeypatch.setattr(disconnections, "GRACE", 0.0)
+    site = start_site()
+    dataset(site)
+    assert [node["name"] for node in site.status("Dataset", "data")["disconnectedNodes"]] == ["edge-0"]
+    site.stop()
+    with LocalController(start_site().url, "edge-0"):
+        site.client.resource(API, "Dataset").wait_until(
+            "default/data", lambda obj: "disconnectedNodes" not in obj["status"], timeout=60
+        )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -164,6 +165,27 @@ def test_models_and_datasets_say_whether_jobs_can_use_them(make: Any, world: Any
     assert ready(world.DATASET, "locked") == ("False", "SecretNotFound")
     scene.cluster.create(make.secret("keys", **{"s3-endpoint": "store"}))
     assert ready(world.DATASET, "locked") == ("True", "Usable")
+
+
+def test_a_dataset_is_ready_when_its_node_has_counted_samples_at_its_url(make: Any, world: Any) -> None:
+    cluster, told = world.Cluster(), None
+    sink = SimpleNamespace(told_since=lambda node, key: told)
+    manager = world.HandManager(cluster, [dataset.setup], recorder=FakeRecorder(), sink=sink)
+    cluster.create(make.dataset("data"))
+
+    def ready_after(seconds: float) -> tuple[str, str]:
+        world.pass_time(cluster, manager, seconds)
+        (condition,) = cluster.find(world.DATASET, "data")["status"]["conditions"]
+        return condition["status"], condition["reason"]
+
+    assert ready_after(100) == ("Unknown", "NotCounted"), "the node is away"
+    told = manager.clock.now()
+    assert ready_after(25) == ("Unknown", "NotCounted")
+    assert ready_after(10) == ("False", "NoSamples")
+    cluster.patch(world.DATASET, "data", {"status": {"numberOfSamples": 3}}, subresource="status")
+    assert ready_after(1) == ("True", "Counted")
+    cluster.patch(world.DATASET, "data", {"spec": {"url": "/data/missing.txt"}})
+    assert ready_after(35) == ("False", "NoSamples")
 
 
 def status_of(scene: Scene, kind: JobKind[Any]) -> dict[str, Any]:

@@ -56,7 +56,7 @@ def is_true(conditions: Sequence[Condition], type: str) -> bool:
 def set_condition(
     conditions: Sequence[Condition],
     type: str,
-    status: bool,
+    status: bool | Literal["Unknown"],
     *,
     now: str,
     reason: str = "",
