@@ -62,14 +62,14 @@ def _check(
 ) -> tuple[list["Finding"], str]:
     """What is wrong, and what to print."""
     from informers import ForbiddenError
-    from pysedna.status.cluster_view import LEASE, read_cluster
+    from pysedna.status.cluster_view import LEASE, read_cluster, server_time
     from pysedna.status.diagnose import diagnose
     from pysedna.status.snapshot import to_json
     from pysedna.status.text import describe
 
     try:
         lease = LEASE._replace(namespace=lease_namespace)
-        snapshot, now = read_cluster(client, namespaces, lease=lease), time.time()
+        snapshot, now = read_cluster(client, namespaces, lease=lease), server_time(client)
     except ForbiddenError as error:
         hint = "" if namespaces else "; use --namespace to check only one that you may read"
         raise Failure(f"{error}{hint}") from error

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Sequence
 from urllib.parse import urlsplit
@@ -10,14 +11,16 @@ from informers import Client, InformersError, NotFoundError, Object, ObjectKey
 from informers.errors import ForbiddenError, KindNotFoundError
 from informers.objects.timestamps import rfc3339, unix_time
 from pysedna.jobs.children import labels
-from pysedna.jobs.children.kinds import POD
+from pysedna.jobs.children.kinds import DATASET, POD
 from pysedna.jobs.kinds import JOB_KINDS
 from pysedna.status.job_rows import JobRows, Pairs
-from pysedna.status.observe import Warnings, is_stuck, node_of, warnings_of
+from pysedna.status.observe import Warnings, is_stuck, node_of, troubled_datasets, warnings_of
 from pysedna.status.snapshot import Leader, Node, Server, Snapshot, Unreadable
 
 LEASE = ObjectKey("default", "pysedna-manager")
-CLOCKS = 60.0  # seconds by which the clocks of this machine and of the leader may differ
+TAKEOVER = 5.0  # seconds that a standby may need to acquire a lease that has expired
+LONGEST = 60.0  # seconds for which the lease is observed at most
+POLL = 0.5  # seconds between two reads of the lease
 MOST = 500  # events per namespace
 BRIEFLY = 5.0  # seconds to wait for events: the page of a manager and its shutdown wait for them
 
@@ -25,9 +28,10 @@ BRIEFLY = 5.0  # seconds to wait for events: the page of a manager and its shutd
 def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease: ObjectKey = LEASE) -> Snapshot:
     """Read the jobs in these namespaces (none: in all), their pods, the nodes and the `lease` of the managers.
 
-    Raises the errors of the client if jobs or pods cannot be read. What else cannot be read is left out.
+    Raises the errors of the client if jobs or pods cannot be read. What else cannot be read is left out. Blocks until
+    the lease is renewed or expires.
     """
-    now = time.time()
+    leader, now = _leader(client, lease), server_time(client)
     pairs: Pairs = []
     missing = []
     for kind in JOB_KINDS.values():
@@ -46,10 +50,25 @@ def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease: Objec
     return Snapshot(
         cluster=urlsplit(client.server).hostname or "",
         api=Server(True, rfc3339(now), synced=len(missing) < len(JOB_KINDS), unreadable=tuple(missing)),
-        leader=_leader(client, lease, now),
+        leader=leader,
         jobs=found,
         nodes=_nodes(client),
+        datasets=troubled_datasets(_datasets(client, namespaces), (job for job, _ in pairs)),
     )
+
+
+def server_time(client: Client) -> float:
+    """Return the Unix time of the API server, or that of this machine if the server does not tell.
+
+    Every user may create a SelfSubjectReview (Kubernetes 1.28). The server stamps it with its time and stores nothing.
+    """
+    review = b'{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}'
+    path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
+    try:
+        answer = client.raw("POST", path, body=review, headers={"Content-Type": "application/json"}, timeout=BRIEFLY)
+        return unix_time(json.loads(answer)["metadata"]["creationTimestamp"], time.time())
+    except (InformersError, KeyError, ValueError):
+        return time.time()
 
 
 def read_warnings(client: Client, namespaces: Sequence[str]) -> Warnings:
@@ -81,14 +100,28 @@ def _nodes(client: Client) -> tuple[Node, ...]:
         return ()
 
 
-def _leader(client: Client, key: ObjectKey, now: float) -> Leader:
-    """Who leads, from the Lease. Unknown if that does not exist: the managers may use another one."""
+def _datasets(client: Client, namespaces: Sequence[str]) -> list[Object]:
     try:
-        lease = client.resource("coordination.k8s.io/v1", "Lease").get(key)
+        return _read(client, DATASET, namespaces)
+    except (ForbiddenError, KindNotFoundError):
+        return []
+
+
+def _leader(client: Client, key: ObjectKey) -> Leader:
+    """Who leads, from the Lease. Unknown if that does not exist: the managers may use another one.
+
+    The times in a Lease come from the leader's clock. So, like a candidate, this only observes whether they change.
+    """
+    leases = client.resource("coordination.k8s.io/v1", "Lease")
+    try:
+        first = leases.get(key).get("spec") or {}
+        duration = (first.get("leaseDurationSeconds") or 0) + TAKEOVER
+        deadline = time.monotonic() + min(duration, LONGEST)
+        while time.monotonic() < deadline:
+            time.sleep(POLL)
+            spec = leases.get(key).get("spec") or {}
+            if spec != first and spec.get("holderIdentity"):
+                return Leader(spec["holderIdentity"], spec.get("acquireTime") or "")
     except (ForbiddenError, KindNotFoundError, NotFoundError):
         return Leader()
-    spec = lease.get("spec") or {}
-    renewed = unix_time(spec.get("renewTime"), now)
-    if spec.get("holderIdentity") and now - renewed < (spec.get("leaseDurationSeconds") or 0) + CLOCKS:
-        return Leader(spec["holderIdentity"], rfc3339(unix_time(spec.get("acquireTime"), now)))
-    return Leader("", rfc3339(renewed))
+    return Leader(expired=duration <= LONGEST)

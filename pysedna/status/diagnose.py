@@ -11,8 +11,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from informers.objects.timestamps import rfc3339, unix_time
+from pysedna.jobs.dataset import NO_SAMPLES
 from pysedna.status.causes import causes, lost_node
-from pysedna.status.snapshot import ControllerLoad, Finding, Link, Server, Snapshot
+from pysedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
 
 LEADERLESS = 30.0  # seconds; a change of leaders takes less
 GRACE = 60.0  # seconds that a node may be away before that is a problem, unless it has workers
@@ -28,7 +29,7 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
     for job in snapshot.jobs:
         for finding in causes(job, nodes, now):
             _add(found, finding)
-    for finding in (*_managers(snapshot, now), *_nodes(snapshot, now)):
+    for finding in (*_managers(snapshot, now), *_nodes(snapshot, now), *_datasets(snapshot)):
         _add(found, finding)
 
     def order(finding: Finding) -> tuple[bool, bool, int, float]:
@@ -58,7 +59,7 @@ def _managers(snapshot: Snapshot, now: float) -> Iterator[Finding]:
         yield Finding(title, title, api.message, advice, ("kubectl", "get", "--raw=/readyz"), api.since, blocks=True)
         return
     yield from _unreadable(api)
-    if not leader.name and leader.since and now - unix_time(leader.since, now) > LEADERLESS:
+    if leader.expired or (not leader.name and now - unix_time(leader.since, now) > LEADERLESS):
         title = "No manager leads"
         advice = "No worker is started or replaced. Check that a manager is running."
         command = ("kubectl", "get", "pods", "-A", "-l", "app=pysedna-manager")
@@ -94,17 +95,32 @@ def _behind(controller: ControllerLoad, now: float) -> Finding:
     return Finding(title, title, message, advice, command, rfc3339(now - controller.oldest))
 
 
+def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
+    """Datasets without samples. Their other problems are named by the jobs that cannot start."""
+    unfinished = {job.id for job in snapshot.jobs if job.state not in ENDED}
+    for dataset in snapshot.datasets:
+        if dataset.ready.reason == NO_SAMPLES:
+            title = f"Dataset {dataset.name} in {dataset.namespace} has no samples"
+            advice = "Put the samples there, or correct url and nodeName of the Dataset."
+            command = ("kubectl", "describe", "dataset", dataset.name, "-n", dataset.namespace)
+            jobs = tuple(job for job in dataset.jobs if job in unfinished)
+            yield Finding(title, title, dataset.ready.message, advice, command, dataset.ready.since, jobs=jobs)
+
+
 def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:
     """Nodes that are away, also those without workers."""
-    cut = []
+    jobs = [job for job in snapshot.jobs if job.state not in ENDED]
+    listed = [job.disconnected for job in jobs] + [dataset.disconnected for dataset in snapshot.datasets]
+    cut = {name: Link(False, since) for nodes in listed for name, since in nodes.items()}
     for node in snapshot.nodes:
         if not node.ready:
-            if now - unix_time(node.since, now) > GRACE:
+            if cut.pop(node.name, None) or now - unix_time(node.since, now) > GRACE:
                 yield lost_node(node)
+                yield from (lost_node(node, job) for job in jobs if node.name in job.disconnected)
         elif node.link is not None and not node.link.connected and now - unix_time(node.link.since, now) > GRACE:
-            cut.append((node.name, node.link))
+            cut[node.name] = node.link
     if cut:
-        yield _unconnected(snapshot, dict(cut))
+        yield _unconnected(snapshot, dict(sorted(cut.items())))
 
 
 def _unconnected(snapshot: Snapshot, links: Mapping[str, Link]) -> Finding:
@@ -114,11 +130,17 @@ def _unconnected(snapshot: Snapshot, links: Mapping[str, Link]) -> Finding:
     if len(links) > 1:
         title = f"The local controllers of {len(links)} nodes are not connected"
     message = f"{names}: {waiting} object{'' if waiting == 1 else 's'} could not be sent."
+    if not waiting:
+        message = f"The manager has no connection to {names}."
     advice = (
         "Check that the local controllers run, and that they reach the address in GM_ADDRESS. Until they connect, they "
         "neither learn of changes nor report progress."
     )
     command = ("kubectl", "get", "pods", "-A", "-o", "wide", f"--field-selector=spec.nodeName={next(iter(links))}")
-    jobs = tuple(job.id for job in snapshot.jobs if any(worker.node in links for worker in job.workers))
+    jobs = tuple(
+        job.id
+        for job in snapshot.jobs
+        if job.state not in ENDED and links.keys() & {*job.disconnected, *(worker.node for worker in job.workers)}
+    )
     since = min(link.since for link in links.values())
     return Finding("local controllers", title, message, advice, command, since, names if len(links) == 1 else "", jobs)

@@ -17,12 +17,13 @@ from pysedna.controller import Manager
 from pysedna.controller.event_correlator import Occurrence
 from pysedna.edge import NodeStatus
 from pysedna.jobs import cached_jobs
+from pysedna.jobs.children.kinds import DATASET
 from pysedna.status.cluster_view import read_warnings
-from pysedna.status.job_rows import JobRows
+from pysedna.status.job_rows import JobRows, Pairs
 from pysedna.status.node_cache import NodeCache
-from pysedna.status.observe import Warnings, clean, is_stuck, node_of
+from pysedna.status.observe import Warnings, clean, is_stuck, node_of, troubled_datasets
 from pysedna.status.samples import INTERVAL, Samples
-from pysedna.status.snapshot import Event, Job, Leader, Link, Server, Snapshot, ThisManager, Unreadable
+from pysedna.status.snapshot import Dataset, Event, Job, Leader, Link, Server, Snapshot, ThisManager, Unreadable
 from pysedna.status.web import StatusPage
 
 _log = logging.getLogger(__name__)
@@ -75,7 +76,8 @@ class ManagerView:
             nodes = self._nodes.list() if self._is_running else []
             now = time.time()
             api, leader, links = self._managers(now)
-            jobs = self._jobs(now, may_ask=api.ok)
+            pairs = cached_jobs(self._manager)
+            jobs = self._jobs(pairs, now, may_ask=api.ok)
             return Snapshot(
                 cluster=urlsplit(self._manager.client.server).hostname or "",
                 api=api,
@@ -90,6 +92,7 @@ class ManagerView:
                     for controller in self._manager.controllers()
                 ),
                 manager=ThisManager(self._manager.identity, version("pysedna")),
+                datasets=self._datasets(pairs) if api.synced else (),
             )
 
     def _sample(self) -> None:
@@ -110,8 +113,12 @@ class ManagerView:
         links = self._read_links() if self._read_links is not None and self._manager.is_leader() else {}
         return api, leader, self._samples.links(links, now)
 
-    def _jobs(self, now: float, *, may_ask: bool) -> tuple[Job, ...]:
-        pairs = cached_jobs(self._manager)
+    def _datasets(self, pairs: Pairs) -> tuple[Dataset, ...]:
+        if all(controller.kind != DATASET for controller in self._manager.controllers()):
+            return ()
+        return troubled_datasets(self._manager.informers.informer(*DATASET).lister.list(), (job for job, _ in pairs))
+
+    def _jobs(self, pairs: Pairs, now: float, *, may_ask: bool) -> tuple[Job, ...]:
         jobs = self._rows.update(pairs, self._warnings, now)
         if may_ask and now - self._asked > ASK_AGAIN and (self._warnings or is_stuck(jobs, now)):
             self._warnings, self._asked = read_warnings(self._manager.client, self._namespaces), now

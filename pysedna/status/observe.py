@@ -13,12 +13,14 @@ from typing import Any
 from msgspec.structs import replace
 
 from informers import Object
-from informers.objects.timestamps import unix_time
+from informers.objects.timestamps import rfc3339, unix_time
 from informers.redaction import redact
 from pysedna.edge import stages
+from pysedna.edge.disconnections import disconnected_nodes
 from pysedna.jobs.children import labels
 from pysedna.jobs.children.pod_state import CRASH_LOOP, PodState, failure, pod_state, pod_trouble, restarts
-from pysedna.status.snapshot import Condition, Job, Link, Node, State, Worker, WorkerState
+from pysedna.jobs.dataset import NO_SAMPLES
+from pysedna.status.snapshot import Condition, Dataset, Job, Link, Node, State, Worker, WorkerState
 
 LIMIT = 1000
 EDGE = "node-role.kubernetes.io/edge"
@@ -69,12 +71,29 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     created = str(obj.creation_timestamp or "")
     mine = [pod for pod in pods if pod.labels.get(labels.uid_label(obj.kind)) == obj.uid]
     workers = _workers(obj.kind, _current(obj.kind, mine), warnings, now)
+    away = disconnected_nodes(obj)
     if told and told[-1].get("stage"):
         state, current = _round(told[-1], workers)
-        return Job(obj.kind, obj.namespace, obj.name, created, state, current.since, (current,), workers)
+        return Job(obj.kind, obj.namespace, obj.name, created, state, current.since, (current,), workers, away)
     conditions = tuple(_condition(one) for one in told)
     state, since = _state(status, conditions, created)
-    return Job(obj.kind, obj.namespace, obj.name, created, state, since, conditions, workers)
+    return Job(obj.kind, obj.namespace, obj.name, created, state, since, conditions, workers, away)
+
+
+def troubled_datasets(datasets: Iterable[Object], jobs: Iterable[Object]) -> tuple[Dataset, ...]:
+    """The Datasets that have no samples, or whose local controller is away."""
+    rows = [
+        Dataset(obj.namespace, obj.name, _condition(_find(obj, "Ready") or {}), (), disconnected_nodes(obj))
+        for obj in datasets
+    ]
+    rows = [row for row in rows if row.disconnected or row.ready.reason == NO_SAMPLES]
+    users: dict[tuple[str, str], set[str]] = {}
+    for job in jobs if rows else ():
+        spec = job.get("spec") or {}
+        for part in (spec, *(spec.get("trainingWorkers") or ())):
+            name = (part.get("dataset") or {}).get("name", "")
+            users.setdefault((job.namespace, name), set()).add(f"{job.kind}/{job.key}")
+    return tuple(replace(row, jobs=tuple(sorted(users.get((row.namespace, row.name), ())))) for row in rows)
 
 
 def node_of(obj: Object, link: Link | None = None) -> Node:
@@ -212,7 +231,7 @@ def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
         if (state.get("terminated") or {}).get("exitCode"):
             return dict(one)
         started = unix_time((state.get("running") or {}).get("startedAt"), None)
-        is_new = started is not None and now - started < CRASHING
+        is_new = started is not None and now - _cluster_time(pod, started) < CRASHING
         if is_new and one.get("restartCount", 0) > 1 and _last_exit(one):
             return dict(one)
     return {}
@@ -230,7 +249,17 @@ def _last_exit(container: Mapping[str, Any]) -> str:
 def _since(pod: Object) -> str:
     """Since when a pod has been ready or not, as the kubelet tells; otherwise when it was created."""
     ready = _find(pod, "Ready") or {}
-    return str(ready.get("lastTransitionTime") or pod.creation_timestamp or "")
+    since = unix_time(ready.get("lastTransitionTime"), None)
+    return str(pod.creation_timestamp or "") if since is None else rfc3339(_cluster_time(pod, since))
+
+
+def _cluster_time(pod: Object, node_time: float) -> float:
+    """Convert a Unix time from the clock of a pod's node to that of the API server.
+
+    The kubelet accepts a pod about when it is created. The result is early by as long as the pod waited for a node.
+    """
+    accepted = unix_time((pod.get("status") or {}).get("startTime"), None)
+    return node_time if accepted is None else unix_time(pod.creation_timestamp, accepted) + node_time - accepted
 
 
 def _find(obj: Object, type_: str) -> Mapping[str, Any] | None:

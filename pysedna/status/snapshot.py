@@ -6,7 +6,7 @@ job is referred to by its `id`.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Literal
 
 import msgspec
@@ -50,7 +50,10 @@ class Worker(_Value, frozen=True):
 
 
 class Job(_Value, frozen=True):
-    """A job or service. `workers`: the one in the cloud comes first."""
+    """A job or service. `workers`: the one in the cloud comes first.
+
+    `disconnected`: the nodes whose local controllers it misses, and since when.
+    """
 
     kind: str
     namespace: str
@@ -60,11 +63,22 @@ class Job(_Value, frozen=True):
     since: str
     conditions: tuple[Condition, ...] = ()
     workers: tuple[Worker, ...] = ()
+    disconnected: Mapping[str, str] = {}
 
     @property
     def id(self) -> str:
         """KIND/NAMESPACE/NAME."""
         return f"{self.kind}/{self.namespace}/{self.name}"
+
+
+class Dataset(_Value, frozen=True):
+    """A Dataset. `ready`: its condition Ready; `jobs`: the ids of those that use it; `disconnected`: as for `Job`."""
+
+    namespace: str
+    name: str
+    ready: Condition
+    jobs: tuple[str, ...] = ()
+    disconnected: Mapping[str, str] = {}
 
 
 class Link(_Value, frozen=True):
@@ -133,10 +147,14 @@ class Server(_Value, frozen=True):
 
 
 class Leader(_Value, frozen=True):
-    """The manager that acts, and since when. If `name` is empty, none has led since then. Unknown values are empty."""
+    """The manager that acts, and since when. If `name` is empty, none has led since then. Unknown values are empty.
+
+    `expired`: the lease was observed for its whole duration, and no manager renewed it.
+    """
 
     name: str = ""
     since: str = ""
+    expired: bool = False
 
 
 class ThisManager(_Value, frozen=True):
@@ -147,7 +165,7 @@ class ThisManager(_Value, frozen=True):
 
 
 class Snapshot(_Value, frozen=True):
-    """Everything that is known. `nodes` is empty if they cannot be read."""
+    """Everything that is known. `nodes` is empty if they cannot be read. `datasets`: only those in trouble."""
 
     cluster: str
     api: Server
@@ -157,6 +175,7 @@ class Snapshot(_Value, frozen=True):
     events: tuple[Event, ...] = ()
     controllers: tuple[ControllerLoad, ...] = ()
     manager: ThisManager | None = None
+    datasets: tuple[Dataset, ...] = ()
 
 
 class Finding(_Value, frozen=True):

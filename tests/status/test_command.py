@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from click.testing import CliRunner
-from status_scenes import node
+from status_scenes import IL, NOW, ago, condition, job, node
 
 from informers.errors import ForbiddenError
 from informers.testing import FakeClient
@@ -17,6 +18,15 @@ from pysedna.status.cluster_view import read_cluster
 from pysedna.status.snapshot import Snapshot
 
 STALE = {"holderIdentity": "gone", "renewTime": "2020-01-01T00:00:00.000000Z", "leaseDurationSeconds": 15}
+
+
+@pytest.fixture(autouse=True)
+def clock(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
+    """Lets time pass at once while the lease is observed."""
+    sleeps: list[float] = []
+    clock = SimpleNamespace(time=lambda: NOW, monotonic=lambda: sum(sleeps), sleep=sleeps.append)
+    monkeypatch.setattr(cluster_view, "time", clock)
+    return clock
 
 
 def run(client: FakeClient, monkeypatch: pytest.MonkeyPatch, *options: str) -> Any:
@@ -70,3 +80,25 @@ def test_it_tells_how_to_install_the_kinds(monkeypatch: pytest.MonkeyPatch) -> N
     assert result.exit_code == 1
     assert result.output.startswith("1 problem.\n")
     assert "pysedna crds | kubectl apply -f -\n" in result.output
+
+
+@pytest.mark.parametrize("skew", [-3600, 3600])
+@pytest.mark.parametrize("renews", [True, False])
+def test_a_manager_leads_if_it_renews_whatever_its_clock_says(clock: Any, skew: int, renews: bool) -> None:
+    key, client = cluster_view.LEASE, FakeClient(kinds=crds())
+    leases = client.resource("coordination.k8s.io/v1", "Lease")
+    leases.create({"metadata": key._asdict(), "spec": {**STALE, "renewTime": ago(skew).replace("Z", ".000000Z")}})
+    if renews:
+        clock.sleep = lambda _: leases.patch(key, {"spec": {"renewTime": ago(skew - 2).replace("Z", ".000000Z")}})
+    leader = read_cluster(client).leader
+    assert (leader.name, leader.expired) == (("gone", False) if renews else ("", True))
+
+
+def test_it_names_a_dead_local_controller_and_a_dataset_without_samples(monkeypatch: pytest.MonkeyPatch) -> None:
+    idle = job("idle", condition("Running"), kind=IL, disconnectedNodes=[{"name": "edge-1", "since": ago(40)}])
+    empty = job("data", condition("Ready", "False", reason="NoSamples"), kind="Dataset")
+    client = FakeClient({**idle.to_dict(), "spec": {"dataset": {"name": "data"}}}, empty, kinds=crds())
+    output = run(client, monkeypatch).output
+    assert "The local controller of edge-1 is not connected (40 s)" in output
+    assert "Dataset data in ns has no samples" in output
+    assert output.count("Affects IncrementalLearningJob ns/idle") == 2
