@@ -19,7 +19,7 @@ from informers.redaction import redact_url
 from pysedna.api.common import GROUP
 from pysedna.edge.errors import BadReport
 from pysedna.edge.model_metrics import is_number, metric_name
-from pysedna.edge.stages import COMPLETED, DEPLOY, EVAL, READY, TRAIN, WAITING, Condition, models_of, state
+from pysedna.edge.stages import COMPLETED, DEPLOY, EVAL, READY, TRAIN, WAITING, Condition, base_models, state
 
 MAX_MODELS = 32  # in one report
 MAX_RESULT_BYTES = 192 << 10  # of JSON; a status has several results, and etcd stores 1.5 MiB per object
@@ -116,9 +116,8 @@ def _input_url(url: Any, model_urls: Sequence[str], job: Mapping[str, Any]) -> s
 
 
 def _trained_urls(job: Mapping[str, Any]) -> list[Any]:
-    """The results that were accepted before. `outputDir` may have changed since then."""
-    trainings = [condition for condition in _conditions(job) if condition.get("stage") == TRAIN]
-    return [model.get("url") for condition in trainings for model in models_of(condition, "output")]
+    """The result of the last complete round. `outputDir` may have changed since then."""
+    return [model.get("url") for model in base_models(_conditions(job))]
 
 
 def _result(given: Any, stage: str, spec: Mapping[str, Any]) -> list[dict[str, Any]]:
