@@ -1,0 +1,157 @@
+"""Failures and outages cost a learning job no good model, and crash no local controller."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+INCREMENTAL, LIFELONG = "IncrementalLearningJob", "LifelongLearningJob"
+BASE = {INCREMENTAL: "BASE_MODEL_URL", LIFELONG: "CLOUD_KB_INDEX"}
+FIRST_MODEL, INITIAL_MODEL = "/home/data/output/train/1/model.pb", "/home/data/models/initial.pb"
+
+
+def start(scene: Any, **spec: Any) -> Any:
+    scene.references()
+    scene.samples(10)
+    scene.create(**spec)
+    return scene
+
+
+def reach(scene: Any, state: str, seconds: float = 200.0) -> None:
+    scene.until(lambda: scene.state() == state, seconds)
+
+
+def start_second_round(scene: Any) -> Any:
+    start(scene).until(lambda: scene.rounds() == 1)
+    scene.samples(10)
+    return scene
+
+
+def start_with_remote_hot_updates(scene: Any) -> Any:
+    spec = scene.make.spec_of(INCREMENTAL)["deploySpec"]
+    spec["template"]["spec"]["nodeName"] = "edge-1"
+    return start(scene, deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
+
+
+def next_base_model(scene: Any) -> Any:
+    reach(scene, "Train/Waiting")
+    reach(scene, "Train/Running")
+    return scene.environment("a-train-0").get(BASE[scene.kind[1]])
+
+
+@pytest.mark.parametrize(
+    ("kind", "models"),
+    [
+        (INCREMENTAL, []),
+        (INCREMENTAL, [{"format": "onnx", "url": "/output/train/2/model.onnx"}]),
+        (INCREMENTAL, [{"format": "pb", "url": "/output/train/2/model.pb", "device_soc_versions": ["other"]}]),
+        (LIFELONG, []),
+        (LIFELONG, [{"format": "pkl"}]),
+    ],
+)
+def test_an_unfit_result_does_not_replace_the_last_good_one(learning_scene: Any, kind: str, models: Any) -> None:
+    scene = start_second_round(learning_scene(kind))
+    scene.cluster.patch(scene.world.MODEL, "little", {"spec": {"device_soc_versions": ["Ascend310"]}})
+    reach(scene, "Train/Running")
+    scene.report("edge-0", phase="train", status="completed", output={"models": models})
+    reach(scene, "Train/Failed", 2)
+    assert next_base_model(scene) == FIRST_MODEL
+
+
+@pytest.mark.parametrize(
+    ("kind", "begin", "expected"),
+    [
+        (INCREMENTAL, start, INITIAL_MODEL),
+        (INCREMENTAL, start_second_round, FIRST_MODEL),
+        (LIFELONG, start, None),
+        (LIFELONG, start_second_round, FIRST_MODEL),
+    ],
+)
+def test_a_repeated_round_does_not_train_on_its_own_output(
+    learning_scene: Any, kind: str, begin: Any, expected: str | None
+) -> None:
+    scene = begin(learning_scene(kind))
+    reach(scene, "Eval/Running")
+    scene.cluster.set_phase("a-eval-0", "Failed")
+    assert next_base_model(scene) == expected
+
+
+def test_training_starts_from_the_initial_model_if_no_trained_one_has_its_format(learning_scene: Any) -> None:
+    scene = start_second_round(learning_scene())
+    scene.cluster.patch(scene.world.MODEL, "little", {"spec": {"format": "onnx"}})
+    assert next_base_model(scene) == INITIAL_MODEL
+
+
+@pytest.mark.parametrize("kind", BASE)
+def test_the_last_good_model_outlives_a_change_of_the_output_directory(learning_scene: Any, kind: str) -> None:
+    scene = start_second_round(learning_scene(kind))
+    scene.cluster.patch(scene.kind, "a", {"spec": {"outputDir": "/other"}})
+    reach(scene, "Eval/Running")
+    scene.cluster.set_phase("a-eval-0", "Failed")
+    assert next_base_model(scene) == FIRST_MODEL
+
+
+def test_a_node_may_start_a_second_training_before_the_manager_hears_of_the_first(learning_scene: Any) -> None:
+    scene = start(learning_scene())
+    scene.pass_time(5)
+    with scene.offline("edge-0"):
+        scene.pass_time(10)
+        scene.samples(10)
+        scene.pass_time(10)
+    scene.until(lambda: scene.rounds() == 1)
+
+
+@pytest.mark.parametrize(
+    ("stage", "node"), [("Train", "edge-0"), ("Train", "edge-1"), ("Eval", "edge-0"), ("Eval", "edge-1")]
+)
+def test_a_result_counts_however_long_its_node_was_away(learning_scene: Any, stage: str, node: str) -> None:
+    scene = learning_scene()
+    spec = scene.make.spec_of(INCREMENTAL)
+    spec[f"{stage.lower()}Spec"]["template"]["spec"]["nodeName"] = node
+    reach(start(scene, **spec), f"{stage}/Running")
+    scene.pass_time(2)
+    with scene.offline(node):
+        scene.pass_time(200)
+        assert scene.reason() == "WaitingForResult"
+    assert scene.state() == f"{stage}/Completed"
+
+
+@pytest.mark.parametrize("outage", ["manager restarts", "manager is suspended", "node reconnects", "API error"])
+def test_the_minute_for_a_result_starts_again_after_an_outage(learning_scene: Any, outage: str) -> None:
+    scene = start(learning_scene())
+    scene.workers_report = False
+    scene.until(lambda: scene.reason() == "WaitingForResult")
+    scene.pass_time(50)
+    if outage == "node reconnects":
+        scene.cut("edge-0")
+    elif outage == "API error":
+        errors = [ConnectionError()]
+        scene.manager.fault = lambda *request: errors.pop() if errors else None
+    else:
+        scene.manager.clock.advance(600)
+    if outage == "manager restarts":
+        scene.restart_manager()
+    scene.pass_time(55)
+    assert scene.state() == "Train/Running"
+    scene.until(lambda: scene.reason() == "NoResult", 40)
+
+
+def test_a_hot_update_waits_for_the_node_of_the_inference_worker(learning_scene: Any) -> None:
+    scene = start_with_remote_hot_updates(learning_scene())
+    with scene.offline("edge-1"):
+        reach(scene, "Deploy/Running")
+        scene.pass_time(800)
+    assert "Failed" not in [condition["type"] for condition in scene.conditions()]
+    scene.until(lambda: scene.nodes["edge-1"].hot_updates, 30)
+
+
+def test_every_hot_update_reaches_inference_on_another_node(learning_scene: Any) -> None:
+    scene = start_with_remote_hot_updates(learning_scene())
+    for _ in range(3):
+        reach(scene, "Deploy/Running")
+        scene.pass_time(15)
+        scene.report("edge-1", phase="deploy", status="completed")
+        scene.samples(10)
+    assert scene.nodes["edge-1"].hot_updates == [f"/output/train/{number}/model.pb" for number in (1, 2, 3)]
+    assert scene.nodes["edge-1"].removed_files == {"/var/lib/sedna/model-hot-update/-/-"}
