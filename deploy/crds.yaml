@@ -91,6 +91,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               location:
                 type: string
               updateTime:
@@ -535,10 +536,12 @@ spec:
                         format: int32
                         type: integer
                         minimum: 1
+                        maximum: 2147483647
                       minReplicas:
                         format: int32
                         type: integer
                         minimum: 1
+                        maximum: 2147483647
                       metrics:
                         type: array
                         items:
@@ -737,10 +740,12 @@ spec:
                         format: int32
                         type: integer
                         minimum: 1
+                        maximum: 2147483647
                       minReplicas:
                         format: int32
                         type: integer
                         minimum: 1
+                        maximum: 2147483647
                       metrics:
                         type: array
                         items:
@@ -771,10 +776,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               failed:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               reason:
                 description: Why it does not run, in one word.
                 type: string
@@ -1307,10 +1314,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               failed:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               reason:
                 description: Why it does not run, in one word.
                 type: string
@@ -1332,6 +1341,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               completionTime:
                 format: date-time
                 type: string
@@ -3546,6 +3556,7 @@ spec:
                     format: int32
                     type: integer
                     minimum: 0
+                    maximum: 2147483647
                   selector:
                     description: A label selector.
                     type: object
@@ -3589,16 +3600,19 @@ spec:
                     format: int32
                     type: integer
                     minimum: 0
+                    maximum: 2147483647
                   paused:
                     type: boolean
                   progressDeadlineSeconds:
                     format: int32
                     type: integer
                     minimum: 0
+                    maximum: 2147483647
                   revisionHistoryLimit:
                     format: int32
                     type: integer
                     minimum: 0
+                    maximum: 2147483647
                 required:
                 - template
             required:
@@ -3617,10 +3631,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               failed:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               reason:
                 description: Why it does not run, in one word.
                 type: string
@@ -4059,6 +4075,7 @@ spec:
                     format: int32
                     type: integer
                     minimum: 0
+                    maximum: 2147483647
                   selector:
                     description: A label selector.
                     type: object
@@ -4102,16 +4119,19 @@ spec:
                     format: int32
                     type: integer
                     minimum: 0
+                    maximum: 2147483647
                   paused:
                     type: boolean
                   progressDeadlineSeconds:
                     format: int32
                     type: integer
                     minimum: 0
+                    maximum: 2147483647
                   revisionHistoryLimit:
                     format: int32
                     type: integer
                     minimum: 0
+                    maximum: 2147483647
                 required:
                 - template
             required:
@@ -4129,10 +4149,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               failed:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               reason:
                 description: Why it does not run, in one word.
                 type: string
@@ -4399,6 +4421,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               selector:
                 description: A label selector.
                 type: object
@@ -4442,16 +4465,19 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               paused:
                 type: boolean
               progressDeadlineSeconds:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               revisionHistoryLimit:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               model:
                 description: The name of another object in the same namespace.
                 type: object
@@ -4478,10 +4504,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               failed:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               reason:
                 description: Why it does not run, in one word.
                 type: string
@@ -4773,6 +4801,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               activeDeadlineSeconds:
                 format: int64
                 type: integer
@@ -4781,10 +4810,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               backoffLimitPerIndex:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               completionMode:
                 type: string
               managedBy:
@@ -4795,6 +4826,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               podFailurePolicy:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -4846,10 +4878,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               failed:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               reason:
                 description: Why it does not run, in one word.
                 type: string
@@ -4871,6 +4905,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               completionTime:
                 format: date-time
                 type: string
@@ -5143,6 +5178,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               activeDeadlineSeconds:
                 format: int64
                 type: integer
@@ -5151,10 +5187,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               backoffLimitPerIndex:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               completionMode:
                 type: string
               managedBy:
@@ -5165,6 +5203,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               podFailurePolicy:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -5227,10 +5266,12 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               failed:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               reason:
                 description: Why it does not run, in one word.
                 type: string
@@ -5252,6 +5293,7 @@ spec:
                 format: int32
                 type: integer
                 minimum: 0
+                maximum: 2147483647
               completionTime:
                 format: date-time
                 type: string

@@ -7,6 +7,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from pysedna.api.common import (
+    MAX_INT32,
     Base,
     DisconnectedNode,
     HardExampleMining,
@@ -19,7 +20,7 @@ from pysedna.api.common import (
 from pysedna.api.workloads import ServiceStatus
 from pysedna.crd import rule
 
-_Replicas = Annotated[int, Meta(ge=1, extra_json_schema={"format": "int32"})]
+_Replicas = Annotated[int, Meta(ge=1, le=MAX_INT32, extra_json_schema={"format": "int32"})]
 
 
 class HorizontalPodAutoscaling(Base, frozen=True, kw_only=True):

@@ -219,7 +219,10 @@ def test_a_job_that_cannot_be_meant_is_refused(path: tuple[str, ...], value: Any
     assert list(refused.value.absolute_path)[: len(path)] == list(path)
 
 
-@pytest.mark.parametrize("limits", [{}, {"maxReplicas": 0}, {"maxReplicas": 2, "minReplicas": 0}, {"maxReplicas": 1.5}])
+@pytest.mark.parametrize(
+    "limits",
+    [{}, {"maxReplicas": 0}, {"maxReplicas": 2, "minReplicas": 0}, {"maxReplicas": 1.5}, {"maxReplicas": 2**31}],
+)
 def test_limits_that_no_autoscaler_accepts_are_refused(limits: dict[str, Any]) -> None:
     part = schema("JointInferenceService")["properties"]["spec"]["properties"]["edgeWorker"]["properties"]["hpa"]
     validate({"maxReplicas": 2, "metrics": [{"type": "Resource"}], "behavior": {"scaleUp": {}}}, part)
