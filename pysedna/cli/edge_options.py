@@ -51,7 +51,7 @@ _OPTIONS = (
     click.option(
         "--edge-tokens", type=_FILE, help="Accept nodes by the tokens in this file: a line 'NODE TOKEN' each."
     ),
-    click.option("--edge-any-client", is_flag=True, help="Accept every client as any node. Insecure."),
+    click.option("--edge-any-client", is_flag=True, help="Accept every client as any node, and send no credentials. Insecure."),
 )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pysedna.edge.claims import Claims, NodeStatus
-from pysedna.edge.errors import BadFrame, EdgeError, ListenError, NotEncrypted, Refused
+from pysedna.edge.errors import BadFrame, EdgeError, InsecureConnection, ListenError, Refused
 from pysedna.edge.frames import Report
 from pysedna.edge.objects import EdgeObject, Key, Memory, edge_dataset, edge_object
 from pysedna.edge.sink import EdgeSink, NullSink
@@ -18,7 +18,7 @@ __all__ = [
     "ListenError",
     "Memory",
     "NodeStatus",
-    "NotEncrypted",
+    "InsecureConnection",
     "NullSink",
     "Refused",
     "Report",

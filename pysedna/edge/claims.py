@@ -10,7 +10,7 @@ import threading
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
-from pysedna.edge.errors import NotEncrypted
+from pysedna.edge.errors import InsecureConnection
 from pysedna.edge.node import EdgeNode, Record, Save, Send, Wait
 from pysedna.edge.objects import EdgeObject, Key
 
@@ -26,13 +26,13 @@ class NodeStatus:
 class Claims:
     """The state of all nodes.
 
-    `wake(node)` is called, without the lock, when `next(node)` may return something else than before. `encrypted`: the
-    connections may carry credentials.
+    `wake(node)` is called, without the lock, when `next(node)` may return something else than before. `secure`: the
+    connections are encrypted and authenticated, so they may carry credentials.
     """
 
-    def __init__(self, *, encrypted: bool = False, wake: Callable[[str], None] = lambda node: None) -> None:
+    def __init__(self, *, secure: bool = False, wake: Callable[[str], None] = lambda node: None) -> None:
         self.wake = wake
-        self._encrypted = encrypted
+        self._secure = secure
         self._lock = threading.Lock()
         self._nodes: dict[str, EdgeNode] = {}
         self._claims: dict[tuple[str, Key], dict[Key, EdgeObject]] = {}  # for each object on a node: by owner
@@ -42,10 +42,12 @@ class Claims:
         self._leftovers: dict[Key, set[str]] = {}
 
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
-        """`owner` wants these objects on these nodes, and nothing elsewhere. Raises NotEncrypted."""
+        """`owner` wants these objects on these nodes, and nothing elsewhere. Raises InsecureConnection."""
         fresh = {(node, obj.key): obj for node, objects in wanted.items() for obj in objects}
-        if not self._encrypted and (secrets := [str(key) for (_, key), obj in fresh.items() if obj.secret]):
-            raise NotEncrypted(f"the credentials of {', '.join(secrets)} are sent over encrypted connections only")
+        if not self._secure and (secrets := [str(key) for (_, key), obj in fresh.items() if obj.secret]):
+            raise InsecureConnection(
+                f"the credentials of {', '.join(secrets)} are sent only to authenticated nodes over TLS"
+            )
         with self._lock:
             places = self._claimed.pop(owner, set()) | fresh.keys()
             touched = {place[0] for place in places if self._update(place, owner, fresh.get(place))}

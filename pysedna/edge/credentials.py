@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 from informers import ForbiddenError, NotFoundError, Object, ObjectKey
 from pysedna.controller import BoundClient, EventRecorder
-from pysedna.edge.errors import InvalidCredential, NotEncrypted
+from pysedna.edge.errors import InsecureConnection, InvalidCredential
 from pysedna.edge.objects import EdgeObject, Key
 from pysedna.edge.sink import EdgeSink
 
@@ -42,7 +42,7 @@ def claim_with_credentials(
     owner = Key.of(obj)
     try:
         sink.claim(owner, wanted())
-    except (NotFoundError, InvalidCredential, NotEncrypted) as error:
+    except (NotFoundError, InvalidCredential, InsecureConnection) as error:
         sink.claim(owner, {})
         reason = "SecretNotFound" if isinstance(error, NotFoundError) else type(error).__name__
         message = f"the node does not get this {owner.kind}: {error}"

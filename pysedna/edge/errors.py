@@ -1,7 +1,7 @@
 """Exceptions of the message layer to the edge.
 
 EdgeError
-├── NotEncrypted        credentials were to be sent over connections without encryption
+├── InsecureConnection  credentials were to be sent without encryption, or to anonymous clients
 ├── InvalidCredential   a Secret lacks what local controllers need to open a store
 ├── ListenError         the server cannot listen on its address
 ├── BadFrame            a peer sent something that is not a frame of the protocol
@@ -16,8 +16,8 @@ class EdgeError(Exception):
     """Base class of the exceptions of this package."""
 
 
-class NotEncrypted(EdgeError):
-    """A claim has credentials, but the connections to the nodes are not encrypted. The claim was not changed."""
+class InsecureConnection(EdgeError):
+    """A claim has credentials, but connections are not encrypted or not authenticated. The claim was not changed."""
 
 
 class InvalidCredential(EdgeError):

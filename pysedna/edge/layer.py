@@ -12,7 +12,7 @@ from pysedna.controller import Manager
 from pysedna.edge.claims import Claims
 from pysedna.edge.datasets import add_dataset_controller
 from pysedna.edge.disconnections import DisconnectionWriter
-from pysedna.edge.identity import Identity
+from pysedna.edge.identity import AnyClient, Identity
 from pysedna.edge.ledger import Ledger
 from pysedna.edge.metrics import EdgeMetrics
 from pysedna.edge.node import Record
@@ -41,8 +41,9 @@ class EdgeLayer:
     """A runnable of a manager: while the manager leads, it serves local controllers on `address` ("host:port").
 
     It adds the controllers that send Datasets and that write reports. Job controllers state in `claims` which objects
-    each node should have. `identity` checks who connects. Credentials are sent only if `tls` is set. The ledger is kept
-    in `namespace`. `service`: the name of a Service there, without a selector, that shall lead to the leader.
+    each node should have. `identity` checks who connects. Credentials are sent only with `tls`, and never to
+    `AnyClient`. The ledger is kept in `namespace`. `service`: the name of a Service there, without a selector, that
+    shall lead to the leader.
     """
 
     name = "edge"
@@ -57,7 +58,7 @@ class EdgeLayer:
         namespace: str = "default",
         service: str | None = None,
     ) -> None:
-        self.claims = Claims(encrypted=tls is not None)
+        self.claims = Claims(secure=tls is not None and not isinstance(identity, AnyClient))
         self._client = manager.client
         self._ledger = Ledger(manager.client, namespace)
         self._service = ObjectKey(namespace, service) if service else None

@@ -53,7 +53,7 @@ class EdgeObject:
     """An object for the local controller of a node.
 
     `content` is the JSON to send. If `identity` changes, the old object is deleted first. `secret`: the content has
-    credentials, and may be sent over encrypted connections only.
+    credentials, and may be sent only to authenticated nodes over TLS.
 
     `needs` is the memory that the local controller needs for its next step. If it may have less, the object is deleted
     and sent again, preceded by the `rehearsal`, if there is one: an earlier state of the object, which makes the local

@@ -184,7 +184,7 @@ def test_credentials_are_not_sent_without_encryption(start_site: Any) -> None:
     with_credentials(site)
     events = site.client.resource("v1", "Event")
     found = next(event for event in events.watch(namespace="default", timeout=60) if event.object.get("reason"))
-    assert found.object["reason"] == "NotEncrypted"
+    assert found.object["reason"] == "InsecureConnection"
     assert site.layer.claims.status() == {}
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.edge import Claims, EdgeObject, Key, Memory, NotEncrypted, edge_dataset, edge_object
+from pysedna.edge import Claims, EdgeObject, InsecureConnection, Key, Memory, edge_dataset, edge_object
 from pysedna.edge.node import Record, Save, Send, Wait
 
 NODE = "edge-0"
@@ -209,9 +209,9 @@ def test_a_late_report_on_an_object_that_was_replaced_is_dropped() -> None:
 def test_credentials_are_claimed_for_encrypted_connections_only() -> None:
     data = stored("Dataset", "d", spec={"url": "s3://d", "format": "txt", "nodeName": NODE, "credentialName": "s"})
     secret = edge_dataset(data, {"ACCESS_KEY_ID": "id"})
-    with pytest.raises(NotEncrypted, match="dataset/default/d"):
+    with pytest.raises(InsecureConnection, match="dataset/default/d"):
         Claims().claim(secret.key, {NODE: [secret]})
-    Claims(encrypted=True).claim(secret.key, {NODE: [secret]})
+    Claims(secure=True).claim(secret.key, {NODE: [secret]})
 
 
 def test_annotations_of_users_are_not_sent() -> None:

@@ -36,7 +36,7 @@ class Scene:
         self.cluster, self.recorder = world.Cluster(), FakeRecorder()
         self.nodes = {name: LocalControllerState({URL: 0}) for name in NODES}
         self.ledger: dict[str, Any] = {}
-        self.claims = Claims(encrypted=True)
+        self.claims = Claims(secure=True)
         self.workers_report, self.metrics = True, {"precision": [0.9]}
         setups = [incremental_learning.setup, lifelong_learning.setup]
         self.manager = world.HandManager(self.cluster, setups, recorder=self.recorder, sink=self.claims)
@@ -71,7 +71,7 @@ class Scene:
 
     def restart_manager(self) -> None:
         """The manager's process ends, and another one takes over."""
-        self.claims = self.manager._sink = Claims(encrypted=True)
+        self.claims = self.manager._sink = Claims(secure=True)
         self.manager.restart()
         jobs = [job["metadata"]["name"] for job in self.cluster.all(self.kind)]
         existing = [Key(self.kind[1].lower(), "ns", name) for name in jobs]
