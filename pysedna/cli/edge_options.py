@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from informers import Client
     from pysedna.controller import Manager
-    from pysedna.edge import EdgeSink
+    from pysedna.edge import EdgeSink, HostPaths
     from pysedna.edge.identity import Identity
 
 F = TypeVar("F", bound=Callable[..., object])
@@ -51,7 +51,9 @@ _OPTIONS = (
     click.option(
         "--edge-tokens", type=_FILE, help="Accept nodes by the tokens in this file: a line 'NODE TOKEN' each."
     ),
-    click.option("--edge-any-client", is_flag=True, help="Accept every client as any node, and send no credentials. Insecure."),
+    click.option(
+        "--edge-any-client", is_flag=True, help="Accept every client as any node, and send no credentials. Insecure."
+    ),
 )
 
 
@@ -89,7 +91,7 @@ class EdgeOptions:
         if self.edge_client_ca and not self.edge_certificate:
             raise click.UsageError("--edge-client-ca needs --edge-certificate and --edge-key")
 
-    def add_to(self, manager: Manager, namespace: str) -> EdgeSink | None:
+    def add_to(self, manager: Manager, namespace: str, host_paths: HostPaths) -> EdgeSink | None:
         """Add the message layer to a manager, and return the sink for its controllers. `namespace`: of the Lease."""
         if not self.edge:
             return None
@@ -104,6 +106,7 @@ class EdgeOptions:
             tls=self._tls(),
             namespace=namespace,
             service=self.edge_service,
+            host_paths=host_paths,
         )
         return layer.claims
 

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
 
     from informers import Client
+    from pysedna.edge import HostPaths
 
 _log = logging.getLogger(__name__)
 GROUP = "pysedna.controllers"
@@ -51,6 +52,22 @@ def _url(context: click.Context, option: click.Parameter, value: str | None) -> 
 
         raise click.BadParameter(f"{redact_url(value)!r} is not an http:// or https:// URL.")
     return value
+
+
+def _host_paths(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> "HostPaths":
+    from pysedna.edge import HostPaths
+
+    try:
+        return HostPaths(tuple(filter(None, values)))
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
+
+
+def _accounts(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> tuple[str, ...]:
+    for value in values:
+        if not all(_SUBDOMAIN.fullmatch(part) for part in value.split(":", 1)):
+            raise click.BadParameter(f"expected NAME or NAMESPACE:NAME of a service account, got {value!r}")
+    return values
 
 
 @click.command("manager")
@@ -150,6 +167,23 @@ def _url(context: click.Context, option: click.Parameter, value: str | None) -> 
     show_default="http://localhost:9020",
     help="URL at which workers of lifelong learning reach the knowledge base.",
 )
+@click.option(
+    "--allowed-host-path",
+    "host_paths",
+    metavar="PATH",
+    multiple=True,
+    default=["/"],
+    callback=_host_paths,
+    help="Path of the nodes that jobs may use, without the system directories below it; can be repeated. '' for none.",
+)
+@click.option(
+    "--reserved-account",
+    "reserved_accounts",
+    metavar="[NAMESPACE:]NAME",
+    multiple=True,
+    callback=_accounts,
+    help="Service account that workers may not use, besides pysedna-manager and --edge-account; can be repeated.",
+)
 @edge_options
 @log_level_option
 @click.option(
@@ -174,6 +208,8 @@ def command(
     local_controller_server: str | None,
     local_controller_root: str | None,
     knowledge_base_server: str | None,
+    host_paths: "HostPaths",
+    reserved_accounts: tuple[str, ...],
     log_level: str,
     log_format: str,
     **edge: Any,
@@ -210,7 +246,14 @@ def command(
         "local_controller_root": local_controller_root,
         "knowledge_base_server": knowledge_base_server or None,
     }
-    options = JobOptions(workers=workers, **{name: value for name, value in given.items() if value is not None})
+    if edge_layer.edge_account:  # a worker with this account could pose as its node
+        reserved_accounts += (edge_layer.edge_account,)
+    options = JobOptions(
+        workers=workers,
+        host_paths=host_paths,
+        reserved_accounts=JobOptions().reserved_accounts + reserved_accounts,
+        **{name: value for name, value in given.items() if value is not None},
+    )
     registry = new_registry()
     count = RequestMetrics(registry)
     with one_line_errors(), connect(kubeconfig, context, qps=qps, burst=burst, on_request=count) as client:
@@ -222,7 +265,7 @@ def command(
             leader_election=election,
             http=http or None,
         )
-        sink = edge_layer.add_to(manager, lease_namespace)
+        sink = edge_layer.add_to(manager, lease_namespace, host_paths)
         for setup in setups:
             setup(manager, options=options, sink=sink)
         if http:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pysedna.edge.claims import Claims, NodeStatus
 from pysedna.edge.errors import BadFrame, EdgeError, InsecureConnection, ListenError, Refused
 from pysedna.edge.frames import Report
+from pysedna.edge.host_paths import HostPaths
 from pysedna.edge.objects import EdgeObject, Key, Memory, edge_dataset, edge_object
 from pysedna.edge.sink import EdgeSink, NullSink
 
@@ -14,6 +15,7 @@ __all__ = [
     "EdgeError",
     "EdgeObject",
     "EdgeSink",
+    "HostPaths",
     "Key",
     "ListenError",
     "Memory",

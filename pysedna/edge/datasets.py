@@ -8,6 +8,7 @@ from informers import NotFoundError, Object, ObjectKey
 from pysedna.api.common import API_VERSION
 from pysedna.controller import Context, Manager, Watch
 from pysedna.edge.credentials import claim_with_credentials, credential_of
+from pysedna.edge.host_paths import HostPaths
 from pysedna.edge.objects import EdgeObject, Key, edge_dataset
 from pysedna.edge.sink import EdgeSink
 
@@ -15,7 +16,7 @@ _BY_SECRET = "edge-secret"
 _SECRET = ("v1", "Secret")
 
 
-def add_dataset_controller(manager: Manager, sink: EdgeSink) -> None:
+def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPaths) -> None:
     """Add the controller to a manager. Credentials are read from the Secret that a Dataset names."""
     datasets = manager.informers.informer(API_VERSION, "Dataset")
     datasets.indexer.add_index(_BY_SECRET, _secret_of)
@@ -29,6 +30,9 @@ def add_dataset_controller(manager: Manager, sink: EdgeSink) -> None:
         try:
             dataset = datasets.lister.get(key)
         except NotFoundError:
+            sink.claim(owner, {})
+            return
+        if host_paths.check_url(dataset["spec"]["url"]):  # its condition Ready says why
             sink.claim(owner, {})
             return
 

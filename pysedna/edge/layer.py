@@ -12,6 +12,7 @@ from pysedna.controller import Manager
 from pysedna.edge.claims import Claims
 from pysedna.edge.datasets import add_dataset_controller
 from pysedna.edge.disconnections import DisconnectionWriter
+from pysedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.edge.identity import AnyClient, Identity
 from pysedna.edge.ledger import Ledger
 from pysedna.edge.metrics import EdgeMetrics
@@ -43,7 +44,7 @@ class EdgeLayer:
     It adds the controllers that send Datasets and that write reports. Job controllers state in `claims` which objects
     each node should have. `identity` checks who connects. Credentials are sent only with `tls`, and never to
     `AnyClient`. The ledger is kept in `namespace`. `service`: the name of a Service there, without a selector, that
-    shall lead to the leader.
+    shall lead to the leader. Datasets outside of `host_paths` are not sent.
     """
 
     name = "edge"
@@ -57,6 +58,7 @@ class EdgeLayer:
         tls: ssl.SSLContext | None = None,
         namespace: str = "default",
         service: str | None = None,
+        host_paths: HostPaths = DEFAULT_HOST_PATHS,
     ) -> None:
         self.claims = Claims(secure=tls is not None and not isinstance(identity, AnyClient))
         self._client = manager.client
@@ -68,7 +70,7 @@ class EdgeLayer:
             host, self._port, self.claims, identity=identity, accept=reports.accept, save=self._ledger.save, tls=tls
         )
         EdgeMetrics(manager.registry, self.claims.status, reports.__len__)
-        add_dataset_controller(manager, self.claims)
+        add_dataset_controller(manager, self.claims, host_paths)
         manager.add(DisconnectionWriter(manager, self.claims, KINDS))
         manager.add(self)
 

@@ -29,7 +29,9 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
         told = sink.told_since(spec["nodeName"], Key.of(dataset))
         return _readiness(dataset, stored, 0.0 if told is None else manager.clock.now() - told)
 
-    return add_reference_controller(manager, DATASET, lambda name: Input("spec.url", dataset=name), check)
+    return add_reference_controller(
+        manager, DATASET, lambda name: Input("spec.url", dataset=name), check, options=options
+    )
 
 
 def _readiness(dataset: Object, stored: Mapping[str, Any], waited: float) -> Readiness:

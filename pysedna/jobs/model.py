@@ -12,4 +12,4 @@ from pysedna.jobs.reconcile.references import add_reference_controller
 
 def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
     """Add the controller of Models to a manager."""
-    return add_reference_controller(manager, MODEL, lambda name: Input("spec.url", model=name))
+    return add_reference_controller(manager, MODEL, lambda name: Input("spec.url", model=name), options=options)

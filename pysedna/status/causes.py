@@ -28,6 +28,8 @@ _ADVICE = {
     "DatasetInvalid": "Correct the Dataset.",
     "SecretInvalid": "Correct the Secret.",
     "InvalidURL": "Correct the URL in the Model, Dataset or job.",
+    "HostPathForbidden": "Use another path of the node, or add this one to the manager's --allowed-host-path.",
+    "ServiceAccountForbidden": "Set another serviceAccountName in the job's template.",
     "CredentialClash": "Use one Secret for all inputs of a worker.",
 }
 _SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash")

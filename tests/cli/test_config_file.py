@@ -81,7 +81,7 @@ def test_an_empty_file_changes_nothing(tmp_path: Path, monkeypatch: pytest.Monke
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("workers: 2\nworker: 3\n", "line 2: worker is not a known key; allowed: burst, context, controllers,"),
+        ("workers: 2\nworker: 3\n", "line 2: worker is not a known key; allowed: allowedHostPath, burst,"),
         ("websocket:\n  adress: x\n", "line 2: websocket.adress is not a known key"),
         ("workers: many\n", "line 1: workers: 'many' is not a valid integer"),
         ("workers: 2.5\n", "line 1: workers: '2.5' is not a valid integer"),

@@ -13,6 +13,7 @@ from pysedna.cli import cli
 from pysedna.cli.common import Failure
 from pysedna.cli.edge_options import EdgeOptions
 from pysedna.controller import Manager
+from pysedna.edge import HostPaths
 
 
 @pytest.mark.parametrize(
@@ -52,6 +53,6 @@ def test_the_file_of_tokens_has_a_line_per_node(tmp_path: Path) -> None:
     manager = Manager(FakeClient(kinds=crds()), name="m", http=None)
     tokens.write_text("edge-0 a\nedge-1\n")
     with pytest.raises(Failure, match="line 2: expected 'NODE TOKEN', got 1 words"):
-        options(tokens).add_to(manager, "default")
+        options(tokens).add_to(manager, "default", HostPaths())
     tokens.write_text("edge-0 a\n\nedge-1 b\n")
-    assert options(tokens).add_to(manager, "default") is not None
+    assert options(tokens).add_to(manager, "default", HostPaths()) is not None

@@ -152,7 +152,7 @@ def test_a_camera_that_is_removed_takes_its_tracking_worker_along(make: Any, wor
 def test_models_and_datasets_say_whether_jobs_can_use_them(make: Any, world: Any) -> None:
     scene = Scene(make, world, model.setup, dataset.setup)
     scene.cluster.create(make.model("good"))
-    scene.cluster.create(make.model("root", "/m.pb"))
+    scene.cluster.create(make.model("root", "/"))
     scene.cluster.create(make.dataset("locked", "s3://store/d.csv", credentialName="keys"))
 
     def ready(kind: Any, name: str) -> tuple[str, str]:
@@ -161,7 +161,7 @@ def test_models_and_datasets_say_whether_jobs_can_use_them(make: Any, world: Any
         return condition["status"], condition["reason"]
 
     assert ready(world.MODEL, "good") == ("True", "Usable")
-    assert ready(world.MODEL, "root") == ("False", "InvalidURL")
+    assert ready(world.MODEL, "root") == ("False", "HostPathForbidden")
     assert ready(world.DATASET, "locked") == ("False", "SecretNotFound")
     scene.cluster.create(make.secret("keys", **{"s3-endpoint": "store"}))
     assert ready(world.DATASET, "locked") == ("True", "Usable")

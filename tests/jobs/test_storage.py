@@ -45,11 +45,16 @@ def test_a_path_with_a_slash_at_its_end_is_a_directory_and_is_mounted_itself() -
     assert environment(result)["MODEL_URL"] == "/home/data/models/big"
 
 
-@pytest.mark.parametrize("url", ["/model", "/", "//", "/./model"])
-def test_the_root_of_the_node_is_never_mounted(url: str) -> None:
-    problem = refused(Source("MODEL_URL", url))
-    assert problem.reason == "InvalidURL"
-    assert "root directory of the node" in problem.message
+@pytest.mark.parametrize("url", ["/", "//", "/.", "/etc", "/etc/kubernetes/x", "/data/x?/../../etc/x", "/data/#/../.."])
+def test_the_root_and_the_system_directories_of_the_node_are_not_mounted(url: str) -> None:
+    assert refused(Source("MODEL_URL", url)).reason == "HostPathForbidden"
+
+
+@pytest.mark.parametrize("url", ["/model", "/m.pb", "/opt/model"])
+def test_a_path_is_mounted_itself_if_its_directory_is_forbidden(url: str) -> None:
+    result = made(Source("MODEL_URL", url))
+    assert [volume["hostPath"] for volume in result.volumes] == [{"path": url, "type": ""}]
+    assert result.mounts[0]["mountPath"] == environment(result)["MODEL_URL"] == f"/home/data{url}"
 
 
 def test_two_paths_that_look_alike_are_two_volumes() -> None:

@@ -229,7 +229,7 @@ class Player:
     def plan(self, job: Job[Any]) -> Plan:
         lifecycle = self.kind.lifecycle
         workloads = workloads_of(job, self.kind.workers(job, JobOptions()), lifecycle.workload_kind)
-        found = gather(self.inputs(job), self.read)
+        found = gather(self.inputs(job), self.read, JobOptions().host_paths)
         return lifecycle.plan(job, workloads, found, Observed(self.children()), check(job, workloads))
 
     def children(self) -> dict[tuple[str, str], dict[str, Object]]:

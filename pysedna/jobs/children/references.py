@@ -12,6 +12,7 @@ from informers import Object
 from informers.redaction import redact_url
 from pysedna.api import Dataset, Model
 from pysedna.api.errors import InvalidResource
+from pysedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.jobs.children import problems
 from pysedna.jobs.children.kinds import DATASET, MODEL, SECRET, Kind
 from pysedna.jobs.children.problems import Problem
@@ -23,11 +24,15 @@ Annotations = Mapping[str, str]
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """The referenced objects that exist, by name. Of a Secret, only the annotations are known."""
+    """What the inputs of a job can use: the referenced objects that exist, by name, and the allowed host paths.
+
+    Of a Secret, only the annotations are known.
+    """
 
     models: Mapping[str, Model | Problem] = field(default_factory=dict)
     datasets: Mapping[str, Dataset | Problem] = field(default_factory=dict)
     secrets: Mapping[str, Annotations] = field(default_factory=dict)
+    host_paths: HostPaths = DEFAULT_HOST_PATHS
 
 
 def references(inputs: Iterable[Input]) -> list[tuple[Kind, str]]:
@@ -40,7 +45,7 @@ def references(inputs: Iterable[Input]) -> list[tuple[Kind, str]]:
     return list(named)
 
 
-def gather(inputs: Iterable[Input], look_up: Callable[[Kind, str], Object | None]) -> Found:
+def gather(inputs: Iterable[Input], look_up: Callable[[Kind, str], Object | None], host_paths: HostPaths) -> Found:
     """Look up the objects that the inputs name, and the Secrets that those Models and Datasets name."""
     models: dict[str, Model | Problem] = {}
     datasets: dict[str, Dataset | Problem] = {}
@@ -57,7 +62,7 @@ def gather(inputs: Iterable[Input], look_up: Callable[[Kind, str], Object | None
         if not isinstance(found, Problem) and found.spec.credential_name:
             secrets[found.spec.credential_name] = None
     present = {name: obj.annotations for name in secrets if (obj := look_up(SECRET, name)) is not None}
-    return Found(models, datasets, present)
+    return Found(models, datasets, present, host_paths)
 
 
 def read_model(obj: Object) -> Model | Problem:
@@ -80,7 +85,8 @@ def storage_of(inputs: Sequence[Input], found: Found) -> Storage | Problem:
     """What a pod needs for its inputs; all problems at once if some of them cannot be used."""
     sources = [_source(one, found) for one in inputs]
     wrong = [source for source in sources if isinstance(source, Problem)]
-    return problems.combined(wrong) or storage([source for source in sources if not isinstance(source, Problem)])
+    usable = [source for source in sources if not isinstance(source, Problem)]
+    return problems.combined(wrong) or storage(usable, found.host_paths)
 
 
 def missing(inputs: Iterable[Input], found: Found) -> Problem | None:

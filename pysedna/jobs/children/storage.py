@@ -4,9 +4,10 @@ The meaning of URLs is upstream's. A URL without a scheme is a path of the node,
 `http` and `https` URLs are downloaded to `/downloads` by an init container, if asked for. All others are passed to
 the worker.
 
-Some things are safer than upstream. The root of the node is never mounted: a path with a slash at the end is a
-directory and is mounted itself, otherwise the directory of the file is. Names of volumes have a hash of the path, so
-they are unique, and each directory is mounted once. Keys stay in their Secret and do not appear in the pod spec.
+Some things are safer than upstream. Only allowed host paths are mounted. A worker gets the directory around a path, as
+upstream, unless that is not allowed (`/model`) or the path ends with a slash; then it gets the path itself. Names of
+volumes have a hash of the path, so they are unique, and each path is mounted once. Keys stay in their Secret and do not
+appear in the pod spec.
 """
 
 from __future__ import annotations
@@ -20,8 +21,9 @@ from typing import Any
 from urllib.parse import SplitResult, urlsplit
 
 from informers.redaction import redact_url
+from pysedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.jobs.children.environment import Variable, literal, secret_variable, variables
-from pysedna.jobs.children.problems import CREDENTIAL_CLASH, INVALID_URL, SECRET_INVALID, Problem
+from pysedna.jobs.children.problems import CREDENTIAL_CLASH, HOST_PATH_FORBIDDEN, INVALID_URL, SECRET_INVALID, Problem
 
 HOST_PREFIX = "/home/data"
 DOWNLOADS = "/downloads"
@@ -76,11 +78,14 @@ class Storage:
 
 @dataclass(frozen=True, slots=True)
 class _Place:
-    """The location of one source. `directory`: of the node; `fetch`: what to download, and to which directory."""
+    """The location of one source.
+
+    `host_path`: what to mount, which may be a file unless `is_directory`. `fetch`: what to download, and where to.
+    """
 
     path: str
-    directory: str = ""
-    mount_path: str = ""
+    host_path: str = ""
+    is_directory: bool = False
     fetch: tuple[str, str] | None = None
 
 
@@ -107,11 +112,11 @@ def needs_credential(url: str, *, indirect: bool = False) -> bool:
     return indirect or url.lower().startswith("s3://")
 
 
-def storage(sources: Sequence[Source]) -> Storage | Problem:
+def storage(sources: Sequence[Source], host_paths: HostPaths = DEFAULT_HOST_PATHS) -> Storage | Problem:
     """What a pod needs for these sources, or what is wrong with one of them."""
     places: list[tuple[Source, _Place]] = []
     for source in sources:
-        place = _place(source)
+        place = _place(source, host_paths)
         if isinstance(place, Problem):
             return place
         places.append((source, place))
@@ -127,10 +132,9 @@ def storage(sources: Sequence[Source]) -> Storage | Problem:
 def _assemble(
     places: Sequence[tuple[Source, _Place]], inside: Sequence[Variable], before: Sequence[Variable]
 ) -> Storage:
-    own = {place.mount_path: place for source, place in places if place.directory and not source.indirect}
-    initial = {place.mount_path: place for source, place in places if place.directory and source.indirect}
-    directories = list(dict.fromkeys(place.directory for _, place in places if place.directory))
-    volumes = [_host_volume(directory) for directory in directories]
+    own = {place.host_path: place for source, place in places if place.host_path and not source.indirect}
+    initial = {place.host_path: place for source, place in places if place.host_path and source.indirect}
+    volumes = list({place.host_path: _host_volume(place) for _, place in places if place.host_path}.values())
     mounts = [_host_mount(place) for place in own.values()]
     paths: dict[str, list[str]] = {}
     for source, place in places:
@@ -162,7 +166,7 @@ def _initializer(
     }
 
 
-def _place(source: Source) -> _Place | Problem:
+def _place(source: Source, host_paths: HostPaths) -> _Place | Problem:
     try:
         url = urlsplit(source.url)
     except ValueError:  # its message may quote the password
@@ -170,7 +174,7 @@ def _place(source: Source) -> _Place | Problem:
     if ".." in url.path.split("/"):
         return _invalid(source, "must not contain '..'")
     if not url.scheme:
-        return _host_place(source)
+        return _host_place(source, host_paths)
     if url.scheme.lower() not in _DOWNLOADABLE:
         return _Place(source.url)
     if not url.netloc:
@@ -181,21 +185,20 @@ def _place(source: Source) -> _Place | Problem:
     return _Place(path, fetch=(source.url, _mark(source) + _folder(path)))
 
 
-def _host_place(source: Source) -> _Place | Problem:
+def _host_place(source: Source, host_paths: HostPaths) -> _Place | Problem:
     if not source.url.startswith("/"):
         return _invalid(source, "must be an absolute path of the node or have a scheme")
+    if refusal := host_paths.check(source.url):
+        return Problem(HOST_PATH_FORBIDDEN, f"{source.variable}: {refusal}")
     path = posixpath.normpath("/" + source.url.lstrip("/"))
     directory = path if source.url.endswith("/") else posixpath.dirname(path)
-    if directory == "/":
-        return _invalid(
-            source,
-            f"would mount the root directory of the node; if {path} is a directory, add a slash at the end",
-        )
+    is_directory = host_paths.check(directory) is None
+    host_path = directory if is_directory else path
     inside = HOST_PREFIX + path
     if not source.indirect:
-        return _Place(inside, directory, HOST_PREFIX + directory)
+        return _Place(inside, host_path, is_directory)
     fetched = DOWNLOADS + path
-    return _Place(fetched, directory, HOST_PREFIX + directory, (inside, _mark(source) + _folder(fetched)))
+    return _Place(fetched, host_path, is_directory, (inside, _mark(source) + _folder(fetched)))
 
 
 def _download_path(url: SplitResult) -> str:
@@ -232,12 +235,13 @@ def _credentials(sources: Iterable[Source]) -> list[Variable] | Problem:
     return chosen.environment() if chosen is not None else []
 
 
-def _host_volume(directory: str) -> dict[str, Any]:
-    return {"name": _volume_name(directory), "hostPath": {"path": directory, "type": "Directory"}}
+def _host_volume(place: _Place) -> dict[str, Any]:
+    source = {"path": place.host_path, "type": "Directory" if place.is_directory else ""}
+    return {"name": _volume_name(place.host_path), "hostPath": source}
 
 
 def _host_mount(place: _Place) -> dict[str, Any]:
-    return {"name": _volume_name(place.directory), "mountPath": place.mount_path}
+    return {"name": _volume_name(place.host_path), "mountPath": HOST_PREFIX + place.host_path}
 
 
 def _volume_name(directory: str) -> str:

@@ -129,7 +129,7 @@ class LearningClaims:
             return None
         workers = self._kind.workers(job, self._options)
         find = functools.cache(functools.partial(self._find, job))  # once each, because they may be deleted meanwhile
-        found = gather((one for worker in workers for one in worker.inputs), find)
+        found = gather((one for worker in workers for one in worker.inputs), find, self._options.host_paths)
         if self._kind.check(job) or check_references(job, workers, found):
             self._sink.claim(Key.of(seen), {})
             return None

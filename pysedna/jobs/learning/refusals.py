@@ -12,7 +12,7 @@ from pysedna.edge import stages
 from pysedna.edge.model_metrics import score
 from pysedna.edge.stages import model_reference, models_of, newest, state
 from pysedna.jobs.children.job import Job
-from pysedna.jobs.children.problems import DATASET_INVALID, INVALID_SPEC, Problem
+from pysedna.jobs.children.problems import DATASET_INVALID, HOST_PATH_FORBIDDEN, INVALID_SPEC, Problem
 from pysedna.jobs.children.references import Found, missing, storage_of
 from pysedna.jobs.children.worker import Input, Worker
 
@@ -36,6 +36,11 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: Found) -> 
     spec: LearningSpec = job.spec
     if problem := missing([one for worker in workers for one in worker.inputs], found):
         return problem
+    # The local controller reads and writes these itself, and it sees all files of its node.
+    for kind, objects in (("Dataset", found.datasets), ("Model", found.models)):
+        for name, obj in objects.items():
+            if not isinstance(obj, Problem) and (refusal := found.host_paths.check_url(obj.spec.url)):
+                return Problem(HOST_PATH_FORBIDDEN, f"{kind} {name}: {refusal}")
     dataset = found.datasets[spec.dataset.name]
     formats = ("txt",) if isinstance(spec, IncrementalLearningJobSpec) else ("txt", "csv")
     if not isinstance(dataset, Problem) and dataset.spec.format.lower() not in formats:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from pysedna.api.common import API_VERSION, Base
+from pysedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.jobs.children.job import Job
 from pysedna.jobs.children.kinds import Kind
 from pysedna.jobs.children.problems import Problem
@@ -25,12 +26,16 @@ class JobOptions:
       container
     - `knowledge_base_server`: the address of the knowledge base of lifelong learning (KB_SERVER)
     - `workers`: how many jobs of the same kind are reconciled at the same time
+    - `host_paths`: the paths of nodes that jobs may use
+    - `reserved_accounts`: service accounts that workers may not use, as `NAMESPACE:NAME`, or `NAME` for any namespace
     """
 
     local_controller_server: str = "http://localhost:9100"
     local_controller_root: str = "/rootfs"
     knowledge_base_server: str = "http://localhost:9020"
     workers: int = 2
+    host_paths: HostPaths = DEFAULT_HOST_PATHS
+    reserved_accounts: tuple[str, ...] = ("pysedna-manager",)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

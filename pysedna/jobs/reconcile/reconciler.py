@@ -20,6 +20,7 @@ from pysedna.api.common import Base
 from pysedna.controller import Context, EventRecorder, Result
 from pysedna.edge import EdgeSink, Key, edge_object
 from pysedna.jobs.children import labels, names
+from pysedna.jobs.children.access import check_access
 from pysedna.jobs.children.job import Job, read_job
 from pysedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, Kind
 from pysedna.jobs.children.pod_state import may_run
@@ -109,8 +110,10 @@ class JobReconciler(Generic[S]):
         found = gather(
             (one for worker in workers for one in worker.inputs),
             lambda kind, name: look_up(self._listers[kind], job.namespace, name),
+            self._options.host_paths,
         )
-        invalid = self._kind.check(job) or check(job, workloads)
+        forbidden = check_access(job, workers, self._options.host_paths, self._options.reserved_accounts)
+        invalid = forbidden or self._kind.check(job) or check(job, workloads)
         now = self._now()
         takeover = take_over(job, workloads, found, observed)
         workloads, observed = takeover.workloads, takeover.observed

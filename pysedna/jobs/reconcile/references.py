@@ -13,6 +13,7 @@ from typing import Any, Literal
 from informers import Object, ObjectKey
 from informers.errors import InvalidError
 from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
+from pysedna.edge.host_paths import HostPaths
 from pysedna.jobs.children.kinds import SECRET, Kind
 from pysedna.jobs.children.problems import Problem
 from pysedna.jobs.children.references import gather, storage_of
@@ -20,6 +21,7 @@ from pysedna.jobs.children.worker import Input
 from pysedna.jobs.reconcile import indexes
 from pysedna.jobs.reconcile.caches import Listers, look_up
 from pysedna.jobs.reconcile.conditions import READY, Note, find, set_condition
+from pysedna.jobs.reconcile.job_kind import JobOptions
 from pysedna.jobs.reconcile.status import StatusChange, write_status
 
 
@@ -41,7 +43,12 @@ Check = Callable[[Object, Mapping[str, Any]], Readiness]
 
 
 def add_reference_controller(
-    manager: Manager, kind: Kind, reference: Callable[[str], Input], check: Check = lambda obj, stored: USABLE
+    manager: Manager,
+    kind: Kind,
+    reference: Callable[[str], Input],
+    check: Check = lambda obj, stored: USABLE,
+    *,
+    options: JobOptions | None,
 ) -> Controller:
     """Add the controller of Models or Datasets to a manager. `reference`: how a worker refers to one of that name."""
     name, index = kind[1].lower(), indexes.name_index(kind[1])
@@ -54,6 +61,7 @@ def add_reference_controller(
         {kind: holders.lister, SECRET: secrets.lister},
         manager.recorder(f"{name}-controller"),
         check=check,
+        host_paths=(options or JobOptions()).host_paths,
         now=lambda: rfc3339(time.time()),
     )
     to_holders = indexes.to_jobs(kind[1], holders.lister, SECRET)
@@ -71,6 +79,7 @@ class ReferenceReconciler:
         recorder: EventRecorder,
         *,
         check: Check,
+        host_paths: HostPaths,
         now: Callable[[], str],
     ) -> None:
         self._kind = kind
@@ -78,6 +87,7 @@ class ReferenceReconciler:
         self._listers = listers
         self._recorder = recorder
         self._check = check
+        self._host_paths = host_paths
         self._now = now
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
@@ -86,7 +96,8 @@ class ReferenceReconciler:
         if seen is None or seen.deletion_timestamp is not None:
             return None
         inputs = [self._reference(seen.name)]
-        used = storage_of(inputs, gather(inputs, lambda kind, name: look_up(self._listers[kind], seen.namespace, name)))
+        found = gather(inputs, lambda kind, name: look_up(self._listers[kind], seen.namespace, name), self._host_paths)
+        used = storage_of(inputs, found)
         problem, now = used if isinstance(used, Problem) else None, self._now()
         resource = context.client.resource(*self._kind)
 
