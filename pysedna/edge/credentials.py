@@ -12,10 +12,11 @@ from pysedna.edge.objects import EdgeObject, Key
 from pysedna.edge.sink import EdgeSink
 
 _NEEDED = ("s3-endpoint", "ACCESS_KEY_ID", "SECRET_ACCESS_KEY")
+_SENT = (*_NEEDED, "s3-usehttps")
 
 
 def credential_of(obj: Object, client: BoundClient) -> dict[str, str] | None:
-    """Return the annotations and data of the Secret that an object names; None if it names none.
+    """Return the S3 settings in the Secret that an object names; None if it names none.
 
     Raises NotFoundError, and InvalidCredential for a Secret that would make a local controller crash.
     """
@@ -24,8 +25,7 @@ def credential_of(obj: Object, client: BoundClient) -> dict[str, str] | None:
         return None
     secret = client.resource("v1", "Secret").get(ObjectKey(obj.namespace, name))
     data = {key: base64.b64decode(value).decode(errors="replace") for key, value in (secret.get("data") or {}).items()}
-    # Annotations with a slash are those of Kubernetes' tools.
-    credential = {**{key: value for key, value in secret.annotations.items() if "/" not in key}, **data}
+    credential = {key: value for key, value in {**secret.annotations, **data}.items() if key in _SENT}
     if missing := [key for key in _NEEDED if not credential.get(key)]:
         needs = "the annotation s3-endpoint and the keys ACCESS_KEY_ID and SECRET_ACCESS_KEY"
         raise InvalidCredential(f"Secret {name} has no {', '.join(missing)}: it needs {needs}")
