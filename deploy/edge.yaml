@@ -6,7 +6,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: sedna-edge
-  namespace: default
+  namespace: pysedna-system
 spec:
   ports:
     - port: 9000
@@ -37,13 +37,13 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: pysedna-manager
-    namespace: default
+    namespace: pysedna-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: pysedna-manager-edge
-  namespace: default
+  namespace: pysedna-system
 rules:
   # What each node has, in one ConfigMap per node.
   - apiGroups: [""]
@@ -58,7 +58,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: pysedna-manager-edge
-  namespace: default
+  namespace: pysedna-system
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -66,14 +66,14 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: pysedna-manager
-    namespace: default
+    namespace: pysedna-system
 ---
 # Local controllers connect from the nodes, whose addresses a policy cannot select; the manager checks who connects.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: pysedna-manager-edge
-  namespace: default
+  namespace: pysedna-system
 spec:
   podSelector:
     matchLabels:

@@ -3,7 +3,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: pysedna-manager
-  namespace: default
+  namespace: pysedna-system
 spec:
   replicas: 2
   selector:
@@ -34,12 +34,16 @@ spec:
       containers:
         - name: manager
           image: pysedna:0.1.0
-          args: [manager, "--http=:8080", --lease-namespace=$(NAMESPACE)]
+          args: [manager, "--http=:8080", "--reserved-account=$(NAMESPACE):$(ACCOUNT)"]
           env:
             - name: NAMESPACE
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: ACCOUNT
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.serviceAccountName
           ports:
             - name: http
               containerPort: 8080

@@ -4,7 +4,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: pysedna-manager
-  namespace: default
+  namespace: pysedna-system
 spec:
   podSelector:
     matchLabels:

@@ -1,14 +1,20 @@
 # What the manager may do, and nothing more: each rule is a call that its controllers make (docs/deploying.md says why).
 # Apply with: kubectl apply -f deploy/rbac.yaml
 #
-# The account and the Lease are in the namespace "default", where `pysedna manager` looks for the Lease unless
-# --lease-namespace says otherwise. To act in some namespaces only (`--namespace`), bind the ClusterRole with a
-# RoleBinding in each of them instead of the ClusterRoleBinding.
+# To act in some namespaces only (`--namespace`), bind the ClusterRole with a RoleBinding in each of them instead of the
+# ClusterRoleBinding.
+#
+# Keep this namespace for administrators: a user who can create pods in it can act as the manager.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: pysedna-system
+---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: pysedna-manager
-  namespace: default
+  namespace: pysedna-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -101,13 +107,13 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: pysedna-manager
-    namespace: default
+    namespace: pysedna-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: pysedna-manager-lease
-  namespace: default
+  namespace: pysedna-system
 rules:
   # A create cannot be limited to a name: the name is in the body.
   - apiGroups: [coordination.k8s.io]
@@ -126,7 +132,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: pysedna-manager-lease
-  namespace: default
+  namespace: pysedna-system
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -134,4 +140,4 @@ roleRef:
 subjects:
   - kind: ServiceAccount
     name: pysedna-manager
-    namespace: default
+    namespace: pysedna-system

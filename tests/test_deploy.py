@@ -69,7 +69,7 @@ def test_the_manager_can_be_moved_to_another_namespace(tmp_path: Path) -> None:
     (tmp_path / "kustomization.yaml").write_text("namespace: sedna\nresources: [deploy, deploy/monitoring]\n")
     objects = render(tmp_path)
     assert {one["kind"] for one in objects} >= {"Deployment", "NetworkPolicy", "ServiceAccount", "PodMonitor"}
-    cluster_scoped = ("ClusterRole", "ClusterRoleBinding")
+    cluster_scoped = ("ClusterRole", "ClusterRoleBinding", "Namespace")
     assert {one["metadata"].get("namespace") for one in objects if one["kind"] not in cluster_scoped} == {"sedna"}
     subjects = [subject for one in objects for subject in one.get("subjects", ())]
     assert {subject["namespace"] for subject in subjects} == {"sedna"}

@@ -2,7 +2,7 @@
 # Apply with: kubectl apply -k deploy/monitoring
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-namespace: default # where the manager runs
+namespace: pysedna-system # where the manager runs
 resources:
   - pod-monitor.yaml
   - alerts.yaml

@@ -101,9 +101,11 @@ def namespace_option(of: str) -> Callable[[F], F]:
     )
 
 
-def namespace(context: click.Context, option: click.Parameter, value: str | tuple[str, ...]) -> str | tuple[str, ...]:
+def namespace(
+    context: click.Context, option: click.Parameter, value: str | tuple[str, ...] | None
+) -> str | tuple[str, ...] | None:
     """Validate an option that takes the name of a namespace, once or repeatedly."""
-    for name in (value,) if isinstance(value, str) else value:
+    for name in (value,) if isinstance(value, str) else value or ():
         if not NAMESPACE.fullmatch(name):
             raise click.BadParameter(f"{name!r} is not a valid namespace name.")
     return value

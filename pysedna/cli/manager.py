@@ -109,7 +109,11 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     help="Name of the Lease used for leader election.",
 )
 @click.option(
-    "--lease-namespace", default="default", metavar="NAME", callback=namespace, help="Namespace of the Lease."
+    "--lease-namespace",
+    show_default="that of the pod or context",
+    metavar="NAME",
+    callback=namespace,
+    help="Namespace of the Lease.",
 )
 @click.option(
     "--lease-duration",
@@ -199,7 +203,7 @@ def command(
     burst: int | None,
     leader_elect: bool,
     lease_name: str,
-    lease_namespace: str,
+    lease_namespace: str | None,
     lease_duration: float,
     renew_deadline: float,
     retry_period: float,
@@ -233,14 +237,12 @@ def command(
     from pysedna.jobs import JobOptions
     from pysedna.status.manager_view import add_status_page
 
-    election = None
+    config = leaderelection.Config(lease_duration, renew_deadline, retry_period)
     if leader_elect:
-        config = leaderelection.Config(lease_duration, renew_deadline, retry_period)
         try:
             config.validate()
         except leaderelection.ConfigError as error:
             raise click.UsageError(_with_options(str(error))) from error
-        election = LeaderElection(ObjectKey(lease_namespace, lease_name), config, identity)
     given = {
         "local_controller_server": local_controller_server or None,
         "local_controller_root": local_controller_root,
@@ -257,15 +259,16 @@ def command(
     registry = new_registry()
     count = RequestMetrics(registry)
     with one_line_errors(), connect(kubeconfig, context, qps=qps, burst=burst, on_request=count) as client:
+        lease = ObjectKey(lease_namespace or client.namespace, lease_name)
         manager = Manager(
             client,
             name="pysedna-manager",
             registry=registry,
             namespaces=namespaces or None,
-            leader_election=election,
+            leader_election=LeaderElection(lease, config, identity) if leader_elect else None,
             http=http or None,
         )
-        sink = edge_layer.add_to(manager, lease_namespace, host_paths)
+        sink = edge_layer.add_to(manager, lease.namespace, host_paths)
         for setup in setups:
             setup(manager, options=options, sink=sink)
         if http:

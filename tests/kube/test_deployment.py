@@ -120,4 +120,5 @@ def test_kustomize_installs_the_manager_and_a_second_time_changes_nothing(
     finally:
         # Other tests use the definitions.
         names = [line.split()[0] for line in installed if not line.startswith("customresourcedefinition")]
-        subprocess.run(["kubectl", "delete", "--wait=false", *names], env=environment, check=True, capture_output=True)
+        command = ["kubectl", "delete", "--wait=false", "--ignore-not-found", "--namespace=pysedna-system", *names]
+        subprocess.run(command, env=environment, check=True, capture_output=True)

@@ -37,7 +37,7 @@ pytestmark = [pytest.mark.kube, pytest.mark.slow]
 RBAC = "rbac.authorization.k8s.io/v1"
 SEDNA = "sedna.io/v1alpha1"
 AUTOSCALER = ("autoscaling/v2", "HorizontalPodAutoscaler")
-ACCOUNT = "system:serviceaccount:default:pysedna-manager"
+ACCOUNT = "system:serviceaccount:pysedna-system:pysedna-manager"
 DEPLOY = Path(__file__).parents[2] / "deploy"
 NAMESPACE = "story"
 NODES = ("cloud-1", "edge-1", "edge-2")
@@ -62,7 +62,7 @@ SELDOM = {
 
 def documents(file: str = "rbac.yaml") -> list[dict[str, Any]]:
     found = yaml.load_all((DEPLOY / file).read_text())
-    return [one for one in found if one["apiVersion"] == RBAC or one["kind"] == "ServiceAccount"]
+    return [one for one in found if one["apiVersion"] == RBAC or one["kind"] in ("Namespace", "ServiceAccount")]
 
 
 def rules(file: str = "rbac.yaml") -> list[dict[str, Any]]:
@@ -139,7 +139,7 @@ def kubeconfig(plane: ControlPlane, tmp_path_factory: pytest.TempPathFactory) ->
             again = {**one, "metadata": {**one["metadata"], **here}}
             plane.client.resource(one["apiVersion"], one["kind"]).create(again)
     request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"expirationSeconds": 3600}}
-    path = "/api/v1/namespaces/default/serviceaccounts/pysedna-manager/token"
+    path = "/api/v1/namespaces/pysedna-system/serviceaccounts/pysedna-manager/token"
     headers = {"Content-Type": "application/json"}
     answer = json.loads(plane.client.raw("POST", path, body=json.dumps(request).encode(), headers=headers))
     text = for_user(plane.kubeconfig, user=ACCOUNT, token=answer["status"]["token"])
