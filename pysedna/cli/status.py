@@ -29,7 +29,7 @@ INTERVAL = 5.0
 )
 @click.option(
     "--lease-namespace",
-    default="default",
+    show_default="pysedna-system, or else that of the context",
     metavar="NAME",
     callback=namespace,
     help="Namespace of the manager's Lease, which tells whether a manager runs.",
@@ -40,7 +40,7 @@ def command(
     kubeconfig: str | None,
     context: str | None,
     namespaces: tuple[str, ...],
-    lease_namespace: str,
+    lease_namespace: str | None,
     watch: bool,
     as_json: bool,
 ) -> None:
@@ -58,18 +58,17 @@ def command(
 
 
 def _check(
-    client: "Client", namespaces: Sequence[str], lease_namespace: str, as_json: bool
+    client: "Client", namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
 ) -> tuple[list["Finding"], str]:
     """What is wrong, and what to print."""
     from informers import ForbiddenError
-    from pysedna.status.cluster_view import LEASE, read_cluster, server_time
+    from pysedna.status.cluster_view import read_cluster, server_time
     from pysedna.status.diagnose import diagnose
     from pysedna.status.snapshot import to_json
     from pysedna.status.text import describe
 
     try:
-        lease = LEASE._replace(namespace=lease_namespace)
-        snapshot, now = read_cluster(client, namespaces, lease=lease), server_time(client)
+        snapshot, now = read_cluster(client, namespaces, lease_namespace=lease_namespace), server_time(client)
     except ForbiddenError as error:
         hint = "" if namespaces else "; use --namespace to check only one that you may read"
         raise Failure(f"{error}{hint}") from error
@@ -79,7 +78,7 @@ def _check(
     return findings, describe(snapshot, findings, now, min(shutil.get_terminal_size().columns, 100))
 
 
-def _watch(client: "Client", namespaces: Sequence[str], lease_namespace: str, as_json: bool) -> NoReturn:
+def _watch(client: "Client", namespaces: Sequence[str], lease_namespace: str | None, as_json: bool) -> NoReturn:
     """Print what is wrong whenever that has changed. A cluster that cannot be read is reported, and read again."""
     from informers import InformersError
 

@@ -17,7 +17,7 @@ from pysedna.status.job_rows import JobRows, Pairs
 from pysedna.status.observe import Warnings, is_stuck, node_of, troubled_datasets, warnings_of
 from pysedna.status.snapshot import Leader, Node, Server, Snapshot, Unreadable
 
-LEASE = ObjectKey("default", "pysedna-manager")
+LEASE = ObjectKey("pysedna-system", "pysedna-manager")
 TAKEOVER = 5.0  # seconds that a standby may need to acquire a lease that has expired
 LONGEST = 60.0  # seconds for which the lease is observed at most
 POLL = 0.5  # seconds between two reads of the lease
@@ -25,13 +25,17 @@ MOST = 500  # events per namespace
 BRIEFLY = 5.0  # seconds to wait for events: the page of a manager and its shutdown wait for them
 
 
-def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease: ObjectKey = LEASE) -> Snapshot:
-    """Read the jobs in these namespaces (none: in all), their pods, the nodes and the `lease` of the managers.
+def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease_namespace: str | None = None) -> Snapshot:
+    """Read the jobs in these namespaces (none: in all), their pods, the nodes and the Lease of the managers.
+
+    Without `lease_namespace`, the Lease is looked for where `deploy/` puts it, and then in the client's namespace.
 
     Raises the errors of the client if jobs or pods cannot be read. What else cannot be read is left out. Blocks until
     the lease is renewed or expires.
     """
-    leader, now = _leader(client, lease), server_time(client)
+    places = [lease_namespace] if lease_namespace else [LEASE.namespace, client.namespace]
+    leaders = (_leader(client, LEASE._replace(namespace=place)) for place in places)
+    leader, now = next(filter(None, leaders), Leader()), server_time(client)
     pairs: Pairs = []
     missing = []
     for kind in JOB_KINDS.values():
@@ -107,8 +111,8 @@ def _datasets(client: Client, namespaces: Sequence[str]) -> list[Object]:
         return []
 
 
-def _leader(client: Client, key: ObjectKey) -> Leader:
-    """Who leads, from the Lease. Unknown if that does not exist: the managers may use another one.
+def _leader(client: Client, key: ObjectKey) -> Leader | None:
+    """Who leads, from the Lease. None if that cannot be read: the managers may use another one.
 
     The times in a Lease come from the leader's clock. So, like a candidate, this only observes whether they change.
     """
@@ -123,5 +127,5 @@ def _leader(client: Client, key: ObjectKey) -> Leader:
             if spec != first and spec.get("holderIdentity"):
                 return Leader(spec["holderIdentity"], spec.get("acquireTime") or "")
     except (ForbiddenError, KindNotFoundError, NotFoundError):
-        return Leader()
+        return None
     return Leader(expired=duration <= LONGEST)

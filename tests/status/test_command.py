@@ -65,7 +65,9 @@ def test_it_does_without_nodes_and_lease(monkeypatch: pytest.MonkeyPatch, kind: 
     assert (result.exit_code, result.output) == (0, "Nothing is wrong. There are no jobs.\n")
 
 
-@pytest.mark.parametrize(("place", "options"), [("default", ()), ("sedna", ("--lease-namespace", "sedna"))])
+@pytest.mark.parametrize(
+    ("place", "options"), [("pysedna-system", ()), ("default", ()), ("sedna", ("--lease-namespace", "sedna"))]
+)
 def test_it_tells_that_the_manager_has_gone(
     monkeypatch: pytest.MonkeyPatch, place: str, options: tuple[str, ...]
 ) -> None:
