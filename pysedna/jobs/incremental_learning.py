@@ -41,7 +41,7 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 def workers(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> list[Worker]:
     """The workers for training, evaluation and inference."""
     spec = job.spec
-    for_training, for_eval = (prepared(job, stage, options) for stage in (stages.TRAIN, stages.EVAL))
+    for_training, for_eval = (prepared(job, stage) for stage in (stages.TRAIN, stages.EVAL))
     base = next(iter(for_training.models), "")
     new, old = [*for_eval.models, "", ""][:2]
     compared = spec.eval_spec.initial_eval_model or spec.deploy_spec.model

@@ -36,7 +36,7 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Worker]:
     """The workers for training and evaluation, and the one for inference once there is a model."""
     spec = job.spec
-    for_training, for_eval = (prepared(job, stage, options) for stage in (stages.TRAIN, stages.EVAL))
+    for_training, for_eval = (prepared(job, stage) for stage in (stages.TRAIN, stages.EVAL))
     knowledge = {"KB_SERVER": options.knowledge_base_server}
     known = [str(model.get("url", "")) for model in base_models(job.conditions)][:1]
     made = [

@@ -31,19 +31,13 @@ class Prepared:
     output: str = ""
 
 
-def prepared(job: Job[Any], stage: str, options: JobOptions) -> Prepared:
-    """Read the condition Ready of a stage. The URLs are those on the node, not those that the local controller sees."""
-    root = options.local_controller_root
+def prepared(job: Job[Any], stage: str) -> Prepared:
+    """Read the condition Ready of a stage, whose locations `pysedna.edge.screening` has checked."""
     ready = newest(job.conditions, stage, stages.READY)
     given = data_of(ready).get("input")
     given = given if isinstance(given, dict) else {}
-
-    def on_node(url: object) -> str:
-        text = url if isinstance(url, str) else ""
-        return text.removeprefix(root) if text.startswith(f"{root}/") else text
-
-    models = [on_node(model.get("url")) for model in models_of(ready, "input")]
-    return Prepared(models, *(on_node(given.get(name)) for name in ("dataURL", "dataIndexURL", "outputDir")))
+    models = [str(model.get("url") or "") for model in models_of(ready, "input")]
+    return Prepared(models, *(str(given.get(name) or "") for name in ("dataURL", "dataIndexURL", "outputDir")))
 
 
 def located(job: Job[Any], variable: str, url: str, **more: Any) -> Input:
