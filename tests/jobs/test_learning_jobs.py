@@ -361,6 +361,22 @@ def test_results_that_a_local_controller_cannot_compare_fail(learning_scene: Any
     assert said in scene.conditions()[-1]["message"]
 
 
+@pytest.mark.parametrize("change", ["samples", "template"])
+def test_unfit_results_end_the_retries_until_something_changes(learning_scene: Any, change: str) -> None:
+    scene = running(learning_scene())
+    scene.metrics = {"recall": 0.9}
+    scene.until(lambda: "waiting for new samples" in str(scene.conditions()))
+    before, scene.metrics = scene.conditions(), {"precision": 0.9}
+    scene.pass_time(400)
+    assert scene.conditions() == before
+    if change == "samples":
+        scene.samples(1)
+    else:
+        template = {"spec": {"containers": [{"name": "worker", "image": "fixed"}]}}
+        scene.cluster.patch(scene.kind, "a", {"spec": {"evalSpec": {"template": template}}})
+    scene.until(lambda: scene.rounds() == 1)
+
+
 @pytest.mark.parametrize("model", ["little", "model"])
 def test_a_training_without_a_model_in_a_format_that_the_job_uses_fails(learning_scene: Any, model: str) -> None:
     scene = learning_scene()

@@ -164,6 +164,7 @@ def _facts(
     model = job.spec.deploy_spec.model if isinstance(job.spec, IncrementalLearningJobSpec) else None
     return replace(
         facts_of_round(job, [one.worker for one in workloads], found),
+        generation=job.generation,
         blocked=blocked,
         worker=None if pod is None else pod_state(pod),
         failure=failed,

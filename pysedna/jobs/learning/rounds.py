@@ -12,7 +12,7 @@ The state of a job is its last condition. `step` makes these transitions:
 | from Train/Completed on | a result of the round is unfit | Failed |
 | Deploy/Ready | | Completed; with hot updates, Running |
 | Deploy/Completed | | Train/Waiting, in the next round |
-| any/Failed | after a pause | Train/Waiting, in the same round |
+| any/Failed | after a pause; after repeated unfit results, also new samples or an edit | Train/Waiting, same round |
 | any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
 
 The others are reported (`pysedna.edge.stages`): the local controller answers Waiting with Ready, and the workers report
@@ -33,6 +33,7 @@ from pysedna.edge.stages import Condition, base_models, data_of, newest, put, ro
 from pysedna.jobs.children.pod_state import PodState
 from pysedna.jobs.reconcile.attempts import FIRST_DELAY, MAX_DELAY
 
+UNFIT_ATTEMPTS = 3  # of a round, after which the same samples and workers are not tried again
 _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
 
 
@@ -42,6 +43,7 @@ class Facts:
 
     - `dataset` and `basis`: identify the data, and what else a round is based on. Empty if something is missing
     - `samples`: the number of samples in the Dataset
+    - `generation`: that of the job
     - `blocked`: whether a worker cannot be created
     - `worker`: the state of the pod of the current stage, None if there is none
     - `failure`: why that worker has failed
@@ -52,6 +54,7 @@ class Facts:
     dataset: str = ""
     basis: str = ""
     samples: int = 0
+    generation: int = 0
     blocked: bool = False
     worker: PodState | None = None
     failure: str = ""
@@ -65,7 +68,7 @@ def step(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Co
         return _start_over(conditions, facts, now)
     stage, type = state(conditions)
     if facts.unfit:
-        return put(conditions, stage, stages.FAILED, now, reason="UnfitResult", message=facts.unfit)
+        return _reject(conditions, facts, now)
     if type == stages.READY:
         return _prepare(conditions, facts, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
@@ -80,7 +83,7 @@ def step(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Co
             "failures": 0,
         }
         return put(conditions, stages.TRAIN, stages.WAITING, now, data={**base, **done})
-    if seconds_left(conditions, now) == 0:
+    if seconds_left(conditions, now) == 0 and data_of(conditions[-1]) != _attempt(facts):
         base = _base(conditions)
         again = {"start": base.get("start", 0) + 1, "failures": base.get("failures", 0) + 1}
         return put(conditions, stages.TRAIN, stages.WAITING, now, data={**base, **again})
@@ -99,6 +102,19 @@ def is_based_on(conditions: Sequence[Condition], facts: Facts) -> bool:
     """Whether the round was started for this data, spec and these Models."""
     base = _base(conditions)
     return (base.get("dataset"), base.get("basis")) == (facts.dataset, facts.basis)
+
+
+def _reject(conditions: Sequence[Condition], facts: Facts, now: str) -> list[Condition]:
+    """Fail because of an unfit result. The last attempt is recorded, so that it is not repeated."""
+    stage, _ = state(conditions)
+    message, data = facts.unfit, None
+    if _base(conditions).get("failures", 0) + 1 >= UNFIT_ATTEMPTS:
+        message, data = f"{message}; waiting for new samples or a change of the spec", _attempt(facts)
+    return put(conditions, stage, stages.FAILED, now, data=data, reason="UnfitResult", message=message)
+
+
+def _attempt(facts: Facts) -> dict[str, int]:
+    return {"samples": facts.samples, "generation": facts.generation}
 
 
 def _start_over(conditions: Sequence[Condition], facts: Facts, now: str) -> list[Condition]:
