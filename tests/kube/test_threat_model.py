@@ -357,6 +357,82 @@ def test_node_cannot_pose_as_another(manager: Endpoints) -> None:
         node.wait(lambda: node.refused == 403)
 
 
+def training_input(output: str = "/output", **changes: Any) -> Json:
+    given = {"dataURL": f"{output}/data/train/1/data.txt", "outputDir": f"{output}/train/1", **changes}
+    return {"phase": "Train", "status": "Ready", "input": given}
+
+
+def send(node: LocalController, obj: Object, content: Json) -> None:
+    """Report on an object once the node has it."""
+    node.wait(lambda: Key.of(obj) in node.state.objects)
+    node.report(Key.of(obj), content)
+
+
+def test_node_reports_only_on_its_objects(tenant: Tenant, manager: Endpoints) -> None:
+    other, own = tenant.dataset(name="other", nodeName="another"), tenant.dataset()
+    with manager.connect(tenant.node) as node:
+        node.report(Key.of(other), {"numberOfSamples": 77})
+        send(node, own, {"numberOfSamples": 77})
+        tenant.wait_for('"numberOfSamples": 77', own)
+    assert "numberOfSamples" not in tenant.admin.resource(API_VERSION, "Dataset").get(other.key).get("status", {})
+
+
+def test_node_reports_only_in_its_turn(tenant: Tenant, new_tenant: NewTenant, manager: Endpoints) -> None:
+    def result(name: str) -> Json:
+        return {"phase": "train", "status": "completed", "output": {"models": [{"url": f"/output/train/1/{name}"}]}}
+
+    dataset, job, cloud = tenant.dataset(), tenant.job("LifelongLearningJob"), new_tenant().node
+    pods = tenant.admin.resource("v1", "Pod")
+    with manager.connect(tenant.node) as node, manager.connect(cloud) as trainer:
+        send(node, job, training_input())
+        (pod,) = until(lambda: pods.list(namespace=tenant.namespace).items)
+        binding = json.dumps({"metadata": {"name": pod.name}, "target": {"name": cloud}}).encode()
+        path = f"/api/v1/namespaces/{pod.namespace}/pods/{pod.name}/binding"
+        tenant.admin.raw("POST", path, body=binding, headers={"Content-Type": "application/json"})
+        send(node, job, result("forged"))
+        send(node, dataset, {"numberOfSamples": 77})
+        tenant.wait_for('"numberOfSamples": 77', dataset)  # so the forged result has arrived first
+        send(trainer, job, result("genuine"))
+        tenant.wait_for("genuine", job)
+
+
+@pytest.mark.parametrize("kind", ["IncrementalLearningJob", "LifelongLearningJob"])
+def test_reported_locations_follow_from_spec(tenant: Tenant, manager: Endpoints, kind: str) -> None:
+    tenant.model()
+    tenant.dataset()
+    reports = [
+        training_input(outputDir="/etc/kubernetes/manifests/1"),
+        training_input(dataURL="/data/foreign/d.txt"),
+        training_input(models=[{"format": "pb", "url": "https://foreign.example/m.pb"}]),
+    ]
+    with manager.connect(tenant.node) as node:
+        for report in reports:
+            job = tenant.job(kind, nodeName="cloud")
+            send(node, job, report)
+            tenant.wait_for("BadReport", job)
+    assert not re.search("/etc|foreign", json.dumps(tenant.workers()))
+
+
+def test_reported_locations_are_not_expanded(tenant: Tenant, manager: Endpoints) -> None:
+    tenant.model()
+    tenant.dataset()
+    kind, store = "IncrementalLearningJob", {"outputDir": "s3://results", "credentialName": tenant.secret()}
+    job = tenant.create(kind, job_specs()[kind] | store)
+    with manager.connect(tenant.node) as node:
+        send(node, job, training_input("s3://results", models=[{"url": "s3://results/$(SECRET_ACCESS_KEY)/m.pb"}]))
+        (pod,) = until(lambda: [pod for pod in tenant.workers() if "initContainers" in pod])
+    assert "s3://results/$$(SECRET_ACCESS_KEY)/m.pb" in pod["initContainers"][0]["args"]
+    assert "/$(" not in json.dumps(pod)
+
+
+def test_node_can_report_false_metrics(tenant: Tenant, manager: Endpoints) -> None:
+    model, _ = tenant.model(), tenant.dataset()
+    job = tenant.job("FederatedLearningJob", nodeName=tenant.node)
+    with manager.connect(tenant.node) as node:
+        send(node, job, {"phase": "train", "status": "running", "output": {"models": [{"metrics": {"accuracy": 2}}]}})
+        tenant.wait_for("accuracy", model)
+
+
 # Anonymous clients
 
 
