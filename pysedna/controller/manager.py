@@ -93,6 +93,7 @@ class Manager:
         self.client = client
         self.name = name
         self.registry = registry if registry is not None else CollectorRegistry()
+        self.namespaces = namespaces
         self.informers = SharedInformerFactory(
             client, namespace=namespaces, metrics=InformerMetrics(registry=self.registry), protocol=protocol
         )

@@ -56,6 +56,11 @@ class Claims:
             touched |= self._note(owner)
         self._wake(touched)
 
+    def have_claimed(self, owners: Iterable[Key]) -> bool:
+        """Return whether all these owners have claimed. After `restore`, the answer is always True."""
+        with self._lock:
+            return self._heard is None or self._heard.issuperset(owners)
+
     def restore(self, ledger: Mapping[str, Record], existing: Iterable[Key]) -> None:
         """Take over from an earlier manager, before the first node connects.
 

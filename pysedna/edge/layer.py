@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import ssl
 import threading
+from contextlib import suppress
 
 from informers import InformersError, KindNotFoundError, ObjectKey
 from pysedna.api.common import API_VERSION
@@ -36,6 +37,8 @@ KINDS = (
 """The kinds that local controllers know."""
 
 RETRY = 2.0
+FIRST_CLAIMS = 10.0  # seconds for which the first manager of a cluster waits for the claims of learning jobs
+_POLL = 0.1
 
 
 class EdgeLayer:
@@ -62,6 +65,7 @@ class EdgeLayer:
     ) -> None:
         self.claims = Claims(secure=tls is not None and not isinstance(identity, AnyClient))
         self._client = manager.client
+        self._namespaces = manager.namespaces
         self._ledger = Ledger(manager.client, namespace)
         self._service = ObjectKey(namespace, service) if service else None
         reports = ReportWriter(manager)
@@ -91,8 +95,26 @@ class EdgeLayer:
                 _log.warning("cannot take over the edge nodes, retrying in %g s: %s", RETRY, error)
                 stop.wait(RETRY)
             else:
+                if not ledger:
+                    self._wait_for_claims(stop)
                 self.claims.restore(ledger, existing)
                 self._server.run(stop)
+                return
+
+    def _wait_for_claims(self, stop: threading.Event) -> None:
+        """Give the learning jobs that are under way time to claim their nodes.
+
+        Sedna's manager leaves no ledger. A node delivers its queued results as soon as it connects, and they would be
+        dropped as reports on jobs that do not concern it.
+        """
+        jobs: set[Key] = set()
+        for kind in ("IncrementalLearningJob", "LifelongLearningJob"):
+            for namespace in self._namespaces or [""]:
+                with suppress(InformersError):  # at worst, a round is repeated
+                    found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace or None)
+                    jobs |= {Key.of(job) for job in found if job.get("status")}
+        for _ in range(round(FIRST_CLAIMS / _POLL)):
+            if self.claims.have_claimed(jobs) or stop.wait(_POLL):
                 return
 
     def _existing(self, ledger: dict[str, Record]) -> set[Key]:

@@ -41,7 +41,7 @@ HOT_UPDATE_FOLDER = "/var/lib/sedna/model-hot-update"
 HOT_UPDATE_FILE = "model_config.json"
 _HOT_UPDATE = "sedna.io/model-hot-update-config"
 _ROUNDS = "sedna.io/rounds"
-_SAMPLES = "sedna.io/number-of-samples"
+SAMPLES = "sedna.io/number-of-samples"
 _FIELDS = ("type", "status", "stage", "reason", "message", "data")
 _TIMES = ("lastHeartbeatTime", "lastTransitionTime")
 _NEEDS = {(TRAIN, WAITING): Memory.COMPLETE, (EVAL, WAITING): Memory.REHEARSED, (DEPLOY, WAITING): Memory.REHEARSED}
@@ -73,7 +73,7 @@ def edge_learning_job(
             **({} if credential is None else {CREDENTIAL: to_json(credential)}),
             _HOT_UPDATE: _hot_update_file(job, state(shown)),
             _ROUNDS: str(rounds),
-            _SAMPLES: str(samples),
+            SAMPLES: str(samples),
         }
         status = {"conditions": [_complete(_with_scores(condition, job)) for condition in shown]}
         return content_of(job, spec, annotations, status=status)

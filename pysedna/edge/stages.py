@@ -108,7 +108,8 @@ def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
     if isinstance(kept, list) and state(conditions) != (DEPLOY, COMPLETED):
         return [model for model in kept if isinstance(model, dict)]
     ends = [index for index, condition in enumerate(conditions) if state([condition]) == (DEPLOY, COMPLETED)]
-    models = models_of(newest(conditions[: max(ends, default=0)], TRAIN, COMPLETED), "output")
+    results = [condition for condition in conditions[: max(ends, default=0)] if models_of(condition, "output")]
+    models = models_of(newest(results, TRAIN, COMPLETED), "output")
     return [model_reference(model) for model in models]
 
 

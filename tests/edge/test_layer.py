@@ -21,6 +21,7 @@ from pysedna.controller.metrics import exposition
 from pysedna.edge import Key, disconnections, edge_object
 from pysedna.edge.identity import AnyClient, ClientCertificates, Identity
 from pysedna.edge.layer import EdgeLayer
+from pysedna.edge.server import EdgeServer
 from pysedna.edge.service import own_address, point_service
 from pysedna.testing.local_controller import LocalController
 
@@ -104,6 +105,21 @@ def start_site() -> Iterator[Callable[..., Site]]:
 
 def dataset(site: Site, **more: Any) -> Key:
     return site.create("Dataset", "data", url="/data.txt", format="txt", nodeName="edge-0", **more)
+
+
+def test_without_a_ledger_nodes_are_served_only_after_learning_jobs_have_claimed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    kind = (API, "LifelongLearningJob")
+    client = FakeClient(kinds=[kind])
+    job = client.resource(*kind).create({"metadata": {"name": "a", "namespace": "default"}, "spec": {}})
+    client.resource(*kind).patch(job.key, {"status": {"conditions": []}}, subresource="status")
+    layer = EdgeLayer(Manager(client, name="edge-test", http=None), "127.0.0.1:0", identity=AnyClient())
+    stop, accepted = threading.Event(), []
+    monkeypatch.setattr(stop, "wait", lambda _: layer.claims.claim(Key.of(job), {"edge-0": [edge_object(job)]}))
+    monkeypatch.setattr(EdgeServer, "run", lambda *_: accepted.append(layer.claims.reported("edge-0", Key.of(job))))
+    layer.run(stop)
+    assert accepted == [True]
 
 
 def test_a_node_counts_its_dataset_and_forgets_it_when_it_is_deleted(start_site: Any) -> None:

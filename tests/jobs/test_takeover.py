@@ -6,6 +6,7 @@ The children and conditions here have the shape that sedna-gm gives them on a re
 from __future__ import annotations
 
 import copy
+import json
 from typing import Any
 
 import pytest
@@ -205,3 +206,104 @@ def test_a_refused_adoption_is_reported_and_costs_no_worker(switch: Switch) -> N
 def test_what_the_cluster_adds_or_normalizes_is_no_drift(wanted: Any, live: Any, same: bool) -> None:
     worker = Worker("train", {"spec": {"containers": [{"name": "c", **wanted}]}}, {}, [])
     assert (drift(worker, {"containers": [{"name": "c", **live}]}, Found({}, {}, {})) == 0) is same
+
+
+INCREMENTAL, LIFELONG = "IncrementalLearningJob", "LifelongLearningJob"
+STEPS = ["Waiting", "Ready", "Starting", "Running", "Completed"]
+ROUND = [f"{stage}/{type}" for stage in ("Train", "Eval") for type in STEPS]
+ROUND += ["Deploy/Waiting", "Deploy/Ready", "Deploy/Completed"]
+
+
+def history(number: int, states: list[str]) -> list[dict[str, str]]:
+    """The conditions of one round. Only those that a local controller has reported have data."""
+    old = {"format": "pb", "url": "/models/deployed.pb", "metrics": {"precision": [0.5]}}
+    new = {"format": "pb", "url": f"/output/train/{number}/model.pb", "metrics": {"precision": [0.9]}}
+    training = {"dataURL": f"/output/data/train/{number}/data.txt", "outputDir": f"/output/train/{number}"}
+    reports = {
+        "Train/Ready": {"input": {"models": [old], **training}},
+        "Train/Completed": {"output": {"models": [new]}},
+        "Eval/Ready": {"input": {"models": [new, old], "dataURL": f"/output/data/eval/{number}/data.txt"}},
+        "Eval/Completed": {"output": {"models": [new, old]}},
+        "Deploy/Ready": {"input": {"models": [new, old]}},
+    }
+    common = {"status": "True", "lastTransitionTime": f"2001-01-0{number}T00:00:00Z"}
+    return [
+        dict(zip(("stage", "type"), state.split("/"), strict=True), **common)
+        | ({"data": json.dumps(reports.pop(state))} if state in reports else {})
+        for state in states
+    ]
+
+
+def inherit(scene: Any, second_round: list[dict[str, str]], **spec: Any) -> Upstream:
+    """A job with 40 samples and its inference worker, in the second round."""
+    scene.references()
+    scene.create(**spec)
+    scene.samples(40)
+    scene.cluster.patch(scene.world.DATASET, "samples", {"status": {"numberOfSamples": 40}}, subresource="status")
+    conditions = [*history(1, [*ROUND[:5], *ROUND[4:]]), *second_round]
+    scene.cluster.patch(scene.kind, "a", {"status": {"conditions": conditions}}, subresource="status")
+    upstream = Upstream(scene.cluster, scene.kind[1])
+    upstream.pod("inference", upstream.spec["deploySpec"])
+    upstream.pod("train", upstream.spec["trainSpec"], "Succeeded")
+    upstream.pod("eval", upstream.spec["evalSpec"], "Succeeded")
+    return upstream
+
+
+@pytest.mark.parametrize(
+    ("kind", "state"),
+    [*((INCREMENTAL, state) for state in ROUND), *((LIFELONG, ROUND[index]) for index in (0, 3, 11))],
+)
+def test_a_learning_job_goes_on_from_every_state(learning_scene: Any, kind: str, state: str) -> None:
+    scene = learning_scene(kind)
+    upstream = inherit(scene, history(2, ROUND[: ROUND.index(state) + 1]))
+    stage, type = state.lower().split("/")
+    has_worker = stage != "deploy" and type in ("ready", "starting", "running")
+    if has_worker:
+        urls = {"MODEL_URL": "/output/train/2", "MODEL_URLS": "/output/train/2/model.pb;/models/deployed.pb"}
+        upstream.pod(stage, upstream.spec[f"{stage}Spec"], DATA=f"/home/data/output/data/{stage}/2/data.txt", **urls)
+    rounds = 1 if state == "Train/Waiting" else 2
+
+    def is_idle() -> bool:
+        assert sum("inference" in name for name in scene.pods()) <= 1
+        assert "Failed" not in scene.state()
+        return bool(scene.rounds() == rounds)
+
+    scene.until(is_idle)
+    scene.pass_time(40)
+    assert (scene.state(), scene.rounds()) == ("Train/Waiting", rounds)
+    assert "a-train-0" not in scene.pods()
+    assert not (has_worker and f"a-{stage}-0" in scene.pods())
+    has_new_model = state not in ("Train/Waiting", "Deploy/Completed")
+    assert ("a-inference-0" if has_new_model else "a-inference-zzzzz") in scene.pods()
+    scene.samples(10)
+    scene.until(lambda: "a-train-0" in scene.pods())
+    environment = scene.environment("a-train-0")
+    assert f"/train/{rounds + 1}/" in environment["TRAIN_DATASET_URL"]
+    assert f"/train/{rounds}/" in environment["BASE_MODEL_URL" if kind == INCREMENTAL else "CLOUD_KB_INDEX"]
+
+
+def test_a_hot_update_reaches_the_adopted_worker_on_another_node(learning_scene: Any, make: Any) -> None:
+    scene, deploy = learning_scene(), make.spec_of(INCREMENTAL)["deploySpec"]
+    deploy["model"]["hotUpdateEnabled"] = True
+    deploy["template"]["spec"]["nodeName"] = "edge-1"
+    inherit(scene, history(2, [*ROUND[:-1], "Deploy/Starting"]), deploySpec=deploy)
+    scene.until(lambda: any(key.name == "a" for key in scene.nodes["edge-1"].objects))
+    scene.report("edge-1", phase="deploy", status="completed")
+    scene.until(lambda: scene.rounds() == 2, 30)
+    assert [name for name in scene.pods() if "inference" in name] == ["a-inference-zzzzz"]
+
+
+def test_a_lost_result_is_waited_for_and_then_the_round_is_repeated(learning_scene: Any) -> None:
+    scene, conditions = learning_scene(), history(2, ROUND[:6])
+    del conditions[4]["data"]
+    inherit(scene, conditions)
+    scene.until(lambda: scene.reason() == "NoResult")
+    scene.until(lambda: "a-train-0" in scene.pods())
+    assert scene.environment("a-train-0")["MODEL_URL"].endswith("/train/2")
+
+
+def test_the_user_can_state_how_many_samples_were_used(learning_scene: Any) -> None:
+    scene = learning_scene()
+    inherit(scene, history(2, ["Train/Waiting"]))
+    scene.cluster.patch(scene.kind, "a", {"metadata": {"annotations": {"sedna.io/number-of-samples": "20"}}})
+    scene.until(lambda: scene.state() == "Train/Running", 60)

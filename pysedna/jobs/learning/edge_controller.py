@@ -23,7 +23,7 @@ from pysedna.edge.credentials import claim_with_credentials, credential_of
 from pysedna.edge.learning import edge_learning_job
 from pysedna.edge.objects import edge_model
 from pysedna.edge.stages import Condition, put, state
-from pysedna.jobs.children import names
+from pysedna.jobs.children import labels
 from pysedna.jobs.children.job import Job, read_job
 from pysedna.jobs.children.kinds import DATASET, MODEL, POD, SECRET, Kind
 from pysedna.jobs.children.pod_state import PodState, pod_state
@@ -182,8 +182,10 @@ class LearningClaims:
         return [node for type in types if (node := _node_of(self._pod(job, type)))]
 
     def _pod(self, job: Job[Any], type: str) -> Object | None:
-        pod = self._find(job, POD, names.pod_name(job.name, type, 0))
-        return pod if pod is not None and pod.controller is not None and pod.controller.uid == job.uid else None
+        """The pod of a worker. It is found by its labels, because an adopted pod has a random name."""
+        pods = self._listers[POD].by_index(indexes.owner_index(job.kind), job.uid)
+        here = (pod for pod in pods if pod.namespace == job.namespace)
+        return next((pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")), None)
 
     def _due_answer(self, job: Job[Any], dataset: Any) -> _Answer | None:
         """The answer that the job waits for, if it has a time limit."""

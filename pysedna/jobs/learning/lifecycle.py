@@ -38,6 +38,7 @@ from pysedna.jobs.children.references import Found, missing
 from pysedna.jobs.children.spec_hash import spec_hash
 from pysedna.jobs.children.worker import Worker
 from pysedna.jobs.children.workload import Workload, manifests
+from pysedna.jobs.learning import history
 from pysedna.jobs.learning.refusals import check_references, unfit
 from pysedna.jobs.learning.rounds import Facts, seconds_left, step
 from pysedna.jobs.learning.workers import INFERENCE
@@ -75,6 +76,8 @@ class LearnsInRounds:
         if invalid is not None:
             return Plan(problem=invalid)
         lacking = check_references(job, [one.worker for one in workloads], found)
+        if history.is_inherited(job.conditions):  # `status` converts them first
+            return Plan(problem=lacking)
         _, type = state(job.conditions)
         current = _current(job, workloads) if lacking is None else None
         due = [one for one in workloads if one.worker.type == INFERENCE or (one is current and type in stages.AT_WORK)]
@@ -107,7 +110,12 @@ class LearnsInRounds:
     ) -> StatusChange:
         """The next step of the job, or what it waits for."""
         facts = _facts(job, workloads, found, observed, blocked=problem is not None)
-        conditions = step(job.conditions, facts, now)
+        conditions = job.conditions
+        if not history.is_inherited(conditions):
+            conditions = step(conditions, facts, now)
+        elif facts.basis:
+            current = _current(job, workloads)
+            conditions = history.convert(job, facts, observed.of(POD).get(current.name) if current else None, now)
         trouble = problem or _trouble(job, workloads, observed)
         if trouble is not None or conditions[-1].get("reason") != NOT_SENT:
             conditions = explained(conditions, trouble)

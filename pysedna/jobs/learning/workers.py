@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pysedna.edge import stages
-from pysedna.edge.stages import data_of, models_of, newest
+from pysedna.edge.stages import data_of, models_of, newest, state
 from pysedna.jobs.children import names
 from pysedna.jobs.children.job import Job
 from pysedna.jobs.children.worker import Input, Worker
@@ -69,6 +69,8 @@ def learning_worker(
     ends = type != INFERENCE
     if not ends:
         template = {**template, "spec": {"restartPolicy": "Always", **template["spec"]}}
+    # In Deploy/Ready, Sedna's manager has not yet restarted a worker that depends on the deployed model.
+    awaits_restart = "deployed" in (shape or ()) and state(job.conditions) == (stages.DEPLOY, stages.READY)
     return Worker(
         type,
         template,
@@ -83,6 +85,7 @@ def learning_worker(
         host_network=True,
         independent=True,
         must_succeed=ends,
+        adoptable=not awaits_restart,
         shape=shape,
     )
 
