@@ -39,9 +39,9 @@ class Scene:
         self.claims = Claims(secure=True)
         self.workers_report, self.metrics = True, {"precision": [0.9]}
         setups = [incremental_learning.setup, lifelong_learning.setup]
-        self.manager = world.HandManager(self.cluster, setups, recorder=self.recorder, sink=self.claims)
         for module in (controller, edge_controller):
             patch(module, "time", SimpleNamespace(time=lambda: 1e9 + self.manager.clock.now()))
+        self.manager = world.HandManager(self.cluster, setups, recorder=self.recorder, sink=self.claims)
         self.trained: dict[str, Any] = {}
         self._unsent: dict[str, list[Report]] = {}
         self._looked = 0.0
