@@ -16,7 +16,7 @@ function showManager(isStandby) {
   if (isStandby) rows.push(["This page", `${managerName(manager.name)}, on standby`]);
   rows.push(["API server", api.ok ? "connected" : "does not respond", api.since]);
   if (links.length) rows.push(["Edge", `${links.length - cut.length} of ${count(links.length, "node")} connected`]);
-  for (const { name, link } of cut.slice(0, 5)) rows.push([name, `lacks ${count(link.waiting, "object")}`, link.since]);
+  for (const { name, link } of cut.slice(0, 5)) rows.push([name, link.waiting ? `lacks ${count(link.waiting, "object")}` : "not connected", link.since]);
   if (cut.length > 5) rows.push(["", `and ${cut.length - 5} more nodes not connected`]);
   sync($("manager"), rows, ([name]) => name, ([name]) => element("div", "", element("dt", "", name), element("dd", "", element("span"), " ", element("time", "dim"))), (node, [, words, since]) => {
     text(node.lastChild.firstChild, words);
