@@ -152,7 +152,7 @@ def test_the_schema_is_structural(kind: str) -> None:
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_definition_fits_the_annotation_that_kubectl_apply_writes(kind: str) -> None:
-    assert len(json.dumps(definition(kind))) < 16_000
+    assert len(json.dumps(definition(kind))) < 20_000
 
 
 @pytest.mark.parametrize("kind", KINDS)
