@@ -94,7 +94,8 @@ class LearningJobs:
 
 def _train(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int) -> dict[str, Any] | None:
     models = [_model(key, memory, objects, memory.spec["initialModel"])] if "initialModel" in memory.spec else []
-    if count - memory.used <= memory.spec["trainSpec"]["trigger"]["condition"]["threshold"]:
+    for_training = int(memory.spec["dataset"]["trainProb"] * (count - memory.used))
+    if for_training <= memory.spec["trainSpec"]["trigger"]["condition"]["threshold"]:
         return None
     memory.rounds, memory.used = memory.rounds + 1, count
     folder = memory.spec["outputDir"]
@@ -113,8 +114,11 @@ def _evaluate(key: Key, memory: _Memory, conditions: Any, objects: Any, count: i
         compared = _model(key, memory, objects, reference)
         models = [_trained(key, conditions, compared), compared]
     memory.evaluation = False
-    url = f"{memory.spec['outputDir']}/data/eval/{memory.rounds}/data.txt"
-    return {"status": "Ready", "input": {"models": models, "dataURL": url}}
+    folder = memory.spec["outputDir"]
+    urls = {"dataURL": f"{folder}/data/eval/{memory.rounds}/data.txt"}
+    if "initialModel" not in memory.spec:
+        urls["outputDir"] = f"{folder}/eval/{memory.rounds}"
+    return {"status": "Ready", "input": {"models": models, **urls}}
 
 
 def _deploy(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int) -> dict[str, Any]:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from edge_site.site import Site
-from pysedna.edge.stages import newest, round_of, state
+from pysedna.edge.stages import data_of, newest, round_of, state
 
 DATA = "/data/samples.txt"
 INCREMENTAL = "IncrementalLearningJob"
@@ -67,6 +67,10 @@ class LearningJob:
     def round(self) -> int:
         """The number of the last round that has begun."""
         return round_of(newest(self.conditions(), "Train", "Ready"))
+
+    def input(self, stage: str) -> dict[str, Any]:
+        """What the local controller last gave to "Train", "Eval" or "Deploy"."""
+        return dict(data_of(newest(self.conditions(), stage, "Ready"))["input"])
 
     def reach(self, wanted: str) -> None:
         """Wait for a state that lasts, such as "Eval/Running"."""

@@ -51,7 +51,7 @@ class Link(socketserver.ThreadingTCPServer):
     def __init__(self, target: int) -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.port, self.target, self.up = self.server_address[1], target, True
-        self.connections: set[socket.socket] = set()
+        self.refusals = 0
         threading.Thread(target=self.serve_forever, args=(POLL,), name="link").start()
 
     def close(self) -> None:
@@ -61,13 +61,10 @@ class Link(socketserver.ThreadingTCPServer):
 
     def finish_request(self, request: socket.socket, client_address: object) -> None:
         if not self.up:
+            self.refusals += 1
             return
         with suppress(OSError), socket.create_connection(("127.0.0.1", self.target)) as upstream:
-            self.connections.add(request)
-            try:
-                self._forward({request: upstream, upstream: request})
-            finally:
-                self.connections.remove(request)
+            self._forward({request: upstream, upstream: request})
 
     def _forward(self, peers: dict[socket.socket, socket.socket]) -> None:
         for peer in peers:

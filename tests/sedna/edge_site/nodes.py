@@ -48,8 +48,9 @@ class Node(ABC):
     @contextmanager
     def outage(self) -> Iterator[None]:
         """Cut the node off. Its local controller keeps running."""
+        refusals = self._link.refusals
         self._link.up = False
-        self._until(lambda: not self._link.connections, f"{self.name} is cut off")
+        self._until(lambda: self._link.refusals > refusals, f"{self.name} notices that it is cut off")
         yield
         self._link.up = True
 
