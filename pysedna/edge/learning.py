@@ -76,7 +76,9 @@ def edge_learning_job(
             SAMPLES: str(samples),
         }
         status = {"conditions": [_complete(_with_scores(condition, job)) for condition in shown]}
-        return content_of(job, spec, annotations, status=status)
+        # JobConfig is the local controller's own state. It stays nil if the job cannot be set up, as on a read-only
+        # disk, and then deleting the job panics. Decoding an empty one allocates it, and leaves an existing one alone.
+        return content_of(job, spec, annotations, status=status, JobConfig={})
 
     spec = _spec(job)
     fallback = [] if initial is None else [model_reference(json.loads(initial.content)["spec"])]
@@ -115,7 +117,9 @@ def _shown(conditions: Sequence[Condition], starting_point: Condition) -> list[C
 
 
 def _result(stage: str, models: Sequence[Mapping[str, Any]]) -> Condition:
-    return {"type": COMPLETED, "status": "True", "stage": stage, "data": to_json({"output": {"models": models}})}
+    """No models are null: in any state of Deploy, a lifelong job takes the first one of a list, also if it is empty."""
+    data = {"output": {"models": models or None}}
+    return {"type": COMPLETED, "status": "True", "stage": stage, "data": to_json(data)}
 
 
 def _progress(conditions: Sequence[Condition], base: Mapping[str, Any]) -> tuple[int, int]:

@@ -5,6 +5,9 @@ Some changes take effect only if the object is deleted first: those change its `
 
 Annotations of users are never sent. The local controller acts on some of them: with a learning job it deletes the
 directory that the annotation `sedna.io/model-hot-update-config` names.
+
+Nor are pod templates. It has no use for them, they may hold secrets of workers on other nodes, and after one mistake in
+a template, such as the quantity "2GB", it never starts the job.
 """
 
 from __future__ import annotations
@@ -108,13 +111,17 @@ def edge_dataset(obj: Object, credential: Mapping[str, str] | None = None) -> Ed
     )
 
 
-def content_of(
-    obj: Object, spec: Mapping[str, Any], annotations: Mapping[str, str], *, status: Mapping[str, Any] | None = None
-) -> bytes:
-    """Return an object as JSON, with these parts instead of its own."""
+def content_of(obj: Object, spec: Mapping[str, Any], annotations: Mapping[str, str], **fields: Any) -> bytes:
+    """Return an object as JSON, with these parts instead of its own. `fields`: those next to the spec."""
     metadata = {"name": obj.name, "namespace": obj.namespace, "annotations": annotations}
-    content = {"apiVersion": obj.api_version, "kind": obj.kind, "metadata": metadata, "spec": spec}
-    return to_json(content if status is None else {**content, "status": status}).encode()
+    content = {"apiVersion": obj.api_version, "kind": obj.kind, "metadata": metadata, "spec": _without_templates(spec)}
+    return to_json(content | fields).encode()
+
+
+def _without_templates(value: Any) -> Any:
+    if isinstance(value, Mapping):
+        return {name: _without_templates(item) for name, item in value.items() if name != "template"}
+    return [_without_templates(item) for item in value] if isinstance(value, list) else value
 
 
 def digest(*values: str | None) -> str:

@@ -55,7 +55,12 @@ class LocalControllerState:
         if header["operation"] == "insert":
             self._insert(key, json.loads(base64.b64decode(message["content"])))
         elif header["operation"] == "delete":
-            notes = self.objects.pop(key, {}).get("metadata", {}).get("annotations", {})
+            deleted = self.objects.pop(key, {})
+            output = deleted.get("spec", {}).get("outputDir", "")
+            is_blocked = any(output.startswith(f"{file}/") for file in self.samples)
+            if key.kind == "lifelonglearningjob" and is_blocked and "JobConfig" not in deleted:
+                raise LocalControllerCrashed(f"{key}: deleted, but never set up, because {output} is below a file")
+            notes = deleted.get("metadata", {}).get("annotations", {})
             if file := notes.get("sedna.io/model-hot-update-config"):
                 self.removed_files.add(file)
             self._counted.pop(key, None)

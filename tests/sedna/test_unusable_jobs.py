@@ -1,0 +1,27 @@
+"""Jobs that the API server accepts, but that a local controller could not decode or set up."""
+
+from __future__ import annotations
+
+import pytest
+from edge_site import DATA, LearningJob, Site, template
+
+from pysedna.edge import Key
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_node_survives_the_deletion_of_a_job_whose_directory_it_cannot_create(site: Site) -> None:
+    job = LearningJob(site, "LifelongLearningJob", outputDir=f"{DATA}/output")
+    site.until(lambda: job.node.knows(job.key))
+    site.delete(job.kind, "job")
+    job.node.wait_for_objects(Key("dataset", "default", "samples"))
+
+
+def test_a_template_that_go_cannot_decode_does_not_concern_the_node(real_site: Site) -> None:
+    real_site.start_manager()
+    mistaken = template()
+    mistaken["spec"]["containers"][0]["resources"] = {"limits": {"memory": "2GB"}}
+    job = LearningJob(real_site, evalSpec={"template": mistaken})
+    job.reach("Train/Running")
+    real_site.delete(job.kind, "job")
+    job.node.wait_for_objects(Key("dataset", "default", "samples"))
