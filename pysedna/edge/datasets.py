@@ -9,6 +9,7 @@ from pysedna.api.common import API_VERSION
 from pysedna.controller import Context, Manager, Watch
 from pysedna.edge.credentials import claim_with_credentials, credential_of
 from pysedna.edge.host_paths import HostPaths
+from pysedna.edge.locations import check_location
 from pysedna.edge.objects import EdgeObject, Key, edge_dataset
 from pysedna.edge.sink import EdgeSink
 
@@ -32,12 +33,13 @@ def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPat
         except NotFoundError:
             sink.claim(owner, {})
             return
-        if host_paths.check_url(dataset["spec"]["url"]):  # its condition Ready says why
+        spec = dataset["spec"]
+        if host_paths.check_url(spec["url"]) or check_location(spec["url"], spec.get("credentialName")):
             sink.claim(owner, {})
             return
 
         def wanted() -> dict[str, list[EdgeObject]]:
-            return {dataset["spec"]["nodeName"]: [edge_dataset(dataset, credential_of(dataset, context.client))]}
+            return {spec["nodeName"]: [edge_dataset(dataset, credential_of(dataset, context.client))]}
 
         claim_with_credentials(sink, dataset, wanted, recorder)
 

@@ -8,6 +8,7 @@ from typing import Any
 from informers import Object
 from pysedna.controller import Controller, Manager
 from pysedna.edge import EdgeSink, Key, NullSink
+from pysedna.edge.locations import check_location
 from pysedna.jobs.children.kinds import DATASET
 from pysedna.jobs.children.spec_hash import spec_hash
 from pysedna.jobs.children.worker import Input
@@ -15,7 +16,7 @@ from pysedna.jobs.reconcile.conditions import READY, find
 from pysedna.jobs.reconcile.job_kind import JobOptions
 from pysedna.jobs.reconcile.references import USABLE, Readiness, add_reference_controller
 
-COUNT_SECONDS = 30.0  # a local controller reads the file every 10 s
+COUNT_SECONDS = 30.0  # a local controller reads the file at once, and then every 60 s
 NO_SAMPLES = "NoSamples"
 
 
@@ -26,6 +27,9 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
         spec = dataset["spec"]
         if sink is None or isinstance(sink, NullSink) or spec["format"].lower() not in ("csv", "txt"):
             return USABLE
+        if obstacle := check_location(spec["url"], spec.get("credentialName")):
+            message = f"workers can use it, but its samples are not counted: {obstacle}"
+            return Readiness(True, "Usable", message, {"numberOfSamples": None})
         told = sink.told_since(spec["nodeName"], Key.of(dataset))
         return _readiness(dataset, stored, 0.0 if told is None else manager.clock.now() - told)
 

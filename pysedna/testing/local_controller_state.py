@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pysedna.edge import Key, Report
+from pysedna.edge.objects import CREDENTIAL
 from pysedna.testing.learning_jobs import LearningJobs, LocalControllerCrashed
 
 BURST = 0.01
@@ -56,10 +57,9 @@ class LocalControllerState:
             self._insert(key, json.loads(base64.b64decode(message["content"])))
         elif header["operation"] == "delete":
             deleted = self.objects.pop(key, {})
-            output = deleted.get("spec", {}).get("outputDir", "")
-            is_blocked = any(output.startswith(f"{file}/") for file in self.samples)
-            if key.kind == "lifelonglearningjob" and is_blocked and "JobConfig" not in deleted:
-                raise LocalControllerCrashed(f"{key}: deleted, but never set up, because {output} is below a file")
+            output = deleted.get("spec", {}).get("outputDir")
+            if key.kind == "lifelonglearningjob" and output in self.samples and "JobConfig" not in deleted:
+                raise LocalControllerCrashed(f"{key}: deleted, but never set up, because {output} is a file")
             notes = deleted.get("metadata", {}).get("annotations", {})
             if file := notes.get("sedna.io/model-hot-update-config"):
                 self.removed_files.add(file)
@@ -98,6 +98,11 @@ class LocalControllerState:
         return Report(key, {"numberOfSamples": samples})
 
     def _insert(self, key: Key, content: Any) -> None:
+        spec, annotations = content.get("spec", {}), content.get("metadata", {}).get("annotations", {})
+        if key.kind == "dataset" and spec["url"].lower().startswith("s3:") and CREDENTIAL not in annotations:
+            raise LocalControllerCrashed(f"{key}: it has no keys for {spec['url']}")
+        if "outputDir" in spec and any(spec["outputDir"].startswith(f"{file}/") for file in self.samples):
+            raise LocalControllerCrashed(f"{key}: {spec['outputDir']} is below a file")
         self._learning.insert(key, content)
         self.objects[key] = content if key.kind == "model" else _overlay(self.objects.get(key), content)
         self.database.add(key)

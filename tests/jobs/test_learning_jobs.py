@@ -58,7 +58,7 @@ ENVIRONMENTS = {
         "a-eval-0": {
             "WORKER_NAME": "eval-worker-a",
             "MODEL_URLS": "/home/data/output/train/1/model.pb",
-            "OUTPUT_URL": "/home/data/output",
+            "OUTPUT_URL": "/home/data/output/eval/1",
             **KNOWLEDGE,
             **TEST_DATA,
         },
@@ -233,7 +233,7 @@ def test_a_failed_worker_starts_the_round_again_after_a_pause(learning_scene: An
 def test_an_edit_starts_the_round_again(learning_scene: Any) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Eval/Running")
-    scene.cluster.patch(scene.kind, "a", {"spec": {"dataset": {"trainProb": 0.5}}})
+    scene.cluster.patch(scene.kind, "a", {"spec": {"dataset": {"trainProb": 0.7}}})
     scene.until(lambda: scene.state() == "Train/Waiting", 2)
     scene.until(lambda: scene.rounds() == 1)
 

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from pathlib import PurePosixPath
 from typing import Any, TypeAlias
 
 from informers.redaction import redact_url
-from pysedna.api import IncrementalLearningJobSpec, LifelongLearningJobSpec
+from pysedna.api import IncrementalLearningJobSpec, LifelongLearningJobSpec, Model
 from pysedna.edge import stages
+from pysedna.edge.locations import check_location
 from pysedna.edge.model_metrics import score
 from pysedna.edge.stages import model_reference, models_of, newest, state
 from pysedna.jobs.children.job import Job
@@ -26,8 +28,8 @@ def check(job: Job[Any]) -> Problem | None:
     if not re.match(r"/+[^/]|s3://[^/]", output):
         expected = "a directory of the node, such as /output, or an s3 URL"
         return _invalid("outputDir", f"must be {expected}, got {redact_url(output)!r}")
-    if output.startswith("s3:") and not spec.credential_name:
-        return _invalid("credentialName", f"must name the Secret with the keys for {output}")
+    if obstacle := check_location(output, spec.credential_name):
+        return _invalid("outputDir", obstacle)
     return None
 
 
@@ -48,7 +50,30 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: Found) -> 
         return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {said}")
     output = Input("spec.outputDir", url=spec.output_dir.rstrip("/") + "/", secret=spec.credential_name)
     storage = storage_of([output], found)
-    return storage if isinstance(storage, Problem) else None
+    return storage if isinstance(storage, Problem) else _check_locations(spec, found)
+
+
+def _check_locations(spec: LearningSpec, found: Found) -> Problem | None:
+    """The local controller reads the Dataset with the Dataset's keys. It writes with the job's keys, also to Models."""
+    dataset = found.datasets[spec.dataset.name]
+    if isinstance(dataset, Problem):
+        return dataset
+    if obstacle := check_location(dataset.spec.url, dataset.spec.credential_name):
+        return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {obstacle}")
+    targets = {"outputDir": spec.output_dir}
+    if isinstance(spec, IncrementalLearningJobSpec):
+        for field, reference in (
+            ("deploySpec.model", spec.deploy_spec.model),
+            ("evalSpec.initialEvalModel", spec.eval_spec.initial_eval_model),
+        ):
+            if reference is not None and isinstance(model := found.models.get(reference.name), Model):
+                targets[field] = model.spec.url
+    for field, url in targets.items():
+        if obstacle := check_location(url, spec.credential_name):
+            return _invalid(field, obstacle)
+        if url.startswith("/") and PurePosixPath(url).is_relative_to(dataset.spec.url):
+            return _invalid(field, f"{url} must not be at or below {dataset.spec.url}, the file of the Dataset")
+    return None
 
 
 def unfit(job: Job[Any], found: Found) -> str:
