@@ -37,7 +37,7 @@ EVENTS = st.one_of(
         st.tuples(st.sampled_from(["train", "eval", "deploy"]), st.sampled_from(["ready", "completed", "failed", "x"])),
     ),
     st.tuples(st.just("results"), st.sampled_from(["lost", "unfit", "worse", "good"])),
-    st.tuples(st.just("edit"), st.integers(1, 3)),
+    st.tuples(st.just("edit"), st.sampled_from([6, 7, 9])),
     st.tuples(st.just("model"), st.none()),
     st.tuples(st.just("model edit"), st.tuples(st.sampled_from(["little", "model"]), st.sampled_from(MODEL_EDITS))),
     st.tuples(st.just("trained"), st.sampled_from(TRAINED)),
