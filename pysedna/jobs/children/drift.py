@@ -24,7 +24,7 @@ def drift(worker: Worker, pod_spec: Mapping[str, Any], found: Found) -> int:
     """Return how many values of the worker are missing or different in a pod spec."""
     # Sedna's manager overrides the DNS policy of some workers.
     count = _differences({**worker.template["spec"], "dnsPolicy": None}, pod_spec)
-    live = {
+    live: dict[str, str] = {
         variable["name"]: variable.get("value", "")
         for container in pod_spec["containers"]
         for variable in container.get("env") or ()
@@ -42,7 +42,8 @@ def _differences(wanted: Any, live: Any, *, quantity: bool = False) -> int:
         return 0
     if isinstance(wanted, Mapping):
         fields = live if isinstance(live, Mapping) else {}
-        return sum((wanted.get(name) or None) != fields.get(name) for name in _ORDERED) + sum(
+        unequal = [name for name in _ORDERED if (wanted.get(name) or None) != fields.get(name)]
+        return len(unequal) + sum(
             _differences(value, fields.get(name), quantity=quantity or name in _QUANTITIES)
             for name, value in wanted.items()
         )

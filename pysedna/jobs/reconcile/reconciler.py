@@ -116,7 +116,7 @@ class JobReconciler(Generic[S]):
         invalid = forbidden or self._kind.check(job) or check(job, workloads)
         now = self._now()
         takeover = take_over(job, workloads, found, observed)
-        workloads, observed = takeover.workloads, takeover.observed
+        workloads, observed = list(takeover.workloads), takeover.observed
         plan = lifecycle.plan(job, workloads, found, observed, invalid, now=now)
         actions = [*takeover.actions, *plan.actions]
         due = failed.due(actions)
