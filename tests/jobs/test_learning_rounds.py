@@ -45,7 +45,8 @@ def conditions(stage: str, type: str, **base: Any) -> Any:
         ("Eval/Completed", {}, "Deploy/Waiting"),
         ("Deploy/Ready", {}, "Deploy/Completed"),
         ("Deploy/Ready", {"hot_update": True}, "Deploy/Running"),
-        ("Deploy/Running", {"worker": None}, "Deploy/Running"),
+        ("Deploy/Running", {"hot_update": True}, "Deploy/Running"),
+        ("Deploy/Running", {}, "Deploy/Completed"),
         ("Deploy/Completed", {}, "Train/Waiting"),
         ("Eval/Failed", {}, "Eval/Failed"),
         ("Eval/Running", {"basis": "other"}, "Train/Waiting"),
@@ -66,11 +67,12 @@ def test_the_pause_after_a_failure_doubles(failures: int, seconds: int) -> None:
     ("before", "facts", "base"),
     [
         (("Deploy", "Completed"), {}, {"round": 2, "samples": 40}),
+        (("Deploy", "Completed"), {"basis": "new"}, {"round": 2, "samples": 40}),
         (("Eval", "Failed"), {}, {"start": 4, "failures": 1}),
         (("Eval", "Running"), {"basis": "new"}, {"start": 4, "basis": "new"}),
         (("Eval", "Running"), {"dataset": "new"}, {"start": 4, "dataset": "new", "samples": 0}),
     ],
-    ids=["next round", "failure", "new spec", "new data"],
+    ids=["next round", "next round despite an edit", "failure", "new spec", "new data"],
 )
 def test_a_round_starts_with_the_samples_that_were_not_used(before: Any, facts: Any, base: dict[str, Any]) -> None:
     found = step(conditions(*before), Facts(**{**FACTS, **facts}), LATER)

@@ -192,7 +192,7 @@ class LearningClaims:
         stage, type = state(job.conditions)
         if type == stages.WAITING and stage != stages.TRAIN:
             return _Answer(dataset.spec.node_name, ANSWER_SECONDS)
-        if (stage, type) == (stages.DEPLOY, stages.RUNNING):
+        if (stage, type) == (stages.DEPLOY, stages.RUNNING) and isinstance(job.spec, IncrementalLearningJobSpec):
             node = _node_of(self._pod(job, INFERENCE)) or dataset.spec.node_name
             return _Answer(node, HOT_UPDATE_SECONDS + job.spec.deploy_spec.model.poll_period_seconds)
         pod = self._pod(job, stage.lower()) if type in stages.AT_WORK else None

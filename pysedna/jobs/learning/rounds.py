@@ -11,6 +11,7 @@ The state of a job is its last condition. `step` makes these transitions:
 | Train, Eval/Completed | the result is fit | Waiting, in the next stage |
 | from Train/Completed on | a result of the round is unfit | Failed |
 | Deploy/Ready | | Completed; with hot updates, Running |
+| Deploy/Starting, Running | there are no hot updates | Completed |
 | Deploy/Completed | | Train/Waiting, in the next round |
 | any/Failed | after a pause; after repeated unfit results, also new samples or an edit | Train/Waiting, same round |
 | any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
@@ -64,25 +65,21 @@ class Facts:
 
 def step(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Condition]:
     """Return the conditions after the next step of the manager; the same ones if there is none. `now`: RFC 3339."""
+    stage, type = state(conditions)
+    if (stage, type) == (stages.DEPLOY, stages.COMPLETED):  # it counts even if the spec has just changed
+        return _next_round(conditions, now)
     if not conditions or (facts.basis and not is_based_on(conditions, facts)):
         return _start_over(conditions, facts, now)
-    stage, type = state(conditions)
     if facts.unfit:
         return _reject(conditions, facts, now)
     if type == stages.READY:
         return _prepare(conditions, facts, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
         return _watch(conditions, facts, now)
+    if type in stages.AT_WORK and not facts.hot_update:  # left by Sedna's manager; no worker will report
+        return put(conditions, stage, stages.COMPLETED, now)
     if type == stages.COMPLETED:
-        if stage != stages.DEPLOY:
-            return put(conditions, _NEXT[stage], stages.WAITING, now)
-        base = _base(conditions)
-        done = {
-            "round": round_of(newest(conditions, stages.TRAIN, stages.READY)),
-            "samples": data_of(newest(conditions, stages.TRAIN, stages.STARTING)).get("samples", 0),
-            "failures": 0,
-        }
-        return put(conditions, stages.TRAIN, stages.WAITING, now, data={**base, **done})
+        return put(conditions, _NEXT[stage], stages.WAITING, now)
     if seconds_left(conditions, now) == 0 and data_of(conditions[-1]) != _attempt(facts):
         base = _base(conditions)
         again = {"start": base.get("start", 0) + 1, "failures": base.get("failures", 0) + 1}
@@ -115,6 +112,15 @@ def _reject(conditions: Sequence[Condition], facts: Facts, now: str) -> list[Con
 
 def _attempt(facts: Facts) -> dict[str, int]:
     return {"samples": facts.samples, "generation": facts.generation}
+
+
+def _next_round(conditions: Sequence[Condition], now: str) -> list[Condition]:
+    done = {
+        "round": round_of(newest(conditions, stages.TRAIN, stages.READY)),
+        "samples": data_of(newest(conditions, stages.TRAIN, stages.STARTING)).get("samples", 0),
+        "failures": 0,
+    }
+    return put(conditions, stages.TRAIN, stages.WAITING, now, data={**_base(conditions), **done})
 
 
 def _start_over(conditions: Sequence[Condition], facts: Facts, now: str) -> list[Condition]:
