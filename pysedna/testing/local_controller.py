@@ -123,13 +123,17 @@ class LocalController:
     async def run(self) -> None:
         """Run until the task is cancelled. Raises LocalControllerCrashed."""
         self._loop = asyncio.get_running_loop()
-        async with ClientSession() as session:
-            while not self._stopping:
-                if self._crash is not None:
-                    raise self._crash
-                if not self._offline:
-                    await self._connect(session)
-                await asyncio.sleep(self._retry)
+        looker = asyncio.create_task(self._look())
+        try:
+            async with ClientSession() as session:
+                while not self._stopping:
+                    if self._crash is not None:
+                        raise self._crash
+                    if not self._offline:
+                        await self._connect(session)
+                    await asyncio.sleep(self._retry)
+        finally:
+            looker.cancel()
 
     async def _supervise(self) -> None:
         try:
@@ -151,11 +155,10 @@ class LocalController:
 
     async def _serve(self, connection: ClientWebSocketResponse) -> None:
         await connection.send_str(GREETING)
-        if self._stopping or self._offline:
+        if self._stopping or self._offline or self._crash is not None:
             return
         self._note(connection)
         sender = asyncio.create_task(self._send_reports(connection))
-        looker = asyncio.create_task(self._look(connection))
         try:
             async for message in connection:
                 if message.type is WSMsgType.TEXT:
@@ -165,11 +168,10 @@ class LocalController:
                     self._note(connection)
         finally:
             sender.cancel()
-            looker.cancel()
             self._note()
 
-    async def _look(self, connection: ClientWebSocketResponse) -> None:
-        """Look at the samples and learning jobs now and then."""
+    async def _look(self) -> None:
+        """Look at the samples and learning jobs now and then, with or without a connection."""
         try:
             while True:
                 await asyncio.sleep(self._period)
@@ -177,7 +179,8 @@ class LocalController:
                     self._reports.put_nowait(report)
         except LocalControllerCrashed as error:
             self._crash = error
-            await connection.close()
+            if self._socket is not None:
+                await self._socket.close()
 
     def _note(self, connection: ClientWebSocketResponse | None = None, *, refused: int | None = None) -> None:
         """Something has happened: tell those who wait."""
