@@ -155,3 +155,16 @@ def test_every_hot_update_reaches_inference_on_another_node(learning_scene: Any)
         scene.samples(10)
     assert scene.nodes["edge-1"].hot_updates == [f"/output/train/{number}/model.pb" for number in (1, 2, 3)]
     assert scene.nodes["edge-1"].removed_files == {"/var/lib/sedna/model-hot-update/-/-"}
+
+
+def test_samples_that_arrive_while_the_trainer_cannot_start_are_kept_for_the_next_round(learning_scene: Any) -> None:
+    scene = learning_scene()
+    metadata = {"name": "a-train-0", "namespace": "ns"}
+    scene.workers_report = False
+    scene.cluster.create({**scene.make.template(), "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
+    start(scene).until(lambda: scene.reason() == "NameTaken")
+    scene.samples(10)
+    scene.pass_time(20)
+    scene.cluster.delete(scene.world.POD, "a-train-0", grace=0)
+    scene.workers_report = True
+    scene.until(lambda: scene.rounds() == 2, 200)

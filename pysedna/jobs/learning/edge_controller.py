@@ -133,7 +133,9 @@ class LearningClaims:
         if self._kind.check(job) or check_references(job, workers, found):
             self._sink.claim(Key.of(seen), {})
             return None
-        if state(job.conditions)[1] in (stages.READY, stages.COMPLETED):
+        # A node must hear of a Ready that lasts: in Train/Waiting it would go on using up samples.
+        _, type = state(job.conditions)
+        if type == stages.COMPLETED or (type == stages.READY and not job.conditions[-1].get("reason")):
             return None
         if not is_based_on(job.conditions, facts_of_round(job, workers, found)) or unfit(job, found):
             return None
