@@ -146,7 +146,7 @@ def _trained(key: Key, conditions: Any, like: Mapping[str, Any]) -> dict[str, An
     models = models_of(newest(conditions, TRAIN, COMPLETED), "output")
     if all(isinstance(model.get(name), type | None) for model in models for name, type in _MODEL_FIELDS.items()):
         for model in models:
-            devices = model.get(DEVICES) or ()
+            devices = model.get(DEVICES) or []
             runs = not like.get(DEVICES) or len(devices) != 1 or devices[0] in like[DEVICES]
             if runs and model.get("format") == like["format"]:
                 return model
