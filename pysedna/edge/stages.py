@@ -110,7 +110,7 @@ def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
     ends = [index for index, condition in enumerate(conditions) if state([condition]) == (DEPLOY, COMPLETED)]
     results = [condition for condition in conditions[: max(ends, default=0)] if models_of(condition, "output")]
     models = models_of(newest(results, TRAIN, COMPLETED), "output")
-    return [model_reference(model) for model in models]
+    return [reference for reference in map(model_reference, models) if reference.get("url")]
 
 
 def model_reference(model: Mapping[str, Any]) -> dict[str, Any]:

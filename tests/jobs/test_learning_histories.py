@@ -168,6 +168,7 @@ def test_a_job_always_goes_on_from_round_to_round(learning_scene: Any, kind: str
     @example((0, None), [("time", 12.0), ("cut", True), ("restart", None), ("time", 12.0), ("cut", True)])
     @example((0, None), [("round", None), ("trained", {"classes": 3}), ("round", None), ("cut", True)])
     @example((21, {"format": "onnx"}), [("round", None)])
+    @example((29, {"url": 7}), [])
     @given(st.just((0, None)) | INHERITED, st.lists(EVENTS, max_size=12))
     def play(inherited: tuple[int, Any], events: list[tuple[str, Any]]) -> None:
         history = History(learning_scene(kind), upstream_conditions(*inherited))

@@ -79,6 +79,11 @@ def test_a_round_starts_with_the_samples_that_were_not_used(before: Any, facts: 
     assert json.loads(str(found[-1]["data"])) == {**BASE, **base}
 
 
+def test_a_round_starts_over_if_the_node_has_skipped_one() -> None:
+    found = step(conditions("Train", "Ready", round=0), Facts(**FACTS), NOW)
+    assert json.loads(str(found[-1]["data"])) == {**BASE, "round": 0, "start": 4}
+
+
 def test_samples_that_arrive_before_the_worker_starts_belong_to_the_next_round() -> None:
     ready = step(conditions("Train", "Ready"), Facts(**FACTS, blocked=True), NOW)
     started = step(ready, Facts(dataset="d", basis="b", samples=99), NOW)

@@ -5,6 +5,7 @@ The state of a job is its last condition. `step` makes these transitions:
 | state | event | next state |
 | --- | --- | --- |
 | none | | Train/Waiting |
+| Train/Ready | the local controller has skipped a round | Train/Waiting, in the same round |
 | Train, Eval/Ready | the old pod is gone and a new one can be created | Starting |
 | Train, Eval/Starting | the pod runs | Running |
 | Train, Eval/Starting, Running | the pod has failed | Failed |
@@ -141,6 +142,8 @@ def _prepare(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequenc
     stage, _ = state(conditions)
     if stage == stages.DEPLOY:
         return put(conditions, stage, stages.RUNNING if facts.hot_update else stages.COMPLETED, now)
+    if stage == stages.TRAIN and facts.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
+        return _start_over(conditions, facts, now)  # it lacks the samples of trainings that only the node knows of
     data = data_of(conditions[-1])
     taken = {} if stage == stages.EVAL else {"samples": data.get("samples", facts.samples)}
     if facts.worker is None and not facts.blocked:
