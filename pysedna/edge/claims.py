@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from pysedna.edge.errors import InsecureConnection
 from pysedna.edge.node import EdgeNode, Record, Save, Send, Wait
-from pysedna.edge.objects import EdgeObject, Key
+from pysedna.edge.objects import EdgeObject, Key, Memory
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,12 +107,15 @@ class Claims:
             self._drop_if_empty(node)
         self.wake(node)
 
-    def reported(self, node: str, key: Key) -> bool:
-        """The node reports on an object. Returns False if the object does not concern it."""
+    def reported(self, node: str, key: Key, needs: Memory = Memory.UNKNOWN) -> bool:
+        """The node reports on an object. Returns False if the object does not concern it.
+
+        :param needs: the memory without which the report does not count either.
+        """
         with self._lock:
             state = self._node(node)
             state.reported(key)
-            return state.wants(key)
+            return state.wants(key) and state.memory(key) >= needs
 
     def told_since(self, node: str, key: Key) -> float | None:
         """See `EdgeSink.told_since`."""

@@ -14,6 +14,7 @@ from aiohttp import WSCloseCode, WSMsgType, web
 from pysedna.edge.claims import Claims
 from pysedna.edge.errors import BadFrame
 from pysedna.edge.frames import MAX_FRAME, Report, decode, encode
+from pysedna.edge.learning import needed_memory
 from pysedna.edge.node import Record, Save, Send
 from pysedna.serving.http import messages
 
@@ -160,8 +161,8 @@ class Connection:
 
     async def _pass_on(self, report: Report) -> None:
         await asyncio.sleep(0)  # a flood of reports must not keep other connections waiting
-        if not self._claims.reported(self.node, report.key):
-            _log.debug("node %s: ignoring a report about %s, which is not on this node", self.node, report.key)
+        if not self._claims.reported(self.node, report.key, needed_memory(report.content)):
+            _log.debug("node %s: ignoring a stale or foreign report about %s", self.node, report.key)
             return
         while not self._accept(report):  # meanwhile nothing is read from this node, so it has to wait
             self._congested = True

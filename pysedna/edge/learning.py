@@ -102,6 +102,16 @@ def edge_learning_job(
     )
 
 
+def needed_memory(content: Mapping[str, Any]) -> Memory:
+    """Return the memory that a local controller must have for this report to count.
+
+    While it is cut off, it may start several trainings, each with a part of the new samples. Accepting one would lose
+    the others. It gets a waiting job anew after each interruption, and then starts one training with all of them.
+    """
+    reported = tuple(str(content.get(name)).capitalize() for name in ("phase", "status"))
+    return Memory.COMPLETE if reported == (TRAIN, READY) else Memory.UNKNOWN
+
+
 def _shown(conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:
     """The last condition, after the results that a local controller looks up in its stage."""
     stage, _ = state(conditions)

@@ -148,6 +148,11 @@ class EdgeNode:
             return key in self._undecided
         return told is None or told.identity == wanted.identity
 
+    def memory(self, key: Key) -> Memory:
+        """Return how much the local controller is known to remember of an object."""
+        told = self._told.get(key)
+        return Memory.UNKNOWN if told is None or told.deleted else told.memory
+
     def told_since(self, key: Key) -> float | None:
         """Return since when the local controller has known what it should about an object; None if it may not."""
         wanted, told = self._wanted.get(key), self._told.get(key)

@@ -14,6 +14,7 @@ from typing import Any
 from informers.objects.timestamps import rfc3339
 from pysedna.edge import Claims, Key, Report
 from pysedna.edge.frames import encode
+from pysedna.edge.learning import needed_memory
 from pysedna.edge.node import Save, Send
 from pysedna.edge.reports import apply_report
 from pysedna.edge.stages import data_of, newest, state
@@ -177,7 +178,7 @@ class Scene:
         if node in self._unsent:
             self._unsent[node].append(report)
             return
-        if not self.claims.reported(node, report.key):
+        if not self.claims.reported(node, report.key, needed_memory(report.content)):
             return
         kind = next(kind for kind in ("Dataset", self.kind[1]) if kind.lower() == report.key.kind)
         found = self.cluster.find((self.kind[0], kind), report.key.name)

@@ -440,3 +440,18 @@ def test_the_samples_of_sedna_are_accepted(tmp_path: Path) -> None:
         (tmp_path / name).write_text(re.sub(r"\$\w+", "x", text.replace("$OUTPUT", "/output")))
     result = CliRunner().invoke(validate, [str(tmp_path / name) for name in learning])
     assert result.exit_code == 0, result.output
+
+
+def test_trainings_that_a_node_starts_while_it_is_cut_off_become_one(learning_scene: Any) -> None:
+    scene = running(learning_scene())
+    scene.until(lambda: scene.rounds() == 1)
+    scene.pass_time(5)
+    queued = []
+    for _ in range(2):
+        scene.samples(10)
+        queued += [report for report in scene.nodes["edge-0"].look() if "input" in report.content]
+    scene.cut("edge-0")
+    scene.report("edge-0", **queued[0].content)
+    assert scene.state() == "Train/Waiting"
+    scene.until(lambda: scene.state() == "Train/Running")
+    assert scene.environment("a-train-0")["MODEL_URL"] == "/home/data/output/train/2"
