@@ -1,9 +1,8 @@
 """`FakeListWatch`: a list and watch source in memory, which can simulate the faults of a real one.
 
-For tests of informers and of code built on them. It keeps every version since the last compaction, in a table of
-`informers.store`. It pages lists, resumes watches and streams initial lists. It can lose its history, drop or stall
-watches, fail requests at any time, or simulate a `Fault`. It uses no threads and no sockets; watches time out on the
-given clock.
+For tests of informers and of code built on them. It keeps every version since the last compaction. It pages lists,
+resumes watches and streams initial lists. It can lose its history, drop or stall watches, fail requests at any time, or
+simulate a `Fault`. It uses no threads and no sockets; watches time out on the given clock.
 """
 
 from __future__ import annotations
@@ -25,18 +24,15 @@ from informers.errors import (
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch, ObjectList
 from informers.objects.object import Object
-from informers.store import Event, Hooks, ResourceType, Stored
-from informers.store.history import Table
-from informers.store.types import EventType
-from informers.testing.fake_watch import FakeWatch, bookmark, decoded
+from informers.testing.fake_watch import FakeWatch, bookmark
 from informers.testing.faults import Fault
+from informers.testing.version_log import Revision, VersionLog, WriteType
 from workqueue.clock import Clock, MonotonicClock
 
 __all__ = ["FakeListWatch", "Request"]
 
 Verb = Literal["list", "watch"]
-Items = Sequence[Stored]
-_RESOURCE = ResourceType("", "v1", "Fake", "fakes")
+Items = Sequence[Revision]
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +74,7 @@ class FakeListWatch(ListWatch):
         self._condition = threading.Condition()
         self._version = 0
         self._uids = 0
-        self._table = Table(_RESOURCE, Hooks())
+        self._log = VersionLog()
         self._snapshots: dict[str, tuple[int, Items]] = {}
         self._streams: list[FakeWatch] = []
         self._faults = _Faults()
@@ -100,8 +96,7 @@ class FakeListWatch(ListWatch):
         """Delete an object and return its final state (only its key, if it was poisoned). Raises NotFoundError."""
         with self._condition:
             last = self._present(key)
-            self._table.remove(last.key)
-            return self._record("DELETED", last.key, last.object, last)
+            return self._record("DELETED", last.key, last.data)
 
     def poison(self, key: ObjectKey | str) -> None:
         """Give an object a new version that cannot be decoded. Lists contain only its key, and watches skip the event.
@@ -110,8 +105,8 @@ class FakeListWatch(ListWatch):
         """
         with self._condition:
             last = self._present(key)
-            metadata = {name: last.object["metadata"].get(name) for name in ("namespace", "name", "uid")}
-            self._record("MODIFIED", last.key, {"metadata": metadata}, last, poisoned=True)
+            metadata = {name: last.data["metadata"].get(name) for name in ("namespace", "name", "uid")}
+            self._record("MODIFIED", last.key, {"metadata": metadata}, poisoned=True)
 
     # ---- faults
 
@@ -119,7 +114,7 @@ class FakeListWatch(ListWatch):
         """Remove the history: watches from older versions, and lists that are not finished, fail with 410."""
         with self._condition:
             self._faults.compacted = self._version
-            self._table.forget(self._version)
+            self._log.compact()
             self._snapshots.clear()
             for stream in self._streams:
                 stream.compacted()
@@ -190,18 +185,18 @@ class FakeListWatch(ListWatch):
     def objects(self) -> dict[ObjectKey, Object]:
         """Return the current objects, without poisoned ones."""
         with self._condition:
-            found = ((stored.key, decoded(stored)) for stored in self._table.objects.values())
+            found = ((stored.key, stored.decode()) for stored in self._log.current.values())
             return {key: obj for key, obj in found if obj is not None}
 
     def poisoned(self) -> Sequence[ObjectKey]:
         """Return the keys of poisoned objects."""
         with self._condition:
-            return [stored.key for stored in self._table.objects.values() if decoded(stored) is None]
+            return [stored.key for stored in self._log.current.values() if stored.decode() is None]
 
     def __contains__(self, key: object) -> bool:
         """Whether an object with this key ("ns/name" or `ObjectKey`) exists, poisoned or not."""
         with self._condition:
-            return isinstance(key, str | ObjectKey) and self._table.get(as_key(key)) is not None
+            return isinstance(key, str | ObjectKey) and self._log.current.get(as_key(key)) is not None
 
     @property
     def resource_version(self) -> str:
@@ -258,14 +253,14 @@ class FakeListWatch(ListWatch):
                 version = continue_.partition("/")[0]
             else:
                 at = self._answered_at(resource_version, list_=True)
-                items, version = self._items_at(at), str(at)
+                items, version = self._log.objects_at(at), str(at)
             page = items[start : start + limit] if limit else items[start:]
             left = len(items) - start - len(page)
             token = ""
             if left:
                 token = f"{version}/{start + len(page)}"
                 self._snapshots[token] = (start + len(page), items)
-            objects = [decoded(stored) for stored in page]
+            objects = [stored.decode() for stored in page]
             return ObjectList(
                 items=[obj for obj in objects if obj is not None],
                 resource_version=version,
@@ -332,9 +327,6 @@ class FakeListWatch(ListWatch):
             )
         return lagging
 
-    def _items_at(self, version: int) -> Items:
-        return [*self._table.walk("", "", self._table.overlay(version))]
-
     def _page_of(self, token: str) -> tuple[int, Items]:
         snapshot = self._snapshots.pop(token, None)
         if snapshot is None:
@@ -345,15 +337,15 @@ class FakeListWatch(ListWatch):
         """Queue the first events of a new watch, from a server at version `at`."""
         seen = at
         if initial or version in ("", "0"):
-            for stored in self._items_at(at):
-                stream.push_write(Event("ADDED", _RESOURCE, stored, None))
+            for stored in self._log.objects_at(at):
+                stream.push_write(stored._replace(type="ADDED"))
             if initial:
                 stream.push(bookmark(at, initial_events_end=True))
         else:
             seen = int(version)
             if seen < self._faults.compacted:
                 stream.expire()
-        later = self._table.events_after(seen)
+        later = self._log.writes_after(seen)
         for write in later:
             if write.version <= at:
                 stream.push_write(write)
@@ -363,39 +355,34 @@ class FakeListWatch(ListWatch):
                 if write.version > at:
                     stream.push_write(write)
 
-    def _write(self, type_: EventType, obj: Mapping[str, Any]) -> Object:
+    def _write(self, type_: WriteType, obj: Mapping[str, Any]) -> Object:
         data = obj.to_dict() if isinstance(obj, Object) else dict(obj)
         key = Object.from_dict(data).key
         with self._condition:
-            last = self._table.get(key)
+            last = self._log.current.get(key)
             if type_ == "MODIFIED":
                 last = self._present(key)
-                uid = last.object["metadata"]["uid"]
+                uid = last.data["metadata"]["uid"]
             elif last is not None:
                 raise ValueError(f"{key} already exists")
             else:
                 self._uids += 1
                 uid = str(data.get("metadata", {}).get("uid") or f"uid-{self._uids}")
-            return self._record(type_, key, {**data, "metadata": {**data["metadata"], "uid": uid}}, last)
+            return self._record(type_, key, {**data, "metadata": {**data["metadata"], "uid": uid}})
 
-    def _present(self, key: ObjectKey | str) -> Stored:
-        found = self._table.get(as_key(key))
+    def _present(self, key: ObjectKey | str) -> Revision:
+        found = self._log.current.get(as_key(key))
         if found is None:
             raise NotFoundError(f"{key} not found", key=as_key(key))
         return found
 
-    def _record(
-        self, type_: EventType, key: ObjectKey, data: Mapping[str, Any], last: Stored | None, *, poisoned: bool = False
-    ) -> Object:
+    def _record(self, type_: WriteType, key: ObjectKey, data: Mapping[str, Any], *, poisoned: bool = False) -> Object:
         """Store a new version, or the final one of a deleted object, and tell the open watches."""
         self._version += 1
         version = "" if poisoned else str(self._version)
         final = Object.from_dict({**data, "metadata": {**data["metadata"], "resourceVersion": version}})
-        stored = Stored(key, final.to_dict(), self._version)
-        if type_ != "DELETED":
-            self._table.put(stored)
-        write = Event(type_, _RESOURCE, stored, last)
-        self._table.events.append(write)
+        write = Revision(type_, key, final.to_dict(), self._version)
+        self._log.append(write)
         for stream in self._streams:
             stream.push_write(write)
         self._condition.notify_all()

@@ -11,10 +11,10 @@ from informers.errors import ExpiredError
 from informers.key import ObjectKey
 from informers.list_watch import WatchEvent, WatchStream
 from informers.objects.object import Object
-from informers.store import Event, Stored
+from informers.testing.version_log import Revision
 from workqueue.clock import Clock
 
-__all__ = ["FakeWatch", "bookmark", "decoded"]
+__all__ = ["FakeWatch", "bookmark"]
 
 _SLOW = 1.0
 
@@ -48,7 +48,7 @@ class FakeWatch(WatchStream):
         self._stalled = stalled
         self._on_end = on_end
         self._events: deque[WatchEvent] = deque()
-        self._held: deque[Event] | None = None
+        self._held: deque[Revision] | None = None
         self._not_before: float | None = None
         self._error: Exception | None = None
         self._ended = False
@@ -62,13 +62,13 @@ class FakeWatch(WatchStream):
             return
         self._events.extend([event] * (2 if self.twice else 1))
 
-    def push_write(self, write: Event) -> None:
+    def push_write(self, write: Revision) -> None:
         """Queue the event for a write."""
-        obj = decoded(write.stored)
+        obj = write.decode()
         if self._held is not None:
             self._held.append(write)
         elif obj is None:
-            self.push_unreadable(f"{write.type} {write.stored.key}", write.stored.key)
+            self.push_unreadable(f"{write.type} {write.key}", write.key)
         else:
             self.push(WatchEvent(write.type, obj))
 
@@ -170,11 +170,6 @@ class FakeWatch(WatchStream):
             self._error = None
             self._on_end(self)
             self._condition.notify_all()
-
-
-def decoded(stored: Stored) -> Object | None:
-    """Return the object as a client decodes it, or None if it is poisoned: then it has no resourceVersion."""
-    return Object.from_dict(stored.object) if stored.object["metadata"].get("resourceVersion") else None
 
 
 def bookmark(version: int, *, initial_events_end: bool = False) -> WatchEvent:
