@@ -16,6 +16,7 @@ import script
 from tables import Figures, Run, Table
 
 from informers import ObjectKey
+from pysedna.localcluster.admission.calls import Caller
 from pysedna.localcluster.api.backend import Backend, WriteOptions
 from pysedna.localcluster.api.kinds import built_in
 from pysedna.localcluster.api.patches import MERGE
@@ -59,7 +60,8 @@ def apply(writes: Writes, number: int) -> Coroutine[Any, Any, object]:
 
 def run(write: Write, batches: int) -> Figures:
     """The fastest batch counts, because others were interrupted."""
-    writes = Writes(Backend(state=None, committed=lambda event: None))
+    backend = Backend(state=None, committed=lambda event: None)
+    writes = Writes(backend, Caller(backend.store).call)
     for number in range(PODS):
         _finish(apply(writes, number))
     best = float("inf")

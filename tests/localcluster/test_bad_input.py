@@ -13,6 +13,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from informers.errors import ApiError
+from pysedna.localcluster.admission.calls import Caller
 from pysedna.localcluster.api import tables
 from pysedna.localcluster.api.backend import Backend, WriteOptions
 from pysedna.localcluster.api.patches import MERGE, STRATEGIC
@@ -112,7 +113,7 @@ def attempt(write: Any) -> None:
 @given(data=st.data())
 def test_built_in_objects(plural: str, data: st.DataObject) -> None:
     backend = Backend(state=None, committed=lambda event: None)
-    writes = Writes(backend)
+    writes = Writes(backend, Caller(backend.store).call)
     [kind] = [each for each in backend.kinds if each.resource.plural == plural]
     good = {"metadata": METADATA, **OBJECTS[plural]}
     key = kind.resource.key("default", "x")
@@ -132,7 +133,7 @@ def test_built_in_objects(plural: str, data: st.DataObject) -> None:
 @given(data=st.data())
 def test_definitions_and_their_objects(data: st.DataObject, widgets_json: Json) -> None:
     backend = Backend(state=None, committed=lambda event: None)
-    writes = Writes(backend)
+    writes = Writes(backend, Caller(backend.store).call)
     [definitions] = [each for each in backend.kinds if each.resource.kind == "CustomResourceDefinition"]
     attempt(lambda: writes.create(definitions, "", twist(widgets_json, data), WriteOptions()))
     for kind in backend.kinds.named("widgets.ex.io"):

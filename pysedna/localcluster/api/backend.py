@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from typing import NoReturn, Protocol
 
 from informers.errors import BadRequestError, ForbiddenError
 from informers.key import ObjectKey
@@ -31,8 +32,6 @@ from informers.store.naming import metadata_problems
 from pysedna.localcluster.admission import configurations
 from pysedna.localcluster.api import crd, unsupported
 from pysedna.localcluster.api.kinds import SERVED, Kind, Kinds, built_in
-from pysedna.localcluster.api.state_file import StateFile
-from pysedna.localcluster.errors import StateFileError
 
 _SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 _NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
@@ -54,13 +53,29 @@ class WriteOptions:
     """Collects what the client is told in addition to the response."""
 
 
+class SavedState(Protocol):
+    """Keeps the objects of a backend between its runs."""
+
+    version: int
+    """The newest resource version of the last run."""
+
+    def objects(self) -> Iterator[tuple[str, Json]]:
+        """Yield all objects, each with its qualified resource."""
+
+    def append(self, event: Event) -> None:
+        """Save one write before it is acknowledged."""
+
+    def reject(self, problem: str) -> NoReturn:
+        """Raise the error that says why the objects cannot be restored."""
+
+
 class Backend:
     """The state of the cluster and the rules for changing it. `committed` is called after each write."""
 
     def __init__(
         self,
         *,
-        state: StateFile | None,
+        state: SavedState | None,
         committed: Callable[[Event], None],
         history_limit: int = 10_000,
         first_version: int = 1,
@@ -249,7 +264,7 @@ class Backend:
                 changed = {**definition.object, "metadata": {**metadata, "finalizers": finalizers}}
                 self.store.update(self._definitions.resource, key, changed)
 
-    def _restore(self, state: StateFile) -> None:
+    def _restore(self, state: SavedState) -> None:
         found: dict[str, list[Json]] = {}
         for resource, obj in state.objects():
             found.setdefault(resource, []).append(obj)
@@ -262,8 +277,7 @@ class Backend:
         for resource, objects in found.items():
             served = self.kinds.named(resource)
             if not served:
-                state.close()
-                raise StateFileError(state.path, f"contains {resource}, but not their CustomResourceDefinition")
+                state.reject(f"contains {resource}, but not their CustomResourceDefinition")
             self.store.restore(served[0].resource, _reread(served, objects))
 
 

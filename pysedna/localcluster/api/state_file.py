@@ -11,6 +11,7 @@ import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
+from typing import NoReturn
 
 import msgspec
 
@@ -79,6 +80,11 @@ class StateFile:
             if self._database.in_transaction:
                 self._database.execute("ROLLBACK")
             raise self._refused(error) from error
+
+    def reject(self, problem: str) -> NoReturn:
+        """Close the file, and raise a `StateFileError` about its content."""
+        self.close()
+        raise StateFileError(self.path, problem)
 
     def close(self) -> None:
         self._database.close()

@@ -19,8 +19,7 @@ from informers.store.builtin.shapes import shape_of
 from informers.store.failures import modified, unreadable_patch
 from pysedna.admission.review import Kind as RequestKind
 from pysedna.admission.review import Request, Resource
-from pysedna.localcluster.admission.calls import Caller
-from pysedna.localcluster.admission.webhooks import Review, may_ask
+from pysedna.localcluster.admission.webhooks import Call, Review, may_ask
 from pysedna.localcluster.api import patches, scale
 from pysedna.localcluster.api.backend import Backend, WriteOptions, metadata_of, readable
 from pysedna.localcluster.api.kinds import Kind
@@ -35,12 +34,15 @@ Operation = Literal["CREATE", "UPDATE", "DELETE"]
 
 
 class Writes:
-    """Creates, changes and deletes the objects of a backend."""
+    """Creates, changes and deletes the objects of a backend.
 
-    def __init__(self, backend: Backend) -> None:
+    :param call_webhook: sends a review to a webhook, and returns the body of its response or raises `CallError`.
+    """
+
+    def __init__(self, backend: Backend, call_webhook: Call) -> None:
         self._backend = backend
         self._store = backend.store
-        self._call = Caller(backend.store).call
+        self._call_webhook = call_webhook
 
     async def create(self, kind: Kind, namespace: str, body: Json, options: WriteOptions) -> Stored:
         return await self._create(kind, namespace, self._decoded(kind, None, body, None, options), options)
@@ -231,7 +233,7 @@ class Writes:
             options={"kind": name, "apiVersion": "meta.k8s.io/v1", **({"dryRun": ["All"]} if options.dry_run else {})},
         )
         versions = [each.version for each in self._backend.kinds.named(kind.resource.qualified)]
-        return Review(self._store, self._call, request, versions, options.warnings)
+        return Review(self._store, self._call_webhook, request, versions, options.warnings)
 
 
 def _scale(body: Json) -> Json:

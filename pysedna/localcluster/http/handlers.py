@@ -10,6 +10,7 @@ from informers.errors import ApiError, BadRequestError, MethodNotAllowedError, U
 from informers.key import ObjectKey
 from informers.store import DeleteOptions, FieldProblem, Json, Stored, Watch, invalid
 from informers.store.failures import invalid_options, no_such_resource
+from pysedna.localcluster.admission.calls import Caller
 from pysedna.localcluster.api import patches, protobuf, reviews, scale, unsupported
 from pysedna.localcluster.api.backend import Backend, WriteOptions, read_json, readable
 from pysedna.localcluster.api.kinds import Kind
@@ -55,7 +56,7 @@ class Handlers:
         pod_access: PodAccess | None = None,
     ) -> None:
         self._backend = backend
-        self._writes = Writes(backend)
+        self._writes = Writes(backend, Caller(backend.store).call)
         self._hub = hub
         self._bookmark_interval = bookmark_interval
         self._stall = stall
