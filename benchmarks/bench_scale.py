@@ -26,11 +26,11 @@ from scale_jobs import KINDS, NAMESPACE, NODE, PATIENCE, PODS, SEDNA, Jobs
 from tables import Figures, Table
 
 from informers import Client
-from pysedna.api import crds
 from pysedna.controller import Manager
-from pysedna.jobs import add_job_controller
-from pysedna.jobs.kinds import JOB_KINDS
 from pysedna.localcluster.controllers import setup_controllers, setup_nodes
+from pysedna.sedna.api import crds
+from pysedna.sedna.jobs import add_job_controller
+from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing.control_plane.install import install_crds
 
 CHANGES = 5.0

@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 from informers import Client, Event, EventType, NotFoundError, Object, ObjectKey, SharedInformerFactory
-from pysedna.jobs.children import labels
+from pysedna.sedna.jobs.children import labels
 
 SEDNA, NAMESPACE, NODE = "sedna.io/v1alpha1", "bench-scale", "node-1"
 KINDS = ("FederatedLearningJob", "ReidJob", "VideoAnalyticsJob", "FeatureExtractionService", "ObjectSearchService")

@@ -21,13 +21,13 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from informers import Client, yaml
 from informers.metrics import RequestMetrics
-from pysedna.api import crds
 from pysedna.cli.manager import load_controllers
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.metrics import new_registry
-from pysedna.edge.identity import AnyClient
-from pysedna.edge.layer import EdgeLayer
 from pysedna.localcluster import LocalCluster
+from pysedna.sedna.api import crds
+from pysedna.sedna.edge.identity import AnyClient
+from pysedna.sedna.edge.layer import EdgeLayer
 
 DEPLOY = Path(__file__).parents[1] / "deploy"
 WAIT = 60.0

@@ -31,11 +31,11 @@ from informers import ApiError, Client, InformersError, Object, ObjectKey
 from informers.rest.decoder import ObjectDecoder
 from informers.testing import FakeClient
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, deny
-from pysedna.api import API_VERSION, crds
 from pysedna.cli import cli
 from pysedna.controller import Context, Manager, set_condition
-from pysedna.edge.identity import Credentials
 from pysedna.localcluster import LocalCluster
+from pysedna.sedna.api import API_VERSION, crds
+from pysedna.sedna.edge.identity import Credentials
 from pysedna.testing import Cluster, self_signed
 
 MARKER = "c4nary-v4lue"

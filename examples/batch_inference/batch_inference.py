@@ -17,9 +17,18 @@ from typing import Any
 
 import msgspec
 
-from pysedna.api import JobWorker, Reference
 from pysedna.controller import Controller, Manager, crd
-from pysedna.jobs import Input, Job, JobKind, JobOptions, RunsToCompletion, Worker, add_job_controller, completions
+from pysedna.sedna.api import JobWorker, Reference
+from pysedna.sedna.jobs import (
+    Input,
+    Job,
+    JobKind,
+    JobOptions,
+    RunsToCompletion,
+    Worker,
+    add_job_controller,
+    completions,
+)
 
 
 class BatchInferenceJobSpec(JobWorker, frozen=True, kw_only=True):

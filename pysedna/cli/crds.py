@@ -19,6 +19,6 @@ def command(file: Path | None) -> None:
 
         print_yaml(ControllerFile(file).crds())
         return
-    from pysedna.api.crds import crds
+    from pysedna.sedna.api.crds import crds
 
     print_yaml(crds())

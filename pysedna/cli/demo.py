@@ -50,7 +50,7 @@ def command(
     try:
         from rich.console import Console
 
-        from pysedna.demo import DemoOptions, run_demo
+        from pysedna.sedna.demo import DemoOptions, run_demo
     except ModuleNotFoundError as error:
         raise Failure(f"the demo needs {error.name}, which is not installed: pip install 'pysedna[demo]'") from error
     with one_line_errors(), control_plane_errors():

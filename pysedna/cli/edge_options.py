@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 
     from informers import Client
     from pysedna.controller import Manager
-    from pysedna.edge import EdgeSink, HostPaths
-    from pysedna.edge.identity import Identity
+    from pysedna.sedna.edge import EdgeSink, HostPaths
+    from pysedna.sedna.edge.identity import Identity
 
 F = TypeVar("F", bound=Callable[..., object])
 
@@ -96,7 +96,7 @@ class EdgeOptions:
         if not self.edge:
             return None
         try:
-            from pysedna.edge.layer import EdgeLayer
+            from pysedna.sedna.edge.layer import EdgeLayer
         except ModuleNotFoundError as error:
             raise Failure(f"--edge needs the extra 'edge': pip install 'pysedna[edge]' ({error})") from error
         layer = EdgeLayer(
@@ -111,7 +111,7 @@ class EdgeOptions:
         return layer.claims
 
     def _identity(self, client: Client) -> Identity:
-        from pysedna.edge.identity import AnyClient, ClientCertificates, NodeTokens, ServiceAccountTokens
+        from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, NodeTokens, ServiceAccountTokens
 
         if self.edge_client_ca:
             return ClientCertificates()

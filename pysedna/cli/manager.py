@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
 
     from informers import Client
-    from pysedna.edge import HostPaths
+    from pysedna.sedna.edge import HostPaths
 
 _log = logging.getLogger(__name__)
 GROUP = "pysedna.controllers"
@@ -55,7 +55,7 @@ def _url(context: click.Context, option: click.Parameter, value: str | None) -> 
 
 
 def _host_paths(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> "HostPaths":
-    from pysedna.edge import HostPaths
+    from pysedna.sedna.edge import HostPaths
 
     try:
         return HostPaths(tuple(filter(None, values)))
@@ -233,9 +233,9 @@ def command(
     from informers.metrics import RequestMetrics
     from pysedna.controller import LeaderElection, LeadershipLost, Manager, ShutdownTimeout
     from pysedna.controller.metrics import new_registry
-    from pysedna.edge import Claims
-    from pysedna.jobs import JobOptions
-    from pysedna.status.manager_view import add_status_page
+    from pysedna.sedna.edge import Claims
+    from pysedna.sedna.jobs import JobOptions
+    from pysedna.sedna.status.manager_view import add_status_page
 
     config = leaderelection.Config(lease_duration, renew_deadline, retry_period)
     if leader_elect:
@@ -285,7 +285,7 @@ def _warn_without_crds(client: "Client") -> None:
     """Log how to install the Sedna kinds if they are missing. The manager itself waits until they exist."""
     from informers import InformersError
     from informers.errors import KindNotFoundError
-    from pysedna.api import API_VERSION
+    from pysedna.sedna.api import API_VERSION
 
     try:
         client.resource(API_VERSION, "Model").info(timeout=2.0)

@@ -11,7 +11,7 @@ from pysedna.cli.common import Failure, connect, connection_options, namespace, 
 
 if TYPE_CHECKING:
     from informers import Client
-    from pysedna.status.snapshot import Finding
+    from pysedna.sedna.status.snapshot import Finding
 
 INTERVAL = 5.0
 
@@ -62,10 +62,10 @@ def _check(
 ) -> tuple[list["Finding"], str]:
     """What is wrong, and what to print."""
     from informers import ForbiddenError
-    from pysedna.status.cluster_view import read_cluster, server_time
-    from pysedna.status.diagnose import diagnose
-    from pysedna.status.snapshot import to_json
-    from pysedna.status.text import describe
+    from pysedna.sedna.status.cluster_view import read_cluster, server_time
+    from pysedna.sedna.status.diagnose import diagnose
+    from pysedna.sedna.status.snapshot import to_json
+    from pysedna.sedna.status.text import describe
 
     try:
         snapshot, now = read_cluster(client, namespaces, lease_namespace=lease_namespace), server_time(client)

@@ -16,7 +16,7 @@ def command(files: tuple[IO[str], ...]) -> None:
     reported with its file, line and field. Objects that a manifest refers to are not looked up.
     """
     try:
-        from pysedna.cli.manifests import problems
+        from pysedna.sedna.validate import problems
     except ModuleNotFoundError as error:
         raise Failure(f"validate needs {error.name}; install it with: pip install 'pysedna[localcluster]'") from error
 

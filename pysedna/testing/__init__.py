@@ -1,4 +1,4 @@
-"""Tools for testing controllers: fakes that record events and edge messages, and a real control plane.
+"""Tools for testing controllers: a fake client, a fake event recorder, and a real control plane.
 
 The pytest fixtures are in `pysedna.pytest_plugin`.
 """
@@ -20,7 +20,6 @@ from pysedna.testing.errors import (
     StartError,
 )
 from pysedna.testing.fake_recorder import FakeRecorder, RecordedEvent
-from pysedna.testing.recording_sink import RecordingSink
 
 __all__ = [
     "BinariesMissingError",
@@ -32,7 +31,6 @@ __all__ = [
     "NotOursError",
     "NotRunningError",
     "RecordedEvent",
-    "RecordingSink",
     "SettingError",
     "Settings",
     "StartError",

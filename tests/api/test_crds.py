@@ -13,8 +13,8 @@ import jsonschema
 import pytest
 
 from informers import yaml
-from pysedna import api
-from pysedna.api import KINDS, InvalidResource, crds
+from pysedna.sedna import api
+from pysedna.sedna.api import KINDS, InvalidResource, crds
 
 SAMPLES = Path(__file__).parent / "samples"
 PUBLISHED = "SEDNA_CRDS"  # names a folder with the CRDs that Sedna publishes, build/crds of kubeedge/sedna

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from informers import InvalidError, SharedInformerFactory, yaml
-from pysedna.api import API_VERSION, KINDS, crds
+from pysedna.sedna.api import API_VERSION, KINDS, crds
 from pysedna.testing import Cluster
 
 Json = dict[str, Any]

@@ -18,11 +18,11 @@ import pytest
 from click.testing import CliRunner
 
 from informers import Client, yaml
-from pysedna.api import crds
 from pysedna.cli import cli
 from pysedna.cli import manager as manager_command
-from pysedna.jobs import JobOptions
 from pysedna.localcluster import LocalCluster
+from pysedna.sedna.api import crds
+from pysedna.sedna.jobs import JobOptions
 
 
 def run(*words: str, **options: Any) -> subprocess.CompletedProcess[str]:

@@ -8,12 +8,12 @@ import pytest
 from click.testing import CliRunner
 
 from informers.testing import FakeClient
-from pysedna.api import crds
 from pysedna.cli import cli
 from pysedna.cli.common import Failure
 from pysedna.cli.edge_options import EdgeOptions
 from pysedna.controller import Manager
-from pysedna.edge import HostPaths
+from pysedna.sedna.api import crds
+from pysedna.sedna.edge import HostPaths
 
 
 @pytest.mark.parametrize(

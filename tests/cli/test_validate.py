@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 from pysedna.cli import cli
-from pysedna.cli.manifests import problems
+from pysedna.sedna.validate import problems
 
 ROOT = Path(__file__).parents[2]
 JOB = """\

@@ -13,9 +13,9 @@ from contextlib import suppress
 import pytest
 
 from informers import Client, NotFoundError
-from pysedna.api import crds
 from pysedna.localcluster import LocalCluster
 from pysedna.localcluster.processes.shim.pidfd import pidfd_open
+from pysedna.sedna.api import crds
 from pysedna.testing import Cluster
 
 DEFINITION = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")

@@ -3,7 +3,7 @@
 from typing import Any
 
 from informers import Object
-from pysedna.demo.history import History, is_running, worker_place
+from pysedna.sedna.demo.history import History, is_running, worker_place
 
 
 def pod(

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from pysedna.demo import DemoOptions, learning, run_demo
+from pysedna.sedna.demo import DemoOptions, learning, run_demo
 
 ROOT = Path(__file__).parents[2]
 NOBODY = "65534"

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from informers.testing import FakeClient
-from pysedna.demo.replicas import Replicas
+from pysedna.sedna.demo.replicas import Replicas
 from pysedna.testing.control_plane.process import Server
 
 

@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 from rich.console import Console
 
-from pysedna.demo import DemoOptions, StepFailed, run_demo, story
-from pysedna.demo.history import History, is_running
-from pysedna.demo.objects import JOB
-from pysedna.demo.story import Step, Story
+from pysedna.sedna.demo import DemoOptions, StepFailed, run_demo, story
+from pysedna.sedna.demo.history import History, is_running
+from pysedna.sedna.demo.objects import JOB
+from pysedna.sedna.demo.story import Step, Story
 
 Sabotage = Callable[[Story], None]
 

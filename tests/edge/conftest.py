@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from informers.testing import FakeClient
-from pysedna.edge import Claims, Report
-from pysedna.edge.identity import AnyClient, Identity
-from pysedna.edge.ledger import Ledger
-from pysedna.edge.server import EdgeServer
-from pysedna.testing.local_controller import LocalController
+from pysedna.sedna.edge import Claims, Report
+from pysedna.sedna.edge.identity import AnyClient, Identity
+from pysedna.sedna.edge.ledger import Ledger
+from pysedna.sedna.edge.server import EdgeServer
+from pysedna.sedna.testing.local_controller import LocalController
 
 
 class Edge:

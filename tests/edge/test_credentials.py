@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from informers import ForbiddenError, Object
-from pysedna.edge import Claims, EdgeObject
-from pysedna.edge.credentials import claim_with_credentials
+from pysedna.sedna.edge import Claims, EdgeObject
+from pysedna.sedna.edge.credentials import claim_with_credentials
 from pysedna.testing import FakeRecorder
 
 

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.edge import Key, edge_object
-from pysedna.testing.local_controller import LocalController
+from pysedna.sedna.edge import Key, edge_object
+from pysedna.sedna.testing.local_controller import LocalController
 
 NODES, JOBS, CHURN = 200, 1000, 60.0
 

@@ -9,10 +9,10 @@ from typing import Any
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from pysedna.edge import Claims, EdgeObject, Key, Memory
-from pysedna.edge.frames import encode
-from pysedna.edge.node import Record, Save, Send, Wait
-from pysedna.testing.local_controller_state import LocalControllerState
+from pysedna.sedna.edge import Claims, EdgeObject, Key, Memory
+from pysedna.sedna.edge.frames import encode
+from pysedna.sedna.edge.node import Record, Save, Send, Wait
+from pysedna.sedna.testing.local_controller_state import LocalControllerState
 
 NODES = ("edge-0", "edge-1")
 JOBS = tuple(Key("federatedlearningjob", "default", f"job-{number}") for number in range(3))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pysedna.edge import HostPaths
+from pysedna.sedna.edge import HostPaths
 
 
 @pytest.mark.parametrize(

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from pysedna.edge import Refused
-from pysedna.edge.identity import ClientCertificates, Credentials, ServiceAccountTokens
+from pysedna.sedna.edge import Refused
+from pysedna.sedna.edge.identity import ClientCertificates, Credentials, ServiceAccountTokens
 
 NODE = "authentication.kubernetes.io/node-name"
 ACCOUNT = "system:serviceaccount:sedna:lc"

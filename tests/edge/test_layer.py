@@ -15,15 +15,15 @@ import pytest
 from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from informers.testing import FakeClient
-from pysedna.api import crds
 from pysedna.controller import Manager
 from pysedna.controller.metrics import exposition
-from pysedna.edge import Key, disconnections, edge_object
-from pysedna.edge.identity import AnyClient, ClientCertificates, Identity
-from pysedna.edge.layer import EdgeLayer
-from pysedna.edge.server import EdgeServer
-from pysedna.edge.service import own_address, point_service
-from pysedna.testing.local_controller import LocalController
+from pysedna.sedna.api import crds
+from pysedna.sedna.edge import Key, disconnections, edge_object
+from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, Identity
+from pysedna.sedna.edge.layer import EdgeLayer
+from pysedna.sedna.edge.server import EdgeServer
+from pysedna.sedna.edge.service import own_address, point_service
+from pysedna.sedna.testing.local_controller import LocalController
 
 API = "sedna.io/v1alpha1"
 NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.edge import Memory
-from pysedna.edge.learning import edge_learning_job
-from pysedna.edge.objects import edge_model
-from pysedna.edge.stages import put
+from pysedna.sedna.edge import Memory
+from pysedna.sedna.edge.learning import edge_learning_job
+from pysedna.sedna.edge.objects import edge_model
+from pysedna.sedna.edge.stages import put
 
 NOW = "2026-01-02T03:04:05Z"
 METRIC = {"condition": {"metric": "precision_delta", "operator": ">", "threshold": 0.1}}

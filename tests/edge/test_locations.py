@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pysedna.edge.locations import check_location
+from pysedna.sedna.edge.locations import check_location
 
 
 @pytest.mark.parametrize("url", ["/data/a b.txt", "/data/a%20b", "s3://store/a", "/" + "x" * 255])

@@ -7,10 +7,10 @@ import json
 import pytest
 
 from informers import ObjectKey
-from pysedna.edge import Key, Refused
-from pysedna.edge.identity import Credentials, ServiceAccountTokens
-from pysedna.edge.ledger import Ledger
-from pysedna.edge.service import point_service
+from pysedna.sedna.edge import Key, Refused
+from pysedna.sedna.edge.identity import Credentials, ServiceAccountTokens
+from pysedna.sedna.edge.ledger import Ledger
+from pysedna.sedna.edge.service import point_service
 from pysedna.testing import Cluster
 
 pytestmark = pytest.mark.kube

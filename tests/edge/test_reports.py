@@ -10,12 +10,12 @@ import pytest
 
 from informers import ObjectKey
 from informers.testing import FakeClient
-from pysedna.api import crds
 from pysedna.controller import Manager
-from pysedna.edge import Key, Report
-from pysedna.edge.report_writer import ReportWriter
-from pysedna.edge.reports import apply_report, status_change
-from pysedna.edge.stages import put
+from pysedna.sedna.api import crds
+from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge.report_writer import ReportWriter
+from pysedna.sedna.edge.reports import apply_report, status_change
+from pysedna.sedna.edge.stages import put
 
 NOW = "2026-01-02T03:04:05Z"
 RUNNING = {"type": "Training", "status": "True", "reason": "WorkersRunning"}

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from pysedna.edge import Key, Report
-from pysedna.edge.model_metrics import MAX_METRICS, score, status_metrics
-from pysedna.edge.reports import apply_report
-from pysedna.edge.stages import data_of, models_of, put
+from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge.model_metrics import MAX_METRICS, score, status_metrics
+from pysedna.sedna.edge.reports import apply_report
+from pysedna.sedna.edge.stages import data_of, models_of, put
 
 NOW = "2026-01-02T03:04:05Z"
 INCREMENTAL, LIFELONG = "IncrementalLearningJob", "LifelongLearningJob"

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.edge import Claims, EdgeObject, InsecureConnection, Key, Memory, edge_dataset, edge_object
-from pysedna.edge.node import Record, Save, Send, Wait
+from pysedna.sedna.edge import Claims, EdgeObject, InsecureConnection, Key, Memory, edge_dataset, edge_object
+from pysedna.sedna.edge.node import Record, Save, Send, Wait
 
 NODE = "edge-0"
 ANSWER = 0.01  # seconds until a node answers a ping

@@ -14,10 +14,10 @@ from aiohttp import ClientSession, WSMsgType
 from informers import Object
 from informers.errors import ServiceUnavailableError
 from informers.testing import FakeClient
-from pysedna.edge import Key, edge_dataset, edge_object
-from pysedna.edge.connection import FULL
-from pysedna.edge.frames import MAX_FRAME, Report
-from pysedna.edge.identity import NodeTokens
+from pysedna.sedna.edge import Key, edge_dataset, edge_object
+from pysedna.sedna.edge.connection import FULL
+from pysedna.sedna.edge.frames import MAX_FRAME, Report
+from pysedna.sedna.edge.identity import NodeTokens
 
 JOB = Key("federatedlearningjob", "default", "job")
 DATA = Key("dataset", "default", "data")
@@ -142,8 +142,8 @@ def test_a_bad_frame_costs_only_its_sender_the_connection(start_edge: Any, frame
 def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
     start_edge: Any, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    caplog.set_level(logging.INFO, "pysedna.edge")
-    monkeypatch.setattr("pysedna.edge.connection.PATIENCE", 1.0)
+    caplog.set_level(logging.INFO, "pysedna.sedna.edge")
+    monkeypatch.setattr("pysedna.sedna.edge.connection.PATIENCE", 1.0)
     edge = start_edge()
     edge.claims.claim(JOB, {"edge-0": [edge_object(job())], "edge-1": [edge_object(job())]})
     edge.full.set()
@@ -163,7 +163,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
 def test_a_second_client_replaces_the_first_if_that_no_longer_answers(
     start_edge: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pysedna.edge.connection.PATIENCE", 0.2)
+    monkeypatch.setattr("pysedna.sedna.edge.connection.PATIENCE", 0.2)
     edge = start_edge()
 
     def connect_again() -> None:

@@ -9,10 +9,10 @@ from urllib.request import urlopen
 
 import pytest
 
-from pysedna.edge import Key, Report
-from pysedna.edge.errors import BadFrame
-from pysedna.edge.identity import NodeTokens
-from pysedna.edge.worker_reports import worker_report
+from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge.errors import BadFrame
+from pysedna.sedna.edge.identity import NodeTokens
+from pysedna.sedna.edge.worker_reports import worker_report
 
 SERVICE: dict[str, Any] = {
     "name": "edgeworker-helmets",

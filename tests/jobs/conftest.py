@@ -13,15 +13,15 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.api import Dataset, FederatedLearningJobSpec, JointInferenceServiceSpec, Model
-from pysedna.jobs import JobOptions
-from pysedna.jobs.children.job import Job, read_job
-from pysedna.jobs.children.kinds import POD, SERVICE, Kind
-from pysedna.jobs.children.problems import Problem, combined
-from pysedna.jobs.children.references import Found
-from pysedna.jobs.children.workload import Children, Workload, check, manifests, workloads_of
-from pysedna.jobs.reconcile.job_kind import JobKind
-from pysedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.api import Dataset, FederatedLearningJobSpec, JointInferenceServiceSpec, Model
+from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.job import Job, read_job
+from pysedna.sedna.jobs.children.kinds import POD, SERVICE, Kind
+from pysedna.sedna.jobs.children.problems import Problem, combined
+from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.workload import Children, Workload, check, manifests, workloads_of
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind
+from pysedna.sedna.jobs.reconcile.observed import Observed
 
 UID = "uid-1"
 

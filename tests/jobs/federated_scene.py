@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from pysedna.jobs import federated_learning
-from pysedna.testing import FakeRecorder, RecordingSink
+from pysedna.sedna.jobs import federated_learning
+from pysedna.sedna.testing import RecordingSink
+from pysedna.testing import FakeRecorder
 
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
 

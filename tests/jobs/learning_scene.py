@@ -12,17 +12,17 @@ from types import SimpleNamespace
 from typing import Any
 
 from informers.objects.timestamps import rfc3339
-from pysedna.edge import Claims, Key, Report
-from pysedna.edge.frames import encode
-from pysedna.edge.learning import needed_memory
-from pysedna.edge.node import Save, Send
-from pysedna.edge.reports import apply_report
-from pysedna.edge.stages import data_of, newest, state
-from pysedna.jobs import incremental_learning, lifelong_learning
-from pysedna.jobs.learning import edge_controller
-from pysedna.jobs.reconcile import controller
+from pysedna.sedna.edge import Claims, Key, Report
+from pysedna.sedna.edge.frames import encode
+from pysedna.sedna.edge.learning import needed_memory
+from pysedna.sedna.edge.node import Save, Send
+from pysedna.sedna.edge.reports import apply_report
+from pysedna.sedna.edge.stages import data_of, newest, state
+from pysedna.sedna.jobs import incremental_learning, lifelong_learning
+from pysedna.sedna.jobs.learning import edge_controller
+from pysedna.sedna.jobs.reconcile import controller
+from pysedna.sedna.testing.local_controller_state import LocalControllerState
 from pysedna.testing import FakeRecorder
-from pysedna.testing.local_controller_state import LocalControllerState
 
 NODES = ("edge-0", "edge-1")
 URL = "/data/d.txt"

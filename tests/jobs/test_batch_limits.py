@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from pysedna.jobs import reid
-from pysedna.jobs.reconcile import controller
+from pysedna.sedna.jobs import reid
+from pysedna.sedna.jobs.reconcile import controller
 from pysedna.testing import FakeRecorder
 
 REID = ("sedna.io/v1alpha1", "ReidJob")

@@ -10,11 +10,11 @@ import pytest
 
 from informers import Client, Object, ObjectKey, Resource, SharedInformerFactory, retry_on_conflict
 from informers.errors import ConflictError
-from pysedna.api import crds
 from pysedna.controller import Manager, ensure_finalizer, remove_finalizer
-from pysedna.jobs import add_job_controller
-from pysedna.jobs.kinds import JOB_KINDS
 from pysedna.localcluster.controllers import setup_nodes
+from pysedna.sedna.api import crds
+from pysedna.sedna.jobs import add_job_controller
+from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import Cluster
 
 SEDNA = "sedna.io/v1alpha1"

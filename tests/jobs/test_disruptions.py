@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.jobs.children.pod_state import pod_trouble
+from pysedna.sedna.jobs.children.pod_state import pod_trouble
 
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
 

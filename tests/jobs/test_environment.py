@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pysedna.jobs.children.environment import merged, secret_variable, variables
+from pysedna.sedna.jobs.children.environment import merged, secret_variable, variables
 
 
 def test_the_users_variables_come_first_in_their_order_and_ours_follow_in_theirs() -> None:

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from pysedna.jobs.children.kinds import POD, SERVICE
-from pysedna.jobs.children.workload import Children
-from pysedna.jobs.federated_learning import FEDERATED_LEARNING
-from pysedna.jobs.reconcile.actions import Create, Delete, Patch
-from pysedna.jobs.reconcile.diff import diff, leftovers, names_taken
+from pysedna.sedna.jobs.children.kinds import POD, SERVICE
+from pysedna.sedna.jobs.children.workload import Children
+from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING
+from pysedna.sedna.jobs.reconcile.actions import Create, Delete, Patch
+from pysedna.sedna.jobs.reconcile.diff import diff, leftovers, names_taken
 
 GENERATION = "sedna.io/job-generation"
 

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.api import FederatedLearningJobSpec
-from pysedna.jobs import JobOptions
-from pysedna.jobs.children.job import read_job
-from pysedna.jobs.children.kinds import POD, SERVICE
-from pysedna.jobs.children.problems import Problem
-from pysedna.jobs.federated_learning import FEDERATED_LEARNING
+from pysedna.sedna.api import FederatedLearningJobSpec
+from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.job import read_job
+from pysedna.sedna.jobs.children.kinds import POD, SERVICE
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING
 
 OPTIONS = JobOptions(local_controller_server="http://lc:9100")
 PREFIX = "federatedlearningjob.sedna.io/"

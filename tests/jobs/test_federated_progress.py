@@ -6,15 +6,15 @@ from typing import Any
 
 import pytest
 
-from pysedna.jobs import JobOptions
-from pysedna.jobs.children.kinds import POD
-from pysedna.jobs.children.problems import Problem
-from pysedna.jobs.children.references import Found
-from pysedna.jobs.children.workload import workloads_of
-from pysedna.jobs.federated_learning import FEDERATED_LEARNING, workers
-from pysedna.jobs.reconcile import conditions as c
-from pysedna.jobs.reconcile import job_status
-from pysedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.kinds import POD
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.workload import workloads_of
+from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING, workers
+from pysedna.sedna.jobs.reconcile import conditions as c
+from pysedna.sedna.jobs.reconcile import job_status
+from pysedna.sedna.jobs.reconcile.observed import Observed
 
 NOW = "2026-01-02T03:04:05Z"
 GONE = {"deletionTimestamp": "2026-01-01T00:00:00Z"}

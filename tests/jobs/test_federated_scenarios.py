@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from informers import ObjectKey
-from pysedna.edge import Key
-from pysedna.jobs import federated_learning
+from pysedna.sedna.edge import Key
+from pysedna.sedna.jobs import federated_learning
 from pysedna.testing import FakeRecorder
 
 JOB = Key("federatedlearningjob", "ns", "defects")

@@ -7,15 +7,15 @@ from typing import Any
 
 import pytest
 
-from pysedna.jobs import JobOptions
-from pysedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, SERVICE
-from pysedna.jobs.children.workload import Children, manifests
-from pysedna.jobs.joint_inference import JOINT_INFERENCE
-from pysedna.jobs.reconcile import conditions as c
-from pysedna.jobs.reconcile.actions import Create, Delete, Replace
-from pysedna.jobs.reconcile.diff import diff, names_taken
-from pysedna.jobs.reconcile.observed import Observed
-from pysedna.jobs.reconcile.service_status import status
+from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, SERVICE
+from pysedna.sedna.jobs.children.workload import Children, manifests
+from pysedna.sedna.jobs.joint_inference import JOINT_INFERENCE
+from pysedna.sedna.jobs.reconcile import conditions as c
+from pysedna.sedna.jobs.reconcile.actions import Create, Delete, Replace
+from pysedna.sedna.jobs.reconcile.diff import diff, names_taken
+from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.service_status import status
 
 NOW = "2026-01-02T03:04:05Z"
 PREFIX = "jointinferenceservice.sedna.io/"

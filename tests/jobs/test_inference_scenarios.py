@@ -8,9 +8,10 @@ from typing import Any
 import pytest
 
 from informers.errors import ForbiddenError, ServiceUnavailableError
-from pysedna.edge import Key
-from pysedna.jobs import joint_inference
-from pysedna.testing import FakeRecorder, RecordingSink
+from pysedna.sedna.edge import Key
+from pysedna.sedna.jobs import joint_inference
+from pysedna.sedna.testing import RecordingSink
+from pysedna.testing import FakeRecorder
 
 CLOUD, EDGE = "helmets-deployment-cloud", "helmets-deployment-edge"
 SERVICE = Key("jointinferenceservice", "ns", "helmets")

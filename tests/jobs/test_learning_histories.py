@@ -15,7 +15,7 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from pysedna.edge.stages import base_models, put
+from pysedna.sedna.edge.stages import base_models, put
 
 DEVICES = "device_soc_versions"
 TRAINED = [{}, {"format": "onnx"}, {"url": 7}, {DEVICES: ["b"]}, {DEVICES: "a"}, {"metrics": [1]}, {"classes": 3}]

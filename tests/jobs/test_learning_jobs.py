@@ -12,11 +12,11 @@ from click.testing import CliRunner
 
 from informers import Object
 from pysedna.cli.validate import command as validate
-from pysedna.edge import Key
-from pysedna.jobs.children.job import Job, read_job
-from pysedna.jobs.learning import edge_controller
-from pysedna.jobs.learning.workers import located
-from pysedna.jobs.lifelong_learning import LIFELONG_LEARNING
+from pysedna.sedna.edge import Key
+from pysedna.sedna.jobs.children.job import Job, read_job
+from pysedna.sedna.jobs.learning import edge_controller
+from pysedna.sedna.jobs.learning.workers import located
+from pysedna.sedna.jobs.lifelong_learning import LIFELONG_LEARNING
 
 SAMPLES = "SEDNA_SAMPLES"  # names a folder with the samples that Sedna publishes
 KINDS = ["IncrementalLearningJob", "LifelongLearningJob"]

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from pysedna.edge.stages import put, reported, state
-from pysedna.jobs.children.pod_state import PodState
-from pysedna.jobs.learning.rounds import Facts, seconds_left, step
+from pysedna.sedna.edge.stages import put, reported, state
+from pysedna.sedna.jobs.children.pod_state import PodState
+from pysedna.sedna.jobs.learning.rounds import Facts, seconds_left, step
 
 BEGAN, NOW, LATER = "2026-01-02T03:04:00Z", "2026-01-02T03:04:05Z", "2026-01-02T03:05:05Z"
 BASE = {"dataset": "d", "basis": "b", "round": 1, "samples": 20, "start": 3, "failures": 0, "models": []}

@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
-from pysedna.edge import Key, Report
-from pysedna.edge.stages import AT_WORK, state
+from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge.stages import AT_WORK, state
 
 RECORDING = "SEDNA_TRACE"  # names a file with the frames of such rounds, one JSON object per line
 

@@ -9,9 +9,9 @@ import pytest
 
 from informers import Object
 from informers.errors import ServiceUnavailableError
-from pysedna.jobs import dataset, feature_extraction, model, object_search, object_tracking, reid, video_analytics
-from pysedna.jobs.children.job import read_job
-from pysedna.jobs.reconcile.job_kind import JobKind
+from pysedna.sedna.jobs import dataset, feature_extraction, model, object_search, object_tracking, reid, video_analytics
+from pysedna.sedna.jobs.children.job import read_job
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind
 from pysedna.testing import FakeRecorder
 
 COMMON = {"value": "32", "NAMESPACE": "ns"}

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pysedna.jobs.children import names
-from pysedna.jobs.children.spec_hash import spec_hash
+from pysedna.sedna.jobs.children import names
+from pysedna.sedna.jobs.children.spec_hash import spec_hash
 
 LONG = "a" * 51
 

@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from pysedna.api import FederatedLearningJobSpec
 from pysedna.controller import crd
-from pysedna.jobs import JobOptions
-from pysedna.jobs.children.job import Job
-from pysedna.jobs.children.worker import Input, Worker
-from pysedna.jobs.reconcile.controller import add_job_controller
-from pysedna.jobs.reconcile.job_kind import JobKind
-from pysedna.jobs.reconcile.lifecycle import KeepsRunning, Lifecycle, RunsToCompletion
+from pysedna.sedna.api import FederatedLearningJobSpec
+from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.reconcile.controller import add_job_controller
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind
+from pysedna.sedna.jobs.reconcile.lifecycle import KeepsRunning, Lifecycle, RunsToCompletion
 from pysedna.testing import FakeRecorder
 
 

@@ -12,11 +12,12 @@ import pytest
 
 from informers import Client, Object, ObjectKey
 from informers.errors import InformersError
-from pysedna.api import crds
 from pysedna.controller import Manager
-from pysedna.jobs import federated_learning, joint_inference
 from pysedna.localcluster.controllers import setup_nodes
-from pysedna.testing import Cluster, RecordingSink
+from pysedna.sedna.api import crds
+from pysedna.sedna.jobs import federated_learning, joint_inference
+from pysedna.sedna.testing import RecordingSink
+from pysedna.testing import Cluster
 
 FL, JI = ("sedna.io/v1alpha1", "FederatedLearningJob"), ("sedna.io/v1alpha1", "JointInferenceService")
 POD, DEPLOYMENT = ("v1", "Pod"), ("apps/v1", "Deployment")

@@ -14,11 +14,11 @@ import pytest
 
 from informers import Client, ObjectKey, RequestTrace, yaml
 from informers.errors import InformersError
-from pysedna.api import KINDS, crds
 from pysedna.cli.manager import load_controllers
 from pysedna.controller import LeaderElection, Manager
 from pysedna.localcluster import LocalCluster
-from pysedna.status.manager_view import ManagerView
+from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.status.manager_view import ManagerView
 
 MANIFEST = Path(__file__).parents[2] / "deploy" / "rbac.yaml"
 SEDNA = "sedna.io/v1alpha1"

@@ -20,10 +20,10 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, pr
 
 from informers import Object
 from informers.errors import ConflictError, InvalidError, RequestTimeout, ServiceUnavailableError
-from pysedna.jobs import KeepsRunning, RunsToCompletion, add_job_controller
-from pysedna.jobs.children import labels, names
-from pysedna.jobs.children.job import read_job
-from pysedna.jobs.kinds import JOB_KINDS
+from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion, add_job_controller
+from pysedna.sedna.jobs.children import labels, names
+from pysedna.sedna.jobs.children.job import read_job
+from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import FakeRecorder
 
 

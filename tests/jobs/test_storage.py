@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from pysedna.jobs.children.problems import Problem
-from pysedna.jobs.children.storage import Credential, Source, Storage, credential, storage
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.storage import Credential, Source, Storage, credential, storage
 
 
 def made(*sources: Source) -> Storage:

@@ -14,11 +14,11 @@ import pytest
 from informers import Object
 from informers.errors import ForbiddenError
 from pysedna.controller import owner_reference
-from pysedna.jobs.children.drift import drift
-from pysedna.jobs.children.references import Found
-from pysedna.jobs.children.worker import Worker
-from pysedna.jobs.kinds import JOB_KINDS
-from pysedna.jobs.reconcile.controller import add_job_controller
+from pysedna.sedna.jobs.children.drift import drift
+from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.worker import Worker
+from pysedna.sedna.jobs.kinds import JOB_KINDS
+from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.testing import FakeRecorder
 
 SEDNA = "sedna.io/v1alpha1"

@@ -15,10 +15,10 @@ from informers import Event, EventType, Indexer, Lister, Object, ObjectKey
 from informers.cache.event import Reason
 from informers.errors import ExpiredError, InformersError, KindNotFoundError
 from informers.testing import FakeClient
-from pysedna.api import KINDS, crds
 from pysedna.controller.ownership import owners
 from pysedna.controller.watches import Watch, event_handler, own_key
-from pysedna.jobs import JobOptions
+from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.jobs import JobOptions
 from workqueue import MonotonicClock
 from workqueue.testing import FakeClock
 

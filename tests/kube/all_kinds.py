@@ -7,7 +7,7 @@ from typing import Any
 
 from informers import Client, Object, ObjectKey
 from pysedna.controller import owner_reference
-from pysedna.edge.stages import put
+from pysedna.sedna.edge.stages import put
 
 SEDNA = "sedna.io/v1alpha1"
 SOON_OVER = {

@@ -12,19 +12,19 @@ from typing import Any
 import pytest
 
 from informers import Client, NotFoundError, Object, ObjectKey, yaml
-from pysedna.api import crds
-from pysedna.edge.stages import put
-from pysedna.jobs import JobOptions
-from pysedna.jobs.children.job import Job, read_job
-from pysedna.jobs.children.kinds import Kind
-from pysedna.jobs.children.problems import Problem
-from pysedna.jobs.children.references import gather, references
-from pysedna.jobs.children.worker import Input
-from pysedna.jobs.children.workload import check, workloads_of
-from pysedna.jobs.kinds import JOB_KINDS
-from pysedna.jobs.reconcile.actions import Create, Delete, Patch, Replace, key_of
-from pysedna.jobs.reconcile.lifecycle import Plan
-from pysedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.api import crds
+from pysedna.sedna.edge.stages import put
+from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.job import Job, read_job
+from pysedna.sedna.jobs.children.kinds import Kind
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.references import gather, references
+from pysedna.sedna.jobs.children.worker import Input
+from pysedna.sedna.jobs.children.workload import check, workloads_of
+from pysedna.sedna.jobs.kinds import JOB_KINDS
+from pysedna.sedna.jobs.reconcile.actions import Create, Delete, Patch, Replace, key_of
+from pysedna.sedna.jobs.reconcile.lifecycle import Plan
+from pysedna.sedna.jobs.reconcile.observed import Observed
 from pysedna.testing import ControlPlane
 
 pytestmark = pytest.mark.kube

@@ -14,11 +14,11 @@ import pytest
 from informers import Client, Object, ObjectKey
 from informers.errors import InformersError
 from leaderelection import Config
-from pysedna.api import crds
 from pysedna.controller import LeaderElection, LeadershipLost, Manager
-from pysedna.demo import objects
-from pysedna.jobs import federated_learning
 from pysedna.localcluster.controllers import setup_nodes
+from pysedna.sedna.api import crds
+from pysedna.sedna.demo import objects
+from pysedna.sedna.jobs import federated_learning
 from pysedna.testing import ControlPlane
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.api import crds
 from pysedna.controller import Manager
-from pysedna.demo import objects
-from pysedna.jobs import federated_learning
+from pysedna.sedna.api import crds
+from pysedna.sedna.demo import objects
+from pysedna.sedna.jobs import federated_learning
 from pysedna.testing import Cluster
 
 pytestmark = [pytest.mark.kube, pytest.mark.parametrize("cluster", ["real"], indirect=True)]

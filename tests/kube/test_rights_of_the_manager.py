@@ -19,15 +19,15 @@ import pytest
 from informers import Client, NotFoundError, Object, ObjectKey, yaml
 from informers.errors import ForbiddenError
 from informers.private_files import write_private
-from pysedna.api import KINDS, crds
 from pysedna.controller import Manager, owner_reference
-from pysedna.demo import story as demo
-from pysedna.demo.edge_node import EdgeNode
-from pysedna.demo.recorder import Recorder
-from pysedna.demo.replicas import Replicas
-from pysedna.demo.run import WATCHED
 from pysedna.localcluster.controllers import setup_nodes
-from pysedna.status.manager_view import ManagerView
+from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.demo import story as demo
+from pysedna.sedna.demo.edge_node import EdgeNode
+from pysedna.sedna.demo.recorder import Recorder
+from pysedna.sedna.demo.replicas import Replicas
+from pysedna.sedna.demo.run import WATCHED
+from pysedna.sedna.status.manager_view import ManagerView
 from pysedna.testing import BinariesMissingError, ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.ports import free_ports

@@ -22,12 +22,12 @@ import pytest
 
 from informers import Client, Object, yaml
 from informers.private_files import write_private
-from pysedna.api import API_VERSION, KINDS, crds
-from pysedna.edge import Key
+from pysedna.sedna.api import API_VERSION, KINDS, crds
+from pysedna.sedna.edge import Key
+from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import BinariesMissingError, ControlPlane, self_signed
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.ports import free_ports
-from pysedna.testing.local_controller import LocalController
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 

@@ -12,8 +12,8 @@ from edge_site.nodes import Node, RealNode, SimulatedNode
 from edge_site.program import sedna_program
 from edge_site.site import NODES, Site
 
-from pysedna.api import crds
 from pysedna.localcluster import LocalCluster
+from pysedna.sedna.api import crds
 
 
 @contextmanager

@@ -8,8 +8,8 @@ import pytest
 from edge_site import LearningJob, Site
 
 from informers import ObjectKey
-from pysedna.edge.learning import HOT_UPDATE_FOLDER
-from pysedna.jobs.learning.edge_controller import CHECK_SECONDS, RESULT_SECONDS
+from pysedna.sedna.edge.learning import HOT_UPDATE_FOLDER
+from pysedna.sedna.jobs.learning.edge_controller import CHECK_SECONDS, RESULT_SECONDS
 
 pytestmark = pytest.mark.slow
 

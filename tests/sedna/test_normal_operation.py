@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from edge_site import DATA, LearningJob, Site, template
 
-from pysedna.edge.stages import newest
+from pysedna.sedna.edge.stages import newest
 
 pytestmark = pytest.mark.slow
 

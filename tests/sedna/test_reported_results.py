@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from edge_site import DATA, LearningJob, Site, template
 
-from pysedna.edge.stages import newest
+from pysedna.sedna.edge.stages import newest
 
 pytestmark = pytest.mark.slow
 

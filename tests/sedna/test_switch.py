@@ -9,7 +9,7 @@ import pytest
 from edge_site import DATA, LearningJob, Site
 from edge_site.learning import template
 
-from pysedna.edge.stages import data_of, newest
+from pysedna.sedna.edge.stages import data_of, newest
 
 pytestmark = pytest.mark.slow
 

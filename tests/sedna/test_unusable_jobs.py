@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from edge_site import DATA, LearningJob, Site, template
 
-from pysedna.edge import Key
+from pysedna.sedna.edge import Key
 
 pytestmark = pytest.mark.slow
 

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from informers.objects.timestamps import rfc3339
 from pysedna.controller.health import HealthServer
 from pysedna.controller.metrics import CollectorRegistry
-from pysedna.status.snapshot import (
+from pysedna.sedna.status.snapshot import (
     Condition,
     ControllerLoad,
     Event,
@@ -28,7 +28,7 @@ from pysedna.status.snapshot import (
     ThisManager,
     Worker,
 )
-from pysedna.status.web import StatusPage
+from pysedna.sedna.status.web import StatusPage
 
 FL, JI = "FederatedLearningJob", "JointInferenceService"
 PLACES = ("assembly", "body", "foundry", "packaging", "paint", "press", "warehouse", "yard")

@@ -10,12 +10,12 @@ from msgspec.structs import replace
 from status_scenes import FL, IL, JI, NOW, ago, condition, job, node, pod, running, waiting
 
 from informers import Object
-from pysedna.jobs.children.problems import Problem
-from pysedna.jobs.children.references import Found, storage_of
-from pysedna.jobs.children.worker import Input
-from pysedna.status.diagnose import diagnose
-from pysedna.status.observe import Warnings, job_of, node_of, small_node
-from pysedna.status.snapshot import ControllerLoad, Finding, Job, Leader, Link, Server, Snapshot, Unreadable
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.references import Found, storage_of
+from pysedna.sedna.jobs.children.worker import Input
+from pysedna.sedna.status.diagnose import diagnose
+from pysedna.sedna.status.observe import Warnings, job_of, node_of, small_node
+from pysedna.sedna.status.snapshot import ControllerLoad, Finding, Job, Leader, Link, Server, Snapshot, Unreadable
 
 SERVER = Server(True, ago(9000))
 READY = [node("cloud"), node("edge-1"), node("edge-2")]

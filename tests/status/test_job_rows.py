@@ -5,7 +5,7 @@ from __future__ import annotations
 from status_scenes import NOW, condition, job, pod, running
 
 from informers import Object
-from pysedna.status.job_rows import JobRows
+from pysedna.sedna.status.job_rows import JobRows
 
 
 def at_version(obj: Object, version: str) -> Object:

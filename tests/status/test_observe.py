@@ -8,7 +8,7 @@ import pytest
 from status_scenes import IL, JI, NOW, ago, condition, job, pod, running, waiting
 
 from informers import Object
-from pysedna.status.observe import LIMIT, clean, job_of, warnings_of
+from pysedna.sedna.status.observe import LIMIT, clean, job_of, warnings_of
 
 
 def test_workers_are_named_by_what_they_do_and_the_one_in_the_cloud_comes_first() -> None:

@@ -9,8 +9,8 @@ import made_up
 import pytest
 from browser import Browser
 
-from pysedna.status import web
-from pysedna.status.snapshot import Snapshot
+from pysedna.sedna.status import web
+from pysedna.sedna.status.snapshot import Snapshot
 
 
 class Page:

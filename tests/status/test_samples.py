@@ -11,10 +11,10 @@ from informers.objects.timestamps import rfc3339
 from informers.testing import FakeClient
 from pysedna.controller import ControllerStatus
 from pysedna.controller.event_correlator import Occurrence
-from pysedna.edge import NodeStatus
-from pysedna.status.manager_view import events_of, server_of
-from pysedna.status.node_cache import NodeCache
-from pysedna.status.samples import KEPT, Samples
+from pysedna.sedna.edge import NodeStatus
+from pysedna.sedna.status.manager_view import events_of, server_of
+from pysedna.sedna.status.node_cache import NodeCache
+from pysedna.sedna.status.samples import KEPT, Samples
 from workqueue import WorkQueue
 
 

@@ -8,9 +8,9 @@ import made_up
 import pytest
 from msgspec.structs import replace
 
-from pysedna.status.diagnose import diagnose
-from pysedna.status.snapshot import Finding, Snapshot
-from pysedna.status.text import describe, duration
+from pysedna.sedna.status.diagnose import diagnose
+from pysedna.sedna.status.snapshot import Finding, Snapshot
+from pysedna.sedna.status.text import describe, duration
 
 
 def text(snapshot: Snapshot, width: int = 80) -> str:

@@ -14,14 +14,14 @@ from click.testing import CliRunner
 
 from informers import Client
 from informers.testing import FakeClient
-from pysedna.api import crds
 from pysedna.cli import cli
 from pysedna.controller import Manager
-from pysedna.edge import NodeStatus
-from pysedna.jobs import federated_learning
 from pysedna.localcluster import LocalCluster
-from pysedna.status import manager_view, web
-from pysedna.status.manager_view import ManagerView, add_status_page
+from pysedna.sedna.api import crds
+from pysedna.sedna.edge import NodeStatus
+from pysedna.sedna.jobs import federated_learning
+from pysedna.sedna.status import manager_view, web
+from pysedna.sedna.status.manager_view import ManagerView, add_status_page
 
 PATIENCE = 60.0
 LACKING = "Model net does not exist in default"

@@ -13,8 +13,8 @@ import made_up
 import pytest
 
 from pysedna.controller.health import Answer
-from pysedna.status import web
-from pysedna.status.web import StatusPage
+from pysedna.sedna.status import web
+from pysedna.sedna.status.web import StatusPage
 
 
 def headers(**fields: str) -> Message:

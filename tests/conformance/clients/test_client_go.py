@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 from go_programs import go
 
-from pysedna.api import crds
+from pysedna.sedna.api import crds
 
 if TYPE_CHECKING:
     from pysedna.testing import Cluster

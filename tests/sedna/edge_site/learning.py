@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from edge_site.site import Site
-from pysedna.edge.stages import data_of, newest, round_of, state
+from pysedna.sedna.edge.stages import data_of, newest, round_of, state
 
 DATA = "/data/samples.txt"
 INCREMENTAL = "IncrementalLearningJob"

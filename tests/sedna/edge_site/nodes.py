@@ -13,8 +13,8 @@ from typing import Any
 
 from edge_site.network import Link, free_port, is_listening
 from edge_site.program import Program, confine, sedna_program
-from pysedna.edge import Key
-from pysedna.testing.local_controller import LocalController
+from pysedna.sedna.edge import Key
+from pysedna.sedna.testing.local_controller import LocalController
 
 
 class Node(ABC):

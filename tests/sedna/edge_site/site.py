@@ -15,8 +15,8 @@ from edge_site.network import POLL, Link, free_port, is_listening
 from edge_site.nodes import Node, RealNode
 from edge_site.program import Program, sedna_program
 from informers import ObjectKey
-from pysedna.api.common import API_VERSION
-from pysedna.edge import Key
+from pysedna.sedna.api.common import API_VERSION
+from pysedna.sedna.edge import Key
 from pysedna.testing import Cluster
 
 T = TypeVar("T")

@@ -1,0 +1,5 @@
+"""The Sedna Global Manager, built on the rest of pysedna.
+
+Import from the subpackages: `api` (types and CRDs), `jobs` (the controllers), `edge` (messages to edge nodes), `status`
+(what is wrong, and why), `testing` and `demo`.
+"""

@@ -1,0 +1,85 @@
+"""Python types for the Sedna resources, and their CustomResourceDefinitions.
+
+`crds()` returns the definitions to install. `KINDS` has the types by name; `from_dict` of a type, such as
+`FederatedLearningJob`, parses an object.
+"""
+
+from __future__ import annotations
+
+from pysedna.sedna.api.common import (
+    API_VERSION,
+    GROUP,
+    VERSION,
+    KeyValue,
+    ObjectMeta,
+    Reference,
+    Resource,
+)
+from pysedna.sedna.api.crds import KINDS, crds
+from pysedna.sedna.api.dataset import Dataset, DatasetSpec, DatasetStatus
+from pysedna.sedna.api.errors import InvalidResource, SednaApiError
+from pysedna.sedna.api.feature_extraction import FeatureExtractionService, FeatureExtractionServiceSpec
+from pysedna.sedna.api.federated_learning import (
+    FederatedLearningJob,
+    FederatedLearningJobSpec,
+    FederatedLearningJobStatus,
+    TrainingWorker,
+)
+from pysedna.sedna.api.incremental_learning import IncrementalLearningJob, IncrementalLearningJobSpec
+from pysedna.sedna.api.joint_inference import (
+    HorizontalPodAutoscaling,
+    JointInferenceService,
+    JointInferenceServiceSpec,
+    JointInferenceServiceStatus,
+)
+from pysedna.sedna.api.lifelong_learning import LifelongLearningJob, LifelongLearningJobSpec
+from pysedna.sedna.api.model import Model, ModelSpec, ModelStatus
+from pysedna.sedna.api.object_search import ObjectSearchService, ObjectSearchServiceSpec
+from pysedna.sedna.api.object_tracking import ObjectTrackingService, ObjectTrackingServiceSpec
+from pysedna.sedna.api.reid import ReidJob, ReidJobSpec
+from pysedna.sedna.api.video_analytics import VideoAnalyticsJob, VideoAnalyticsJobSpec
+from pysedna.sedna.api.workloads import DeploymentWorker, JobWorker
+
+__all__ = [
+    "API_VERSION",
+    "Dataset",
+    "DatasetSpec",
+    "DatasetStatus",
+    "DeploymentWorker",
+    "FeatureExtractionService",
+    "FeatureExtractionServiceSpec",
+    "FederatedLearningJob",
+    "FederatedLearningJobSpec",
+    "FederatedLearningJobStatus",
+    "GROUP",
+    "HorizontalPodAutoscaling",
+    "IncrementalLearningJob",
+    "IncrementalLearningJobSpec",
+    "InvalidResource",
+    "JobWorker",
+    "JointInferenceService",
+    "JointInferenceServiceSpec",
+    "JointInferenceServiceStatus",
+    "KINDS",
+    "KeyValue",
+    "LifelongLearningJob",
+    "LifelongLearningJobSpec",
+    "Model",
+    "ModelSpec",
+    "ModelStatus",
+    "ObjectMeta",
+    "ObjectSearchService",
+    "ObjectSearchServiceSpec",
+    "ObjectTrackingService",
+    "ObjectTrackingServiceSpec",
+    "Reference",
+    "ReidJob",
+    "ReidJobSpec",
+    "Resource",
+    "SednaApiError",
+    "TrainingWorker",
+    "VERSION",
+    "VideoAnalyticsJob",
+    "VideoAnalyticsJobSpec",
+    "crds",
+]

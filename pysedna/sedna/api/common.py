@@ -1,0 +1,127 @@
+"""Types that the Sedna resources share: metadata, references, conditions, key-value pairs and workers.
+
+These structs decode objects, and `pysedna.sedna.api.crds` generates the CRDs from them, so the two always match. The
+field names in JSON are those of Sedna. None means that a field is absent, and absent fields are omitted when a struct
+is encoded. Pod templates remain plain mappings, so that fields that the controllers do not read reach the pods
+unchanged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Annotated, Any, Literal, Self, TypeAlias
+
+import msgspec
+from msgspec import Meta
+
+from pysedna.sedna.api import pod_template
+from pysedna.sedna.api.errors import InvalidResource
+
+GROUP = "sedna.io"
+VERSION = "v1alpha1"
+API_VERSION = f"{GROUP}/{VERSION}"
+
+_OPEN = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+
+MAX_INT32 = 2**31 - 1  # the API server does not enforce `format: int32`
+
+Name: TypeAlias = Annotated[str, Meta(min_length=1, max_length=253)]
+Url: TypeAlias = Annotated[str, Meta(min_length=1, description="A path on the node, or an s3, http or https URL.")]
+Format: TypeAlias = Annotated[str, Meta(min_length=1)]
+Time: TypeAlias = Annotated[str, Meta(extra_json_schema={"format": "date-time"})]
+Count: TypeAlias = Annotated[int, Meta(ge=0, le=MAX_INT32, extra_json_schema={"format": "int32"})]
+Int64: TypeAlias = Annotated[int, Meta(ge=0, extra_json_schema={"format": "int64"})]
+ConditionStatus: TypeAlias = Literal["True", "False", "Unknown"]
+OpenObject: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=_OPEN)]
+
+# Only the API server checks these rules. Objects that were stored under another definition, such as Sedna's own, can
+# still be decoded, and their controllers report in a condition what is wrong.
+NOT_EMPTY = Meta(extra_json_schema={"minItems": 1})
+
+PodTemplate: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=pod_template.SCHEMA)]
+
+
+class Base(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=True):
+    """Base class of all parts of the Sedna resources: immutable, camelCase in JSON, ignores unknown fields."""
+
+
+class Reference(Base, frozen=True, kw_only=True):
+    """The name of another object in the same namespace."""
+
+    name: Name
+
+
+class Worker(Base, frozen=True, kw_only=True):
+    """A worker, whose pods are created from a template. Raises ValueError if the template is invalid."""
+
+    template: PodTemplate
+
+    def __post_init__(self) -> None:
+        pod_template.check(self.template)
+
+
+class KeyValue(Base, frozen=True, kw_only=True):
+    """A key-value pair."""
+
+    key: Annotated[str, Meta(min_length=1)]
+    value: str
+
+
+class HardExampleMining(Base, frozen=True, kw_only=True):
+    """How a worker detects hard examples: an algorithm of the worker's library, and its parameters."""
+
+    name: Annotated[str, Meta(min_length=1)]
+    parameters: list[KeyValue] | None = None
+
+
+class Condition(Base, frozen=True, kw_only=True):
+    """A condition of an object."""
+
+    type: str
+    status: ConditionStatus
+    last_heartbeat_time: Time | None = None
+    last_transition_time: Time | None = None
+    reason: str | None = None
+    message: str | None = None
+    observed_generation: Int64 | None = None
+
+
+class ReferenceCondition(Condition, frozen=True, kw_only=True):
+    """A condition of an object that jobs refer to. Type: Ready, False while the URL, Secret or data is unusable."""
+
+
+class DisconnectedNode(Base, frozen=True, kw_only=True):
+    """A node that the object needs, and whose local controller is not connected to the manager."""
+
+    name: str
+    since: Time
+
+
+class ObjectMeta(Base, frozen=True, kw_only=True):
+    """The fields of an object's metadata that the controllers read."""
+
+    name: str = ""
+    namespace: str = ""
+    uid: str = ""
+    generation: int = 0
+    resource_version: str = ""
+    labels: dict[str, str] = {}
+    annotations: dict[str, str] = {}
+    creation_timestamp: str | None = None
+    deletion_timestamp: str | None = None
+
+
+class Resource(Base, frozen=True, kw_only=True):
+    """Base class of the Sedna resources: the fields other than spec and status."""
+
+    api_version: str = API_VERSION
+    kind: str = ""
+    metadata: ObjectMeta = ObjectMeta()
+
+    @classmethod
+    def from_dict(cls, obj: Mapping[str, Any]) -> Self:
+        """Parse an object of this kind. Raises `InvalidResource` with the path of the invalid field."""
+        try:
+            return msgspec.convert(obj, cls)
+        except msgspec.ValidationError as error:
+            raise InvalidResource(str(error)) from error

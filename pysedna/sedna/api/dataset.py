@@ -1,0 +1,54 @@
+"""The Dataset resource: the location of a worker's data."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pysedna.crd import rule
+from pysedna.sedna.api.common import (
+    Base,
+    Count,
+    DisconnectedNode,
+    Format,
+    Name,
+    ReferenceCondition,
+    Resource,
+    Time,
+    Url,
+)
+
+
+class DatasetSpec(Base, frozen=True, kw_only=True):
+    """The location of the data. `format` is free text for the workers; samples are counted only for txt and csv."""
+
+    url: Url
+    format: Format
+    node_name: Name
+    credential_name: str | None = None
+
+
+_KEYS = rule(
+    "has(self.credentialName) || !self.url.startsWith('s3://') || !(self.format in ['csv', 'txt', 'CSV', 'TXT'])",
+    "credentialName is required to count the samples in an S3 store",
+)
+
+
+class DatasetStatus(Base, frozen=True, kw_only=True):
+    """What the node's local controller has counted, and whether jobs can use the data.
+
+    `location` identifies the node and the URL to which the count belongs.
+    """
+
+    number_of_samples: Count | None = None
+    location: str | None = None
+    update_time: Time | None = None
+    conditions: list[ReferenceCondition] | None = None
+    disconnected_nodes: list[DisconnectedNode] | None = None
+
+
+class Dataset(Resource, frozen=True, kw_only=True):
+    """A dataset on a node or in a store."""
+
+    kind: str = "Dataset"
+    spec: Annotated[DatasetSpec, _KEYS]
+    status: DatasetStatus | None = None

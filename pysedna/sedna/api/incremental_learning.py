@@ -1,0 +1,51 @@
+"""The IncrementalLearningJob resource: trains, evaluates and deploys a model again whenever there is new data."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from pysedna.sedna.api.common import Base, HardExampleMining, Reference, Resource, Worker
+from pysedna.sedna.api.learning import OUTPUT_KEYS, LearningDataset, LearningStatus, OutputDir, TrainSpec, Trigger
+
+
+class EvalSpec(Worker, frozen=True, kw_only=True):
+    """The worker that compares the new model with the deployed one."""
+
+    initial_eval_model: Reference | None = None
+
+
+class DeployedModel(Reference, frozen=True, kw_only=True):
+    """The Model that the inference worker uses. With `hotUpdateEnabled`, the worker loads a new one while it runs."""
+
+    hot_update_enabled: bool | None = None
+    poll_period_seconds: Annotated[int, Meta(ge=1, extra_json_schema={"format": "int64"})] = 60
+
+
+class DeploySpec(Worker, frozen=True, kw_only=True):
+    """The inference worker, and when it gets a new model."""
+
+    model: DeployedModel
+    trigger: Trigger
+    hard_example_mining: HardExampleMining
+
+
+class IncrementalLearningJobSpec(Base, frozen=True, kw_only=True):
+    """The data, the models and the workers of the three stages."""
+
+    initial_model: Reference
+    dataset: LearningDataset
+    train_spec: TrainSpec
+    eval_spec: EvalSpec
+    deploy_spec: DeploySpec
+    output_dir: OutputDir
+    credential_name: str | None = None
+
+
+class IncrementalLearningJob(Resource, frozen=True, kw_only=True):
+    """A job that improves a model with hard examples from the edge."""
+
+    kind: str = "IncrementalLearningJob"
+    spec: Annotated[IncrementalLearningJobSpec, OUTPUT_KEYS]
+    status: LearningStatus | None = None

@@ -1,0 +1,78 @@
+"""The JointInferenceService resource: a small model at the edge that sends hard examples to a big one in the cloud."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from pysedna.crd import rule
+from pysedna.sedna.api.common import (
+    MAX_INT32,
+    Base,
+    DisconnectedNode,
+    HardExampleMining,
+    KeyValue,
+    OpenObject,
+    Reference,
+    Resource,
+    Worker,
+)
+from pysedna.sedna.api.workloads import ServiceStatus
+
+_Replicas = Annotated[int, Meta(ge=1, le=MAX_INT32, extra_json_schema={"format": "int32"})]
+
+
+class HorizontalPodAutoscaling(Base, frozen=True, kw_only=True):
+    """Autoscaling of a worker's pods; metrics and behavior are those of autoscaling/v2."""
+
+    max_replicas: _Replicas
+    min_replicas: _Replicas | None = None
+    metrics: list[OpenObject] | None = None
+    behavior: OpenObject | None = None
+
+
+_Scaling = Annotated[
+    HorizontalPodAutoscaling | None,
+    rule(
+        "!has(self.minReplicas) || self.minReplicas <= self.maxReplicas",
+        "minReplicas must be less than or equal to maxReplicas",
+    ),
+]
+
+
+class EdgeWorker(Worker, frozen=True, kw_only=True):
+    """The worker at the edge."""
+
+    model: Reference
+    hard_example_mining: HardExampleMining
+    hpa: _Scaling = None
+
+
+class CloudWorker(Worker, frozen=True, kw_only=True):
+    """The worker in the cloud."""
+
+    model: Reference
+    hpa: _Scaling = None
+
+
+class JointInferenceServiceSpec(Base, frozen=True, kw_only=True):
+    """The edge worker and the cloud worker."""
+
+    edge_worker: EdgeWorker
+    cloud_worker: CloudWorker
+
+
+class JointInferenceServiceStatus(ServiceStatus, frozen=True, kw_only=True):
+    """The observed state, and what the edge worker has reported."""
+
+    metrics: list[KeyValue] | None = None
+    disconnected_nodes: list[DisconnectedNode] | None = None
+
+
+class JointInferenceService(Resource, frozen=True, kw_only=True):
+    """An inference service with an edge worker and a cloud worker."""
+
+    kind: str = "JointInferenceService"
+    spec: JointInferenceServiceSpec
+    status: JointInferenceServiceStatus | None = None

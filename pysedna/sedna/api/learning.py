@@ -1,0 +1,103 @@
+"""What incremental and lifelong learning have in common: the dataset, the trigger of a stage, and the conditions.
+
+Local controllers evaluate the triggers on the edge nodes. The rules here let the API server refuse what they could not
+evaluate.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal, TypeAlias
+
+from msgspec import Meta
+
+from pysedna.crd import rule
+from pysedna.sedna.api.common import Base, Condition, DisconnectedNode, Name, Time, Worker
+
+TimeOfDay: TypeAlias = Annotated[
+    str, Meta(pattern="^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$", description="A time of day, from 00:00 to 24:00.")
+]
+Metric: TypeAlias = Annotated[
+    str, Meta(pattern=r"^[^\[\]]+(\[[0-9]+\])?$", description="The name of a metric, or an element: `precision[0]`.")
+]
+OutputDir: TypeAlias = Annotated[
+    str,
+    Meta(
+        min_length=1,
+        description="A directory of the node, or an s3 URL.",
+        extra_json_schema={"pattern": "^(/+[^/]|s3://[^/])"},
+    ),
+]
+Operator: TypeAlias = Literal[">", ">=", "=", "==", "!=", "<=", "<", "gt", "ge", "eq", "ne", "le", "lt"]
+
+
+OUTPUT_KEYS = rule(
+    "has(self.credentialName) || !self.outputDir.startsWith('s3://')",
+    "credentialName is required if outputDir is in an S3 store",
+)
+
+
+class LearningDataset(Base, frozen=True, kw_only=True):
+    """The Dataset, and the share of its samples that is used for training; the rest is used for evaluation."""
+
+    name: Name
+    train_prob: Annotated[float, Meta(ge=0, le=1)]
+
+
+class Timer(Base, frozen=True, kw_only=True):
+    """The time of day in which the stage may start. It may include midnight."""
+
+    start: TimeOfDay
+    end: TimeOfDay
+
+
+_NOT_A_MINUTE = rule("self.start != self.end", "start and end must differ; for the whole day, use 00:00 and 24:00")
+
+
+class TriggerCondition(Base, frozen=True, kw_only=True):
+    """The stage starts when `metric operator threshold` is true, for example `num_of_samples > 500`."""
+
+    metric: Metric
+    operator: Operator
+    threshold: float
+
+
+class Trigger(Base, frozen=True, kw_only=True):
+    """When a stage starts."""
+
+    condition: TriggerCondition
+    timer: Annotated[Timer | None, _NOT_A_MINUTE] = None
+    check_period_seconds: Annotated[int, Meta(ge=1)] | None = None
+
+
+class TrainCondition(TriggerCondition, frozen=True, kw_only=True):
+    """Training starts when there are enough new samples, for example `num_of_samples > 500`."""
+
+    metric: Literal["num_of_samples"]
+
+
+class TrainTrigger(Trigger, frozen=True, kw_only=True):
+    """When training starts."""
+
+    condition: TrainCondition
+
+
+class TrainSpec(Worker, frozen=True, kw_only=True):
+    """The worker that trains the model, and when it starts."""
+
+    trigger: TrainTrigger
+
+
+class LearningCondition(Condition, frozen=True, kw_only=True):
+    """A condition of a stage. Types: Waiting, Ready, Starting, Running, Completed, Failed. `data` is JSON."""
+
+    stage: Literal["Train", "Eval", "Deploy"]
+    data: str | None = None
+
+
+class LearningStatus(Base, frozen=True, kw_only=True):
+    """The observed state. The last condition is the current one."""
+
+    conditions: list[LearningCondition] | None = None
+    start_time: Time | None = None
+    completion_time: Time | None = None
+    disconnected_nodes: list[DisconnectedNode] | None = None

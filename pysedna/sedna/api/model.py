@@ -1,0 +1,32 @@
+"""The Model resource: the location and the metrics of a model."""
+
+from __future__ import annotations
+
+import msgspec
+
+from pysedna.sedna.api.common import Base, Format, KeyValue, ReferenceCondition, Resource, Time, Url
+
+
+class ModelSpec(Base, frozen=True, kw_only=True):
+    """The location of the model. `credential_name` is the name of a Secret with the credentials for its store."""
+
+    url: Url
+    format: Format
+    device_soc_versions: list[str] | None = msgspec.field(default=None, name="device_soc_versions")
+    credential_name: str | None = None
+
+
+class ModelStatus(Base, frozen=True, kw_only=True):
+    """The metrics that training and evaluation have reported, and whether jobs can use the model."""
+
+    update_time: Time | None = None
+    metrics: list[KeyValue] | None = None
+    conditions: list[ReferenceCondition] | None = None
+
+
+class Model(Resource, frozen=True, kw_only=True):
+    """A model file or directory."""
+
+    kind: str = "Model"
+    spec: ModelSpec
+    status: ModelStatus | None = None

@@ -1,0 +1,24 @@
+"""The ObjectSearchService resource: searches for an object in the pictures of several cameras."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pysedna.sedna.api.common import NOT_EMPTY, Base, Resource, Worker
+from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
+
+
+class ObjectSearchServiceSpec(Base, frozen=True, kw_only=True):
+    """The worker that users ask, one tracking worker per camera, and the workers that compare objects."""
+
+    user_worker: Worker
+    tracking_workers: Annotated[list[Worker], NOT_EMPTY]
+    reid_workers: DeploymentWorker
+
+
+class ObjectSearchService(Resource, frozen=True, kw_only=True):
+    """A service that finds an object in the pictures of several cameras."""
+
+    kind: str = "ObjectSearchService"
+    spec: ObjectSearchServiceSpec
+    status: ServiceStatus | None = None

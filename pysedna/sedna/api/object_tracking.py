@@ -1,0 +1,23 @@
+"""The ObjectTrackingService resource: follows objects through the pictures of several cameras."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pysedna.sedna.api.common import NOT_EMPTY, Base, Resource, Worker
+from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
+
+
+class ObjectTrackingServiceSpec(Base, frozen=True, kw_only=True):
+    """One tracking worker per camera, and the workers that compare objects."""
+
+    tracking_workers: Annotated[list[Worker], NOT_EMPTY]
+    reid_workers: DeploymentWorker
+
+
+class ObjectTrackingService(Resource, frozen=True, kw_only=True):
+    """A service that follows objects from camera to camera."""
+
+    kind: str = "ObjectTrackingService"
+    spec: ObjectTrackingServiceSpec
+    status: ServiceStatus | None = None

@@ -1,0 +1,118 @@
+"""The specs of Deployments and Jobs, which some Sedna resources contain, and the statuses of jobs and services.
+
+The specs have all fields of `apps/v1` and `batch/v1`. Each class says which of them the controllers use.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated, Literal, TypeAlias
+
+from msgspec import Meta
+
+from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, Time, Worker
+
+MOST_PODS = 1000  # of one job: each has its own name and is compared in every reconcile
+
+Phase: TypeAlias = Literal["Pending", "Running", "Succeeded", "Failed"]
+
+
+class LabelRequirement(Base, frozen=True, kw_only=True):
+    """A requirement on one label."""
+
+    key: str
+    operator: str
+    values: list[str] | None = None
+
+
+class LabelSelector(Base, frozen=True, kw_only=True):
+    """A label selector."""
+
+    match_labels: dict[str, str] | None = None
+    match_expressions: list[LabelRequirement] | None = None
+
+
+class RollingUpdate(Base, frozen=True, kw_only=True):
+    """The limits of a rolling update."""
+
+    max_surge: int | str | None = None
+    max_unavailable: int | str | None = None
+
+
+class DeploymentStrategy(Base, frozen=True, kw_only=True):
+    """How pods are replaced."""
+
+    type: str | None = None
+    rolling_update: RollingUpdate | None = None
+
+
+class DeploymentWorker(Worker, frozen=True, kw_only=True):
+    """A worker with the spec of a Deployment. Only `replicas` and `template` are used."""
+
+    replicas: Count | None = None
+    selector: LabelSelector | None = None
+    strategy: DeploymentStrategy | None = None
+    min_ready_seconds: Count | None = None
+    paused: bool | None = None
+    progress_deadline_seconds: Count | None = None
+    revision_history_limit: Count | None = None
+
+
+class JobWorker(Worker, frozen=True, kw_only=True):
+    """A worker with the spec of a Job. The fields up to `ttlSecondsAfterFinished` are used, as Kubernetes does."""
+
+    completions: Annotated[int, Meta(ge=1, le=MOST_PODS, extra_json_schema={"format": "int32"})] | None = None
+    parallelism: Annotated[int, Meta(ge=0, le=MOST_PODS, extra_json_schema={"format": "int32"})] | None = None
+    backoff_limit: Count | None = None
+    active_deadline_seconds: Annotated[int, Meta(ge=1, extra_json_schema={"format": "int64"})] | None = None
+    ttl_seconds_after_finished: Count | None = None
+    backoff_limit_per_index: Count | None = None
+    completion_mode: str | None = None
+    managed_by: str | None = None
+    manual_selector: bool | None = None
+    max_failed_indexes: Count | None = None
+    pod_failure_policy: OpenObject | None = None
+    pod_replacement_policy: str | None = None
+    selector: LabelSelector | None = None
+    success_policy: OpenObject | None = None
+    suspend: bool | None = None
+
+
+class WorkloadStatus(Base, frozen=True, kw_only=True):
+    """The part of the status that jobs and services have in common."""
+
+    start_time: Time | None = None
+    active: Count | None = None
+    failed: Count | None = None
+    reason: Annotated[str, Meta(description="Why it does not run, in one word.")] | None = None
+    message: Annotated[str, Meta(description="Why it does not run, and what to do.")] | None = None
+    observed_generation: Int64 | None = None
+
+
+class ServiceCondition(Condition, frozen=True, kw_only=True):
+    """A condition of a service. Types: Pending, Running, Failed; none of them is final."""
+
+
+class ServiceStatus(WorkloadStatus, frozen=True, kw_only=True):
+    """The observed state: `active` counts the available workers, `failed` those that currently cannot run."""
+
+    conditions: list[ServiceCondition] | None = None
+
+
+class CompletionStatus(WorkloadStatus, frozen=True, kw_only=True):
+    """The status of a job that runs to completion, except for its conditions."""
+
+    phase: Phase | None = None
+    succeeded: Count | None = None
+    completion_time: Time | None = None
+
+
+class JobCondition(Condition, frozen=True, kw_only=True):
+    """A condition of a job. Types: Pending, Running, Completed, Failed, SpecChanged."""
+
+    data: str | None = None
+
+
+class JobStatus(CompletionStatus, frozen=True, kw_only=True):
+    """The observed state: the numbers of active, succeeded and failed pods."""
+
+    conditions: list[JobCondition] | None = None

@@ -1,0 +1,11 @@
+"""The demo: runs the Sedna controllers through a scenario on a cluster and checks each step (`pysedna demo`).
+
+`learning` has the steps that train and use a model, `story` those about the controllers, `objects` their manifests;
+`recorder` and `history` record all changes in the cluster; `replicas` runs the managers; `view` prints the progress;
+`run` is the main function. It needs the `demo` extra (rich, numpy and the embedded cluster).
+"""
+
+from pysedna.sedna.demo.errors import DemoError, SetUpFailed, StepFailed
+from pysedna.sedna.demo.run import DemoOptions, run_demo
+
+__all__ = ["DemoError", "DemoOptions", "SetUpFailed", "StepFailed", "run_demo"]

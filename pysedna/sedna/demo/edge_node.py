@@ -1,0 +1,66 @@
+"""`EdgeNode`: one node of the demo, on which a simulated local controller runs. It connects to the active manager.
+
+Real local controllers on a cluster are not affected: they know another address.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator, Mapping
+
+from pysedna.sedna.demo.errors import StepFailed
+from pysedna.sedna.edge import Key
+from pysedna.sedna.testing.learning_jobs import LocalControllerCrashed
+from pysedna.sedna.testing.local_controller import LocalController
+
+
+class EdgeNode:
+    """The steps first call `connect`, which chooses the node. `timeout`: the maximum seconds per wait."""
+
+    def __init__(self, address: str, timeout: float) -> None:
+        self._address, self._timeout = address, timeout
+        self._running = contextlib.ExitStack()
+        self._controller: LocalController | None = None
+
+    def connect(self, node: str, samples: Mapping[str, int]) -> None:
+        """Start the local controller of `node`. `samples`: the number of samples at the URL of each dataset."""
+        controller = LocalController(f"http://{self._address}", node, samples=samples)
+        with self._as_failed_step(f"{node} to connect to the manager"):
+            self._controller = self._running.enter_context(controller)
+
+    def wait_for(self, what: str, condition: Callable[[Mapping[Key, object]], bool]) -> None:
+        """Wait until `condition` is true for the objects that the node has. Raises StepFailed."""
+        controller = self._connected()
+        with self._as_failed_step(f"{controller.node} {what}"):
+            controller.wait(lambda: condition(controller.state.objects), self._timeout)
+
+    @contextlib.contextmanager
+    def offline(self) -> Iterator[None]:
+        """Keep the node without a connection during the `with` block."""
+        controller = self._connected()
+        with self._as_failed_step(f"{controller.node} to lose its connection"), controller.offline():
+            yield
+
+    def report_round(self, job: Key, number: int) -> None:
+        """Report that a training worker has reached this round, as soon as there is a connection."""
+        info = {"currentRound": number}
+        content = {"phase": "train", "status": "running", "output": {"models": None, "ownerInfo": info}}
+        self._connected().report(job, content)
+
+    def stop(self) -> None:
+        """Stop the local controller, if there is one. Current and future waits fail. May be called again."""
+        with contextlib.suppress(LocalControllerCrashed):  # the step has failed with it
+            self._running.close()
+
+    def _connected(self) -> LocalController:
+        assert self._controller is not None, "call connect first"
+        return self._controller
+
+    @contextlib.contextmanager
+    def _as_failed_step(self, what: str) -> Iterator[None]:
+        try:
+            yield
+        except TimeoutError:
+            raise StepFailed(f"waited {self._timeout:g} s for {what}") from None
+        except LocalControllerCrashed as error:
+            raise StepFailed(f"a message of the manager would crash a real local controller: {error}") from None

@@ -1,0 +1,145 @@
+"""`History`: all changes in the demo's namespace, and the queries that the steps use to check them.
+
+The final state proves little: two pods may have been created and one of them deleted again. So all watch events are
+kept, and a worker that exists twice at any time is recorded. Pure; filled by the `Recorder`.
+"""
+
+from collections.abc import Hashable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from informers import Object, ObjectKey
+from pysedna.sedna.demo.objects import environment
+
+JOB_KINDS = ("federatedlearningjob", "jointinferenceservice")
+
+
+class Sighting(NamedTuple):
+    """A watch event: seconds since the start; ADDED, MODIFIED or DELETED; and the object at that time."""
+
+    seconds: float
+    type: str
+    object: Object
+
+
+class History:
+    """All events so far and the objects that exist now. Not thread-safe: the recorder calls it with its lock held."""
+
+    def __init__(self) -> None:
+        self.sightings: list[Sighting] = []
+        self.duplicates: list[str] = []  # messages about workers that existed twice
+        self.gaps = 0  # how often a watch could not be resumed, so that changes may have been missed
+        self._live: dict[tuple[str, ObjectKey], Object] = {}
+
+    def observe(self, type: str, obj: Object, seconds: float) -> None:
+        """Add an event. If it shows that an object was replaced, the deletion of the old one is added first."""
+        place = (obj.kind, obj.key)
+        before = self._live.get(place)
+        if before is not None and before.uid != obj.uid:
+            self.sightings.append(Sighting(seconds, "DELETED", before))
+            del self._live[place]
+        self.sightings.append(Sighting(seconds, type, obj))
+        if type == "DELETED":
+            self._live.pop(place, None)
+            return
+        self._live[place] = obj
+        if obj.kind == "Pod" and type == "ADDED":
+            self._check_duplicates(obj, seconds)
+
+    def replace(self, kind: str, listed: list[Object], seconds: float) -> None:
+        """Add a list of all objects of one kind, as the events that lead to it from the known state."""
+        present = {obj.key for obj in listed}
+        for obj in self.live(kind):
+            if obj.key not in present:
+                self.observe("DELETED", obj, seconds)
+        for obj in listed:
+            known = self._live.get((kind, obj.key))
+            if known is None or known.uid != obj.uid:
+                self.observe("ADDED", obj, seconds)
+            elif known.resource_version != obj.resource_version:
+                self.observe("MODIFIED", obj, seconds)
+
+    def get(self, kind: str, name: str) -> Object | None:
+        """Return the object of that kind and name, or None if it does not exist."""
+        return next((obj for obj in self.live(kind) if obj.name == name), None)
+
+    def status(self, kind: str, name: str) -> Mapping[str, Any]:
+        """Return the status of that object, which is empty if there is none."""
+        obj = self.get(kind, name)
+        status: Mapping[str, Any] = obj.get("status", {}) if obj else {}
+        return status
+
+    def live(self, kind: str, labels: Mapping[str, str] | None = None) -> list[Object]:
+        """Return the existing objects of that kind that have all of `labels`, sorted by name."""
+        found = [obj for (of_kind, _), obj in self._live.items() if of_kind == kind and _carries(obj, labels)]
+        return sorted(found, key=lambda obj: obj.name)
+
+    def all_live(self) -> list[Object]:
+        """Return the existing objects of all kinds."""
+        return list(self._live.values())
+
+    def includes(self, kind: str, listed: Sequence[Object], version: str) -> bool:
+        """Return True if all changes up to this list, with resource version `version`, have been observed."""
+        newest = max((int(obj.resource_version) for obj in listed), default=0)
+        seen = max((int(one.object.resource_version) for one in self.sightings if one.object.kind == kind), default=0)
+        present = {obj.uid for obj in listed}
+        unseen_deletions = (
+            obj.uid not in present and int(obj.resource_version) <= int(version) for obj in self.live(kind)
+        )
+        return seen >= newest and not any(unseen_deletions)
+
+    def mark(self) -> int:
+        """Return the current position, for `since`."""
+        return len(self.sightings)
+
+    def since(self, mark: int, type: str, kind: str, labels: Mapping[str, str] | None = None) -> list[Object]:
+        """Return the objects of the events of that type and kind after `mark`."""
+        return [
+            seen.object
+            for seen in self.sightings[mark:]
+            if seen.type == type and seen.object.kind == kind and _carries(seen.object, labels)
+        ]
+
+    def _check_duplicates(self, pod: Object, seconds: float) -> None:
+        place = worker_place(pod)
+        if place is None:
+            return
+        others = [
+            other
+            for other in self.live("Pod")
+            if other.uid != pod.uid and worker_place(other) == place and not _is_being_replaced(other)
+        ]
+        for other in others:
+            self.duplicates.append(f"{pod.name} was created at {seconds:.2f} s while {other.name} ran the same worker")
+
+
+def worker_place(pod: Object) -> Hashable | None:
+    """Return what must be unique among pods: job and worker name, and for pods of a Deployment also the ReplicaSet.
+
+    It does not use the pod's name, which can never exist twice. Returns None for pods that are not workers.
+    """
+    job = next((uid for kind in JOB_KINDS if (uid := pod.labels.get(f"{kind}.sedna.io/uid"))), None)
+    if job is None:
+        return None
+    # A new template or Deployment creates a new ReplicaSet, whose pod may start while the old one is terminating.
+    replica_set = pod.controller.uid if pod.controller and pod.controller.kind == "ReplicaSet" else None
+    return job, environment(pod).get("WORKER_NAME"), replica_set
+
+
+def is_running(pod: Object) -> bool:
+    """Return True if the pod is running and not terminating."""
+    return phase(pod) == "Running" and pod.deletion_timestamp is None
+
+
+def phase(pod: Object) -> str:
+    """Return the pod's phase, by default Pending."""
+    return str(pod.get("status", {}).get("phase", "Pending"))
+
+
+def _is_being_replaced(pod: Object) -> bool:
+    # A ReplicaSet replaces a pod as soon as it is terminating; a bare pod is replaced only after it was deleted.
+    of_replica_set = pod.controller is not None and pod.controller.kind == "ReplicaSet"
+    return of_replica_set and (pod.deletion_timestamp is not None or phase(pod) in ("Succeeded", "Failed"))
+
+
+def _carries(obj: Object, labels: Mapping[str, str] | None) -> bool:
+    return labels is None or all(obj.labels.get(name) == value for name, value in labels.items())

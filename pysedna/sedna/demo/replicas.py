@@ -1,0 +1,115 @@
+"""Runs the demo's manager replicas as separate processes, which elect a leader and can be killed.
+
+The current leader is read from the Lease. Each replica logs to its own file, and all end with the demo, even if that
+crashes.
+"""
+
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from informers import Client, NotFoundError, Object, ObjectKey
+from pysedna.sedna.demo.errors import StepFailed
+from pysedna.testing.control_plane.process import Server
+
+LEASE = "pysedna-manager"
+# Short, so that another replica takes over within seconds; the ratios are those of the defaults.
+LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD = 5.0, 3.5, 0.7
+STOP_SECONDS = 5.0
+
+
+class Replicas:
+    """Two or more `pysedna manager` processes that share a Lease. Call `start` only once.
+
+    `edge`: the address on which the leader serves edge nodes and takes the reports of workers. It is the same for all
+    replicas, as that of a Service.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        kubeconfig: Path,
+        namespace: str,
+        folder: Path,
+        *,
+        edge: str,
+        context: str | None = None,
+        names: Sequence[str] = ("a", "b"),
+    ) -> None:
+        self._leases = client.resource("coordination.k8s.io/v1", "Lease")
+        self._kubeconfig = kubeconfig
+        self._edge = edge
+        self._context = context
+        self._key = ObjectKey(namespace, LEASE)
+        self._servers = {f"manager-{name}": Server(f"manager-{name}", folder=folder, temporary=False) for name in names}
+
+    def start(self) -> None:
+        """Start all replicas, without waiting until they are ready."""
+        # A Lease without a holder can be acquired at once. Otherwise the first leader would wait for a lease duration.
+        self._leases.create({"metadata": {"namespace": self._key.namespace, "name": self._key.name}})
+        for name, server in self._servers.items():
+            server.start(self._command(name))
+
+    def restart_exited(self) -> None:
+        """Start exited replicas again, as a Deployment does. On a busy machine the leader may lose the Lease."""
+        for name, server in self._servers.items():
+            if not server.running:
+                server.start(self._command(name))
+
+    def stop(self) -> None:
+        """Stop the replicas one after the other, and kill those that do not exit within a few seconds."""
+        for server in self._servers.values():
+            server.stop(STOP_SECONDS)
+
+    def holder(self) -> str:
+        """Return the identity in the Lease, or "" if there is no Lease or no holder."""
+        try:
+            return _holder(self._leases.get(self._key))
+        except NotFoundError:
+            return ""
+
+    def wait_for_other_holder(self, identity: str, timeout: float) -> str:
+        """Wait until a replica other than `identity` holds the Lease. Raises StepFailed after `timeout` seconds."""
+        try:
+            lease = self._leases.wait_until(self._key, lambda obj: _holder(obj) not in ("", identity), timeout)
+        except TimeoutError:
+            raise StepFailed(f"no other manager acquired the Lease within {timeout:g} s") from None
+        return _holder(lease)
+
+    def kill(self, identity: str) -> None:
+        """Kill the replica with that identity. Raises StepFailed if it is not running, or if no other one is."""
+        server = self._servers.get(identity)
+        if server is None or not server.running:
+            raise StepFailed(f"the holder of the Lease, {identity!r}, is not a running replica of this demo")
+        if not any(other.running for name, other in self._servers.items() if name != identity):
+            raise StepFailed(f"{identity} is the only running replica")
+        server.kill()
+
+    @property
+    def names(self) -> Sequence[str]:
+        """The identities of the replicas."""
+        return list(self._servers)
+
+    def _command(self, name: str) -> list[str]:
+        options = {
+            "--kubeconfig": str(self._kubeconfig),
+            "--namespace": self._key.namespace,
+            "--identity": name,
+            "--lease-name": self._key.name,
+            "--lease-namespace": self._key.namespace,
+            "--lease-duration": str(LEASE_DURATION),
+            "--renew-deadline": str(RENEW_DEADLINE),
+            "--retry-period": str(RETRY_PERIOD),
+            "--http": "127.0.0.1:0",
+            "--edge": self._edge,
+            "--local-controller-server": f"http://{self._edge}",
+        }
+        if self._context is not None:
+            options["--context"] = self._context
+        return [sys.executable, "-m", "pysedna", "manager", "--leader-elect", "--edge-any-client"] + [
+            word for pair in options.items() for word in pair
+        ]
+
+
+def _holder(lease: Object | None) -> str:
+    return str((lease.get("spec", {}).get("holderIdentity") if lease else None) or "")

@@ -1,0 +1,189 @@
+"""Prints the progress of the demo: a live display in a terminal, plain lines elsewhere, and a table at the end.
+
+The live display also shows the existing pods.
+"""
+
+import threading
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from types import TracebackType
+from typing import Protocol, Self
+
+from rich.box import SIMPLE_HEAD
+from rich.console import Console, Group, RenderableType
+from rich.live import Live
+from rich.table import Table
+from rich.text import Text
+
+from informers import Object
+from pysedna.sedna.demo.history import phase
+from pysedna.sedna.demo.objects import environment
+
+PLAIN_WIDTH = 80
+NOTES_SHOWN = 6
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """The result of a step. `text` says what was checked, or why it failed."""
+
+    number: int
+    title: str
+    text: str
+    seconds: float
+    passed: bool
+
+
+class View(Protocol):
+    """Displays the progress. Used as a context manager; the methods are called in order, on the thread of the steps."""
+
+    def __enter__(self) -> Self:
+        """Start to display."""
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        """Stop displaying."""
+
+    def note(self, text: str) -> None:
+        """Show a message."""
+
+    def began(self, number: int, title: str) -> None:
+        """Show that a step has started."""
+
+    def ended(self, outcome: Outcome) -> None:
+        """Show the result of a step."""
+
+    def show_pods(self, pods: Callable[[], Sequence[Object]]) -> None:
+        """Show the pods that `pods` returns from now on. `pods` may be called from any thread."""
+
+
+class PlainView:
+    """Prints one line per message, with the seconds since the start. Used for logs and pipes."""
+
+    def __init__(self, console: Console, seconds: Callable[[], float]) -> None:
+        self._console = console
+        self._seconds = seconds
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        return None
+
+    def note(self, text: str) -> None:
+        """Print an indented line."""
+        self._line(f"    {text}")
+
+    def began(self, number: int, title: str) -> None:
+        """Print the number and title of the step."""
+        self._line(f"{number}. {title}")
+
+    def ended(self, outcome: Outcome) -> None:
+        """Print ok or FAILED, and the result."""
+        self._line(f"   {'ok' if outcome.passed else 'FAILED'}: {outcome.text}")
+
+    def show_pods(self, pods: Callable[[], Sequence[Object]]) -> None:
+        """Do nothing: pods are only shown in a terminal."""
+
+    def _line(self, text: str) -> None:
+        self._console.print(f"{self._seconds():5.1f} s  {text}", markup=False, highlight=False, soft_wrap=True)
+
+
+class LiveView:
+    """Shows the steps, the pods and the latest messages, refreshed several times per second on a thread of rich."""
+
+    def __init__(self, console: Console, seconds: Callable[[], float], titles: Sequence[str]) -> None:
+        self._seconds = seconds
+        self._titles = titles
+        self._lock = threading.Lock()
+        self._outcomes: list[Outcome] = []
+        self._running: tuple[int, float] | None = None
+        self._notes: list[str] = []
+        self._pods: Callable[[], Sequence[Object]] = list
+        self._live = Live(console=console, get_renderable=self._draw, refresh_per_second=8, transient=True)
+
+    def __enter__(self) -> Self:
+        self._live.__enter__()
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        self._live.__exit__(kind, error, trace)
+
+    def note(self, text: str) -> None:
+        """Add a line to the latest messages."""
+        with self._lock:
+            self._notes = [*self._notes, f"{self._seconds():5.1f} s  {text}"][-NOTES_SHOWN:]
+
+    def began(self, number: int, title: str) -> None:
+        """Mark the step as running."""
+        with self._lock:
+            self._running = (number, self._seconds())
+
+    def ended(self, outcome: Outcome) -> None:
+        """Mark the step as passed or failed."""
+        with self._lock:
+            self._running = None
+            self._outcomes.append(outcome)
+
+    def show_pods(self, pods: Callable[[], Sequence[Object]]) -> None:
+        """Show these pods from now on."""
+        with self._lock:
+            self._pods = pods
+
+    def _draw(self) -> RenderableType:
+        with self._lock:
+            outcomes, running, notes, pods = list(self._outcomes), self._running, list(self._notes), self._pods
+        steps = Table.grid(padding=(0, 1))
+        for number, title in enumerate(self._titles, start=1):
+            outcome = next((one for one in outcomes if one.number == number), None)
+            if outcome:
+                mark = Text("ok", style="green") if outcome.passed else Text("failed", style="red")
+                steps.add_row(mark, f"{number}. {title}", f"{outcome.seconds:.1f} s")
+            elif running and running[0] == number:
+                taken = self._seconds() - running[1]
+                steps.add_row(Text("...", style="yellow"), f"{number}. {title}", f"{taken:.1f} s")
+            else:
+                steps.add_row("", Text(f"{number}. {title}", style="dim"), "")
+        return Group(steps, "", pod_table(pods()), "", Text("\n".join(notes), style="dim"))
+
+
+def pod_table(pods: Sequence[Object]) -> Table:
+    """Return a table of pods: name, node, phase, and the setting that the demo changes."""
+    table = Table(box=None, pad_edge=False, header_style="bold")
+    for column in ("pod", "node", "phase", "spec"):
+        table.add_column(column, min_width=10, no_wrap=True)
+    for pod in pods:
+        env = environment(pod)
+        spec = f"batch_size={env['batch_size']}" if "batch_size" in env else env.get("HEM_PARAMETERS", "")
+        state = Text("Terminating", style="red") if pod.deletion_timestamp else _phase_text(phase(pod))
+        table.add_row(pod.name, str(pod["spec"].get("nodeName", "")), state, Text(spec))
+    return table
+
+
+def print_table(console: Console, outcomes: Sequence[Outcome]) -> None:
+    """Print the results as a table."""
+    table = Table(box=SIMPLE_HEAD, show_edge=False, pad_edge=False)
+    table.add_column("step", no_wrap=True)
+    table.add_column("result")
+    table.add_column("seconds", justify="right")
+    for outcome in outcomes:
+        text = Text(outcome.text) if outcome.passed else Text(f"FAILED: {outcome.text}", style="red")
+        table.add_row(Text(f"{outcome.number}. {outcome.title}"), text, f"{outcome.seconds:.1f}")
+    console.print(table)
+
+
+def make_view(console: Console, seconds: Callable[[], float], titles: Sequence[str]) -> View:
+    """Return a live view for a terminal, otherwise a plain one, for which the console gets at least 80 columns."""
+    if console.is_terminal:
+        return LiveView(console, seconds, titles)
+    console.width = max(console.width, PLAIN_WIDTH)
+    return PlainView(console, seconds)
+
+
+def _phase_text(name: str) -> Text:
+    return Text(name, style={"Running": "green", "Failed": "red"}.get(name, "yellow"))

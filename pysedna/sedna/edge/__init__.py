@@ -1,0 +1,29 @@
+"""The message layer to the edge: `EdgeSink`, through which jobs notify the local controllers on edge nodes."""
+
+from __future__ import annotations
+
+from pysedna.sedna.edge.claims import Claims, NodeStatus
+from pysedna.sedna.edge.errors import BadFrame, EdgeError, InsecureConnection, ListenError, Refused
+from pysedna.sedna.edge.frames import Report
+from pysedna.sedna.edge.host_paths import HostPaths
+from pysedna.sedna.edge.objects import EdgeObject, Key, Memory, edge_dataset, edge_object
+from pysedna.sedna.edge.sink import EdgeSink, NullSink
+
+__all__ = [
+    "BadFrame",
+    "Claims",
+    "EdgeError",
+    "EdgeObject",
+    "EdgeSink",
+    "HostPaths",
+    "Key",
+    "ListenError",
+    "Memory",
+    "NodeStatus",
+    "InsecureConnection",
+    "NullSink",
+    "Refused",
+    "Report",
+    "edge_dataset",
+    "edge_object",
+]

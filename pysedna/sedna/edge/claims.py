@@ -1,0 +1,188 @@
+"""`Claims`: which objects each node should have, and who says so. Thread-safe; the rules are in `EdgeNode`.
+
+Each controller claims for its objects, always completely: what an earlier claim of the same owner had and the new one
+has not is taken back. A node should have the union of all claims. So controllers need not remember what they sent.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
+
+from pysedna.sedna.edge.errors import InsecureConnection
+from pysedna.sedna.edge.node import EdgeNode, Record, Save, Send, Wait
+from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
+
+
+@dataclass(frozen=True, slots=True)
+class NodeStatus:
+    """`outstanding`: the number of objects that the node has yet to be told about."""
+
+    connected: bool
+    outstanding: int
+
+
+class Claims:
+    """The state of all nodes.
+
+    `wake(node)` is called, without the lock, when `next(node)` may return something else than before. `secure`: the
+    connections are encrypted and authenticated, so they may carry credentials.
+    """
+
+    def __init__(self, *, secure: bool = False, wake: Callable[[str], None] = lambda node: None) -> None:
+        self.wake = wake
+        self._secure = secure
+        self._lock = threading.Lock()
+        self._nodes: dict[str, EdgeNode] = {}
+        self._claims: dict[tuple[str, Key], dict[Key, EdgeObject]] = {}  # for each object on a node: by owner
+        self._claimed: dict[Key, set[tuple[str, Key]]] = {}
+        self._heard: set[Key] | None = set()  # the owners that have claimed; None when that no longer matters
+        self._awaited: set[Key] = set()
+        self._leftovers: dict[Key, set[str]] = {}
+
+    def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
+        """`owner` wants these objects on these nodes, and nothing elsewhere. Raises InsecureConnection."""
+        fresh = {(node, obj.key): obj for node, objects in wanted.items() for obj in objects}
+        if not self._secure and (secrets := [str(key) for (_, key), obj in fresh.items() if obj.secret]):
+            raise InsecureConnection(
+                f"the credentials of {', '.join(secrets)} are sent only to authenticated nodes over TLS"
+            )
+        with self._lock:
+            places = self._claimed.pop(owner, set()) | fresh.keys()
+            touched = {place[0] for place in places if self._update(place, owner, fresh.get(place))}
+            if fresh:
+                self._claimed[owner] = set(fresh)
+            touched |= self._note(owner)
+        self._wake(touched)
+
+    def have_claimed(self, owners: Iterable[Key]) -> bool:
+        """Return whether all these owners have claimed. After `restore`, the answer is always True."""
+        with self._lock:
+            return self._heard is None or self._heard.issuperset(owners)
+
+    def restore(self, ledger: Mapping[str, Record], existing: Iterable[Key]) -> None:
+        """Take over from an earlier manager, before the first node connects.
+
+        `existing`: the objects of the ledger that exist in the cluster. Their controllers will claim, so what they left
+        on nodes stays until they have. A Model, which belongs to no single job, stays until all have claimed.
+        """
+        with self._lock:
+            present, heard = set(existing), self._heard or set()
+            self._awaited = {key for key in present - heard if key.kind != "model"}
+            self._heard = None
+            for name, record in ledger.items():
+                if record:
+                    self._node(name).restore(record)
+                for key in record:
+                    self._leftovers.setdefault(key, set()).add(name)
+            decided = self._leftovers.keys() - (present if self._awaited else set())
+            self._release(decided | (heard & self._leftovers.keys()))
+
+    def next(self, node: str, now: float) -> Send | Save | Wait:
+        """Return what to do for a node now. See `EdgeNode.next`."""
+        with self._lock:
+            return self._node(node).next(now)
+
+    def connected(self, node: str, now: float) -> None:
+        """A connection to this node has begun."""
+        with self._lock:
+            self._node(node).connect(now)
+
+    def disconnected(self, node: str) -> None:
+        """The connection to this node has ended."""
+        with self._lock:
+            self._node(node).disconnect()
+            self._drop_if_empty(node)
+
+    def acknowledged(self, node: str, now: float) -> None:
+        """The node has read the last frame."""
+        with self._lock:
+            self._node(node).acknowledged(now)
+
+    def saved(self, node: str, record: Record) -> None:
+        """The ledger has this record of the node."""
+        with self._lock:
+            self._node(node).saved(record)
+            self._drop_if_empty(node)
+        self.wake(node)
+
+    def reported(self, node: str, key: Key, needs: Memory = Memory.UNKNOWN) -> bool:
+        """The node reports on an object. Returns False if the object does not concern it.
+
+        :param needs: the memory without which the report does not count either.
+        """
+        with self._lock:
+            state = self._node(node)
+            state.reported(key)
+            return state.wants(key) and state.memory(key) >= needs
+
+    def told_since(self, node: str, key: Key) -> float | None:
+        """See `EdgeSink.told_since`."""
+        with self._lock:
+            state = self._nodes.get(node)
+            return None if state is None else state.told_since(key)
+
+    def status(self) -> dict[str, NodeStatus]:
+        """Return the state of each known node."""
+        with self._lock:
+            return {name: NodeStatus(node.connected, node.outstanding) for name, node in self._nodes.items()}
+
+    def unreachable(self) -> dict[Key, set[str]]:
+        """Return, by owner, the nodes on which it claims objects and that have no connection."""
+        found: dict[Key, set[str]] = {}
+        with self._lock:
+            for (node, _), claims in self._claims.items():
+                for owner in claims:
+                    if not self._nodes[node].connected:
+                        found.setdefault(owner, set()).add(node)
+        return found
+
+    def _update(self, place: tuple[str, Key], owner: Key, obj: EdgeObject | None) -> bool:
+        """Change an owner's claim for an object on a node, and return whether it differs from the one before.
+
+        If several owners claim the same object, the latest claim counts.
+        """
+        claims = self._claims.setdefault(place, {})
+        if claims.get(owner) == obj:
+            return False
+        claims.pop(owner, None)
+        if obj is not None:
+            claims[owner] = obj
+        node, key = place
+        self._node(node).want(key, next(reversed(claims.values()), None))
+        if not claims:
+            del self._claims[place]
+            self._drop_if_empty(node)
+        return True
+
+    def _note(self, owner: Key) -> set[str]:
+        """Note that an owner has claimed, and return the nodes from which leftovers can now be deleted."""
+        if self._heard is not None:
+            self._heard.add(owner)
+            return set()
+        if not self._leftovers:
+            return set()
+        self._awaited.discard(owner)
+        return self._release({owner} & self._leftovers.keys() if self._awaited else set(self._leftovers))
+
+    def _release(self, keys: Iterable[Key]) -> set[str]:
+        touched = set()
+        for key in keys:
+            for node in self._leftovers.pop(key):
+                self._nodes[node].release(key)
+                touched.add(node)
+        return touched
+
+    def _node(self, name: str) -> EdgeNode:
+        if name not in self._nodes:
+            self._nodes[name] = EdgeNode()
+        return self._nodes[name]
+
+    def _drop_if_empty(self, name: str) -> None:
+        if self._nodes[name].is_empty:
+            del self._nodes[name]
+
+    def _wake(self, nodes: Iterable[str]) -> None:
+        for node in nodes:
+            self.wake(node)

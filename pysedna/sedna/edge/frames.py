@@ -1,0 +1,89 @@
+"""The wire format of Sedna's local controllers: one JSON text per WebSocket frame.
+
+A frame has a header, which names an object and an operation, and as content the object, or a report about it, as base64
+of JSON.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+from dataclasses import dataclass, field
+from typing import Any, Literal, TypeAlias
+
+from pysedna.sedna.edge.errors import BadFrame
+from pysedna.sedna.edge.objects import Key
+from pysedna.serving.json_size import check_decoded_size, decoded_size
+
+Operation: TypeAlias = Literal["insert", "delete"]
+"""`insert` is for changes too: local controllers do not implement `update`."""
+
+MAX_FRAME = 4 * 1024 * 1024
+"""The largest frame that is accepted, in bytes. Reports have a few hundred."""
+_MAX_DECODED = 16 << 20
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """What a local controller reports about an object."""
+
+    key: Key
+    content: dict[str, Any]
+    size: int = field(default=0, compare=False)
+    """About how many bytes of memory it takes."""
+    node: str | None = field(default=None, compare=False)
+    """The node whose connection it came from; None if a worker has posted it."""
+
+
+def encode(operation: Operation, key: Key, content: bytes) -> str:
+    """Return a frame for a local controller. `content` is JSON."""
+    header = {
+        "namespace": key.namespace,
+        "resourceKind": key.kind,
+        "resourceName": key.name,
+        "operation": operation,
+    }
+    return json.dumps({"header": header, "content": base64.b64encode(content).decode()})
+
+
+def decode(frame: str | bytes) -> Report | None:
+    """Return the report in a frame of a local controller.
+
+    Returns None for the greeting (a header without a frame) and for empty reports. Raises BadFrame.
+    """
+    message = parse_json(frame, "the frame")
+    if not isinstance(message, dict):
+        raise BadFrame(f"the frame: expected a JSON object, got {type(message).__name__}")
+    if "header" not in message and "resourceKind" in message:
+        return None
+    header = message.get("header")
+    if not isinstance(header, dict) or header.get("operation") != "status":
+        raise BadFrame("the header: expected the operation 'status'")
+    names = [header.get(name) for name in ("resourceKind", "namespace", "resourceName")]
+    if not all(isinstance(name, str) and name for name in names):
+        raise BadFrame("the header: expected a resourceKind, namespace and resourceName")
+    encoded = message.get("content") or ""
+    try:
+        content = base64.b64decode(encoded, validate=True)
+    except (ValueError, TypeError) as error:
+        raise BadFrame(f"the content is not base64: {error}") from error
+    report = parse_json(content, "the content") if content else None
+    if report is None:
+        return None
+    if not isinstance(report, dict):
+        raise BadFrame(f"the content: expected a JSON object, got {type(report).__name__}")
+    key = Key(header["resourceKind"].lower(), header["namespace"], header["resourceName"])
+    return Report(key, report, decoded_size(content))
+
+
+def parse_json(text: str | bytes, what: str) -> Any:
+    """Decode JSON from a client. Raises BadFrame, whose message calls it `what`."""
+    data = text.encode(errors="surrogatepass") if isinstance(text, str) else text
+    try:
+        check_decoded_size(data, _MAX_DECODED)
+    except ValueError as error:
+        raise BadFrame(f"{what} is too large: {error}") from error
+    try:
+        return json.loads(data.decode())
+    except (ValueError, RecursionError) as error:
+        raise BadFrame(f"{what} is not JSON: {error}") from error

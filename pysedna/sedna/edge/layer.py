@@ -1,0 +1,131 @@
+"""`EdgeLayer`: connects the local controllers on edge nodes to the controllers of a manager."""
+
+from __future__ import annotations
+
+import logging
+import ssl
+import threading
+from contextlib import suppress
+
+from informers import InformersError, KindNotFoundError, ObjectKey
+from pysedna.controller import Manager
+from pysedna.sedna.api.common import API_VERSION
+from pysedna.sedna.edge.claims import Claims
+from pysedna.sedna.edge.datasets import add_dataset_controller
+from pysedna.sedna.edge.disconnections import DisconnectionWriter
+from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.edge.identity import AnyClient, Identity
+from pysedna.sedna.edge.ledger import Ledger
+from pysedna.sedna.edge.metrics import EdgeMetrics
+from pysedna.sedna.edge.node import Record
+from pysedna.sedna.edge.objects import Key
+from pysedna.sedna.edge.report_writer import ReportWriter
+from pysedna.sedna.edge.server import EdgeServer
+from pysedna.sedna.edge.service import own_address, point_service
+from pysedna.serving.addresses import parse_address
+
+_log = logging.getLogger(__name__)
+
+KINDS = (
+    "Dataset",
+    "Model",
+    "FederatedLearningJob",
+    "JointInferenceService",
+    "IncrementalLearningJob",
+    "LifelongLearningJob",
+)
+"""The kinds that local controllers know."""
+
+RETRY = 2.0
+FIRST_CLAIMS = 10.0  # seconds for which the first manager of a cluster waits for the claims of learning jobs
+_POLL = 0.1
+
+
+class EdgeLayer:
+    """A runnable of a manager: while the manager leads, it serves local controllers on `address` ("host:port").
+
+    It adds the controllers that send Datasets and that write reports. Job controllers state in `claims` which objects
+    each node should have. `identity` checks who connects. Credentials are sent only with `tls`, and never to
+    `AnyClient`. The ledger is kept in `namespace`. `service`: the name of a Service there, without a selector, that
+    shall lead to the leader. Datasets outside of `host_paths` are not sent.
+    """
+
+    name = "edge"
+
+    def __init__(
+        self,
+        manager: Manager,
+        address: str,
+        *,
+        identity: Identity,
+        tls: ssl.SSLContext | None = None,
+        namespace: str = "default",
+        service: str | None = None,
+        host_paths: HostPaths = DEFAULT_HOST_PATHS,
+    ) -> None:
+        self.claims = Claims(secure=tls is not None and not isinstance(identity, AnyClient))
+        self._client = manager.client
+        self._namespaces = manager.namespaces
+        self._ledger = Ledger(manager.client, namespace)
+        self._service = ObjectKey(namespace, service) if service else None
+        reports = ReportWriter(manager)
+        host, self._port = parse_address(address)
+        self._server = EdgeServer(
+            host, self._port, self.claims, identity=identity, accept=reports.accept, save=self._ledger.save, tls=tls
+        )
+        EdgeMetrics(manager.registry, self.claims.status, reports.__len__)
+        add_dataset_controller(manager, self.claims, host_paths)
+        manager.add(DisconnectionWriter(manager, self.claims, KINDS))
+        manager.add(self)
+
+    def port(self, timeout: float | None = None) -> int:
+        """Return the port, and block until nodes can connect to it. Raises TimeoutError."""
+        return self._server.port(timeout)
+
+    def run(self, stop: threading.Event) -> None:
+        """Take over from the earlier leader, then serve until `stop` is set. Raises ListenError."""
+        while not stop.is_set():
+            try:
+                # The ledger first: an object that is created later has a controller that will claim.
+                ledger = self._ledger.load()
+                existing = self._existing(ledger)
+                if self._service is not None:
+                    point_service(self._client, self._service, own_address(self._client.server), self._port)
+            except (InformersError, OSError) as error:
+                _log.warning("cannot take over the edge nodes, retrying in %g s: %s", RETRY, error)
+                stop.wait(RETRY)
+            else:
+                if not ledger:
+                    self._wait_for_claims(stop)
+                self.claims.restore(ledger, existing)
+                self._server.run(stop)
+                return
+
+    def _wait_for_claims(self, stop: threading.Event) -> None:
+        """Give the learning jobs that are under way time to claim their nodes.
+
+        Sedna's manager leaves no ledger. A node delivers its queued results as soon as it connects, and they would be
+        dropped as reports on jobs that do not concern it.
+        """
+        jobs: set[Key] = set()
+        for kind in ("IncrementalLearningJob", "LifelongLearningJob"):
+            for namespace in self._namespaces or [""]:
+                with suppress(InformersError):  # at worst, a round is repeated
+                    found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace or None)
+                    jobs |= {Key.of(job) for job in found if job.get("status")}
+        for _ in range(round(FIRST_CLAIMS / _POLL)):
+            if self.claims.have_claimed(jobs) or stop.wait(_POLL):
+                return
+
+    def _existing(self, ledger: dict[str, Record]) -> set[Key]:
+        """Return the keys of the objects that exist, of the kinds and in the namespaces that the ledger names."""
+        places = {(key.kind, key.namespace) for record in ledger.values() for key in record}
+        existing = set()
+        for kind in KINDS:
+            for namespace in sorted(namespace for name, namespace in places if name == kind.lower()):
+                try:
+                    found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace)
+                    existing |= {Key(kind.lower(), one.namespace, one.name) for one in found}
+                except KindNotFoundError:  # its objects may still exist, so the nodes must keep them
+                    existing |= {key for record in ledger.values() for key in record if key.kind == kind.lower()}
+        return existing

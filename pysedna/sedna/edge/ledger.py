@@ -1,0 +1,49 @@
+"""`Ledger`: remembers which objects each node may have, in one ConfigMap per node.
+
+The next manager needs it to delete objects from nodes when the jobs were deleted while no manager ran.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+
+from informers import Client, NotFoundError, ObjectKey
+from pysedna.sedna.edge.node import Record
+from pysedna.sedna.edge.objects import Key
+
+LABEL = "sedna.io/edge-ledger"
+TIMEOUT = 5.0  # seconds for a write, so that a manager can stop while the API server does not answer
+
+
+class Ledger:
+    """The records in one namespace. The methods block, and raise the errors of the client."""
+
+    def __init__(self, client: Client, namespace: str) -> None:
+        self._maps = client.resource("v1", "ConfigMap")
+        self._namespace = namespace
+
+    def load(self) -> dict[str, Record]:
+        """Return the records of all nodes."""
+        records = {}
+        for found in self._maps.iterate(namespace=self._namespace, label_selector=LABEL):
+            data = found["data"]
+            objects = json.loads(data["objects"])
+            records[data["node"]] = {Key(*key.split("/")): identity for key, identity in objects.items()}
+        return records
+
+    def save(self, node: str, record: Record) -> None:
+        """Write the record of a node. A record may have about 10,000 objects, as a ConfigMap has at most 1 MiB."""
+        objects = {str(key): identity for key, identity in sorted(record.items())}
+        data = {"node": node, "objects": json.dumps(objects)}
+        key = ObjectKey(self._namespace, _name(node))
+        try:
+            self._maps.patch(key, {"data": data}, timeout=TIMEOUT)
+        except NotFoundError:
+            metadata = {"name": key.name, "namespace": key.namespace, "labels": {LABEL: ""}}
+            self._maps.create({"metadata": metadata, "data": data}, timeout=TIMEOUT)
+
+
+def _name(node: str) -> str:
+    name = f"sedna-edge-{node}"
+    return name if len(name) <= 253 else f"sedna-edge-{hashlib.sha256(node.encode()).hexdigest()}"

@@ -1,0 +1,38 @@
+"""Prometheus metrics of the message layer to the edge, computed when they are read."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+
+from prometheus_client import CollectorRegistry, Metric
+from prometheus_client.core import GaugeMetricFamily
+from prometheus_client.registry import Collector
+
+from pysedna.sedna.edge.claims import NodeStatus
+
+
+class EdgeMetrics(Collector):
+    """The metrics of one layer. `nodes` and `reports` return the present state."""
+
+    def __init__(
+        self, registry: CollectorRegistry, nodes: Callable[[], Mapping[str, NodeStatus]], reports: Callable[[], int]
+    ) -> None:
+        self._nodes, self._reports = nodes, reports
+        registry.register(self)
+
+    def collect(self) -> Iterable[Metric]:
+        """See `prometheus_client.registry.Collector`."""
+        connected = GaugeMetricFamily(
+            "pysedna_edge_connected", "1 if the local controller of the node is connected, else 0", labels=["node"]
+        )
+        outstanding = GaugeMetricFamily(
+            "pysedna_edge_outstanding_objects", "Objects that the node has yet to be told about", labels=["node"]
+        )
+        for name, status in self._nodes().items():
+            connected.add_metric([name], float(status.connected))
+            outstanding.add_metric([name], status.outstanding)
+        yield connected
+        yield outstanding
+        yield GaugeMetricFamily(
+            "pysedna_edge_unwritten_reports", "Reports of nodes that have yet to be written", value=self._reports()
+        )

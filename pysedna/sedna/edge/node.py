@@ -1,0 +1,296 @@
+"""`EdgeNode`: what a node should have, what its local controller was told, and what to send next. Pure.
+
+The protocol has no acknowledgements, but a local controller answers a WebSocket ping only after it has read the frames
+before it. So frames are sent one at a time, each followed by a ping. To have read a frame is not to have handled it: a
+local controller handles frames concurrently, and crashes if there are many at once. Hence the pauses:
+
+- GAP after each frame;
+- SETTLE between two frames about the same object. Without it the later one may be handled first;
+- REPEAT: after this time, the last frame about an object is sent once more, in case the local controller was restarted
+  before it had written the change to its disk. A report about the object makes this unnecessary. A delete is done only
+  after it was repeated, because nothing else would repeat it;
+- REHEARSE: the time that a local controller gets to collect samples again (see `EdgeObject`).
+
+A new connection may lead to a local controller that has restarted and knows nothing, so everything is sent again.
+
+Before an object is sent for the first time, the ledger must say so (`Save`). Otherwise nobody would delete the object
+from the node if the job was deleted while another manager took over.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import TypeAlias
+
+from pysedna.sedna.edge.frames import Operation
+from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
+
+GAP = 0.02
+SETTLE = 1.0
+REPEAT = 30.0
+REHEARSE = 25.0
+
+Record: TypeAlias = dict[Key, str]
+"""The objects that a node may have, with their identities. The ledger keeps it for the next manager."""
+
+
+@dataclass(frozen=True, slots=True)
+class Send:
+    """Send this frame and a ping. Call `acknowledged` when the pong has arrived."""
+
+    operation: Operation
+    key: Key
+    content: bytes = b"{}"
+
+
+@dataclass(frozen=True, slots=True)
+class Save:
+    """Write this record to the ledger. Call `saved` when it is written."""
+
+    record: Record
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """Ask again after `seconds`, or earlier if the node's state changes. None: only if it changes."""
+
+    seconds: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class _Told:
+    """What the local controller was told about an object.
+
+    `content` is None if it was told nothing on this connection. `since` is the time at which it had read the content,
+    `repeat` the time at which to repeat it.
+    """
+
+    identity: str
+    content: bytes | None = None
+    memory: Memory = Memory.UNKNOWN
+    deleted: bool = False
+    not_before: float = 0.0
+    since: float | None = None
+    repeat: float | None = None
+
+
+_RANKS = {"dataset": 0, "model": 1}
+
+
+@dataclass(frozen=True, slots=True)
+class _Task:
+    """A frame that is due at a time. `repeats`: the local controller was told the same before.
+
+    `removes`: the frame deletes an object, or prepares that.
+    """
+
+    due: float
+    send: Send
+    repeats: bool = False
+    removes: bool = False
+
+    @property
+    def order(self) -> tuple[bool, bool, int, Key]:
+        """Deletes first, then Datasets, Models and jobs. Repetitions can wait.
+
+        Deletes have the opposite order, so that no job is without its Dataset.
+        """
+        rank = _RANKS.get(self.send.key.kind, 2)
+        return self.repeats, not self.removes, -rank if self.removes else rank, self.send.key
+
+
+class EdgeNode:
+    """The state of one node. Times are seconds of any monotonic clock."""
+
+    def __init__(self) -> None:
+        self.connected = False
+        self._wanted: dict[Key, EdgeObject] = {}
+        self._told: dict[Key, _Told] = {}
+        self._open: set[Key] = set()  # keys that may need a frame, now or later
+        self._undecided: set[Key] = set()
+        self._in_flight: _Task | None = None
+        self._quiet_until = 0.0
+        self._saved: Record = {}
+        self._saving = False
+
+    def restore(self, record: Mapping[Key, str]) -> None:
+        """Take over what the ledger says of the time before this manager. Call it before the first `connect`.
+
+        Objects that nothing claims stay on the node until `release` is called for them.
+        """
+        self._saved = dict(record)
+        self._told = {key: _Told(identity) for key, identity in record.items()}
+        self._undecided = record.keys() - self._wanted.keys()
+
+    def release(self, key: Key) -> None:
+        """Delete this object of an earlier manager, unless it is wanted."""
+        self._undecided.discard(key)
+        self._open.add(key)
+
+    def want(self, key: Key, obj: EdgeObject | None) -> None:
+        """Set what the node should have under this key; None for nothing."""
+        if obj is None:
+            self._wanted.pop(key, None)
+        else:
+            self._wanted[key] = obj
+            self._undecided.discard(key)
+        self._open.add(key)
+
+    def wants(self, key: Key) -> bool:
+        """Return whether the node should have this object, and so may report on it.
+
+        This includes what an earlier manager sent until it is decided: a node reports as soon as it is connected again.
+        Until the node is told of a new identity, its reports are about the old one.
+        """
+        wanted, told = self._wanted.get(key), self._told.get(key)
+        if wanted is None:
+            return key in self._undecided
+        return told is None or told.identity == wanted.identity
+
+    def memory(self, key: Key) -> Memory:
+        """Return how much the local controller is known to remember of an object."""
+        told = self._told.get(key)
+        return Memory.UNKNOWN if told is None or told.deleted else told.memory
+
+    def told_since(self, key: Key) -> float | None:
+        """Return since when the local controller has known what it should about an object; None if it may not."""
+        wanted, told = self._wanted.get(key), self._told.get(key)
+        if not self.connected or wanted is None or told is None or told.deleted or told.content != wanted.content:
+            return None
+        return told.since
+
+    def connect(self, now: float) -> None:
+        """A connection has begun. The local controller may have forgotten everything, or just been sent an object."""
+        self.connected, self._in_flight, self._quiet_until = True, None, now + GAP
+        self._told = {key: _Told(told.identity, not_before=now + SETTLE) for key, told in self._told.items()}
+        self._open = self._wanted.keys() | self._told.keys()
+
+    def disconnect(self) -> None:
+        """The connection has ended. It is unknown whether the last frame arrived."""
+        self.connected, self._in_flight = False, None
+
+    def next(self, now: float) -> Send | Save | Wait:
+        """Return what to do now. Until `Send` is acknowledged or `Save` is saved, the answer is to wait."""
+        if not self.connected or self._in_flight is not None or self._saving:
+            return Wait(None)
+        if now < self._quiet_until:
+            return Wait(self._quiet_until - now)
+        tasks = self._without_early_jobs(
+            [task for key in list(self._open) if (task := self._task(key, now)) is not None]
+        )
+        ready = [task for task in tasks if task.due <= now]
+        if not ready:
+            if self._saved != self._record():
+                return self._save(self._record())
+            return Wait(min(task.due for task in tasks) - now if tasks else None)
+        task = min(ready, key=lambda task: task.order)
+        if task.send.operation == "insert" and not task.repeats:
+            told = self._after_insert(task.send)
+            if self._saved.get(task.send.key) != told.identity:
+                return self._save(self._record(one.send for one in ready if one.send.operation == "insert"))
+            self._told[task.send.key] = told
+        self._in_flight = task
+        return task.send
+
+    def acknowledged(self, now: float) -> None:
+        """The local controller has read the frame that was sent last."""
+        if self._in_flight is None:
+            return
+        task, self._in_flight = self._in_flight, None
+        self._quiet_until = now + GAP
+        key, wanted = task.send.key, self._wanted.get(task.send.key)
+        inserted = task.send.operation == "insert"
+        rehearses = inserted and wanted is not None and task.send.content == wanted.rehearsal
+        told = self._told[key]
+        self._told[key] = replace(
+            told,
+            deleted=not inserted,
+            not_before=now + (REHEARSE if rehearses else SETTLE),
+            since=told.since if task.repeats else now,
+            repeat=None if task.repeats else now + REPEAT,
+        )
+        self._open.add(key)
+
+    def reported(self, key: Key) -> None:
+        """The local controller reported on an object, so it has handled the last frame about it."""
+        told = self._told.get(key)
+        if told is not None and not told.deleted:
+            self._told[key] = replace(told, repeat=None)
+
+    def saved(self, record: Record) -> None:
+        """The ledger has this record."""
+        self._saved, self._saving = record, False
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether this state can be dropped: the node is away, and neither has nor should have anything."""
+        return not (self.connected or self._wanted or self._told or self._saved or self._saving)
+
+    @property
+    def outstanding(self) -> int:
+        """The number of objects that the node has yet to be told about."""
+        return sum(1 for key in self._open if self._change(key) is not None)
+
+    def _without_early_jobs(self, tasks: list[_Task]) -> list[_Task]:
+        """The tasks without those about jobs while Datasets or Models are missing.
+
+        A local controller looks for them only once: when it first sees the job.
+        """
+        first = [task for task in tasks if task.send.key.kind in _RANKS or task.removes]
+        missing = any(
+            not task.repeats and task.send.key.kind in _RANKS and task.send.key in self._wanted for task in first
+        )
+        return first if missing else tasks
+
+    def _task(self, key: Key, now: float) -> _Task | None:
+        """Return the next frame about an object. If there is none, close the key."""
+        told, change = self._told.get(key), self._change(key)
+        if change is not None:
+            # A parting is no removal for a local controller that may have restarted: it needs the job's Models first.
+            parts = told is not None and told.content is not None and self._is_outdated(key)
+            removes = change.operation == "delete" or parts
+            return _Task(told.not_before if told else 0.0, change, removes=removes)
+        if told is not None and told.repeat is not None:
+            again = Send("delete", key) if told.deleted else Send("insert", key, told.content or b"{}")
+            return _Task(told.repeat, again, repeats=True, removes=told.deleted)
+        if told is not None and told.deleted:
+            if now < told.not_before:  # to be remembered until then, in case the object comes back
+                return _Task(told.not_before, Send("delete", key), repeats=True, removes=True)
+            del self._told[key]
+        self._open.discard(key)
+        return None
+
+    def _change(self, key: Key) -> Send | None:
+        """Return the frame that brings the local controller closer to what it should have."""
+        wanted, told = self._wanted.get(key), self._told.get(key)
+        if wanted is None:
+            return None if told is None or told.deleted or key in self._undecided else Send("delete", key)
+        if told is None or told.deleted:
+            return Send("insert", key, wanted.rehearsal or wanted.content)
+        if self._is_outdated(key):
+            if wanted.parting is None or wanted.parting == told.content:
+                return Send("delete", key)
+            return Send("insert", key, wanted.parting)
+        return None if told.content == wanted.content else Send("insert", key, wanted.content)
+
+    def _is_outdated(self, key: Key) -> bool:
+        """Whether the object on the node must be deleted before the wanted one is sent."""
+        wanted, told = self._wanted.get(key), self._told.get(key)
+        if wanted is None or told is None or told.deleted:
+            return False
+        return told.identity != wanted.identity or told.memory < wanted.needs
+
+    def _after_insert(self, send: Send) -> _Told:
+        wanted, told = self._wanted[send.key], self._told.get(send.key)
+        if told is not None and not told.deleted:
+            return replace(told, content=send.content, since=None)
+        return _Told(wanted.identity, send.content, wanted.needs)
+
+    def _save(self, record: Record) -> Save:
+        self._saving = True
+        return Save(record)
+
+    def _record(self, inserts: Iterable[Send] = ()) -> Record:
+        record = {key: told.identity for key, told in self._told.items()}
+        return record | {send.key: self._after_insert(send).identity for send in inserts}

@@ -1,0 +1,112 @@
+"""What the reports of local controllers change in the status of their objects. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, TypeAlias
+
+from pysedna.sedna.edge.errors import BadReport
+from pysedna.sedna.edge.frames import Report
+from pysedna.sedna.edge.knowledge import knowledge_base
+from pysedna.sedna.edge.model_metrics import status_metrics
+from pysedna.sedna.edge.screening import Related, has_turn, screen
+from pysedna.sedna.edge.stages import FAILED, put, reported, state
+
+Status: TypeAlias = Mapping[str, Any]
+Fields: TypeAlias = dict[str, Any]
+
+_ROUND = ("Training", "DoTraining")
+"""The type and reason of the condition that says which round a federated job is in."""
+
+
+def apply_report(obj: Mapping[str, Any], report: Report, related: Related, now: str) -> Fields | None:
+    """Return the fields of an object's status that an untrusted report changes, or None if it does not count.
+
+    If the node whose turn it is sends a bad report, the stage fails and says why: the node will send no other.
+
+    :param now: the time as RFC 3339.
+    """
+    kind, status = obj["kind"], obj.get("status") or {}
+    if kind == "Dataset" and report.node != obj["spec"]["nodeName"]:
+        return None
+    fields = status_change(kind, status, report.content, now)
+    if fields is None or REPORTED[kind] is not _stage:
+        return fields
+    if not has_turn(report.node, obj, related):
+        return None
+    try:
+        fields = _stage(status, screen(report.content, obj, related), now)
+    except BadReport as error:
+        stage, _ = state(status["conditions"])
+        message = f"refused a report from {f'node {report.node}' if report.node else 'a worker'}: {error}"
+        return {"conditions": put(status["conditions"], stage, FAILED, now, reason="BadReport", message=message)}
+    if fields and kind == "LifelongLearningJob" and (known := knowledge_base(_models(report.content))):
+        fields["knowledgeBase"] = known
+    return fields
+
+
+def federated_metrics(content: Mapping[str, Any]) -> list[dict[str, str]]:
+    """Return the metrics for the Model of a federated job: as in Sedna, those of the first model in the report."""
+    first = next(iter(_models(content)), None)
+    return status_metrics(first.get("metrics")) if isinstance(first, dict) else []
+
+
+def status_change(kind: str, status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
+    """Return the fields of the status that a trusted report changes, or None if it says nothing new."""
+    return REPORTED[kind](status, content, now)
+
+
+def _samples(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
+    samples = content.get("numberOfSamples")
+    if type(samples) is not int or not 0 <= samples < 2**63 or samples == status.get("numberOfSamples"):
+        return None
+    return {"numberOfSamples": samples, "updateTime": now}
+
+
+def _metrics(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
+    metrics = [item for item in status_metrics(_of_workers(content)) if item["key"] not in ("startTime", "updateTime")]
+    return {"metrics": metrics} if metrics and metrics != status.get("metrics") else None
+
+
+def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
+    """All training workers report each round; the status has one condition, for the newest."""
+    number = _of_workers(content).get("currentRound")
+    conditions = list(status.get("conditions") or ())
+    finished = any(one.get("type") in ("Complete", "Failed") and one.get("status") == "True" for one in conditions)
+    if type(number) is not int or not 0 < number < 2**31 or finished:
+        return None
+    earlier = [one for one in conditions if (one.get("type"), one.get("reason")) == _ROUND]
+    if earlier and str(earlier[-1].get("message", "")).startswith(f"Round {number} "):
+        return None
+    type_, reason = _ROUND
+    message = f"Round {number} reached at {now}"
+    condition = {"type": type_, "status": "True", "reason": reason, "message": message, "lastHeartbeatTime": now}
+    return {"conditions": [*(one for one in conditions if one not in earlier), condition]}
+
+
+def _stage(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
+    conditions = reported(status.get("conditions") or (), content, now)
+    return None if conditions is None else {"conditions": conditions}
+
+
+def _models(content: Mapping[str, Any]) -> list[Any]:
+    output = content.get("output")
+    models = output.get("models") if isinstance(output, dict) else None
+    return models if isinstance(models, list) else []
+
+
+def _of_workers(content: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return what the workers told the local controller."""
+    output = content.get("output")
+    info = output.get("ownerInfo") if isinstance(output, dict) else None
+    return info if isinstance(info, dict) else {}
+
+
+REPORTED: Mapping[str, Callable[[Status, Mapping[str, Any], str], Fields | None]] = {
+    "Dataset": _samples,
+    "JointInferenceService": _metrics,
+    "FederatedLearningJob": _round,
+    "IncrementalLearningJob": _stage,
+    "LifelongLearningJob": _stage,
+}
+"""The kinds whose status has what local controllers report."""

@@ -1,0 +1,132 @@
+"""The Deployment of a service's worker: its manifest, its update and its state.
+
+The number of replicas is written only if the spec of the service has one. Otherwise it belongs to the user or an
+autoscaler.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from informers import Object
+from pysedna.sedna.jobs.children import labels, names
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.worker import Worker
+
+
+def deployment(
+    job: Job[Any], worker: Worker, template: Mapping[str, Any], *, spec_hash: str, recreate: bool
+) -> dict[str, Any]:
+    """The Deployment of one worker. `recreate`: stop the old pod before a new one starts."""
+    selector = {
+        **labels.selector(job, worker.type, worker.index),
+        labels.APP: names.app_label(job.name, worker.type),
+    }
+    own_labels = {**selector, labels.hash_label(job.kind): spec_hash}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": labels.metadata(job, names.deployment_name(job.name, worker.type, worker.index), own_labels),
+        "spec": {
+            **({} if worker.replicas is None else {"replicas": worker.replicas}),
+            "selector": {"matchLabels": selector},
+            "strategy": {"type": "Recreate"} if recreate else {"type": "RollingUpdate"},
+            "template": template,
+        },
+    }
+
+
+def updated(live: Object, desired: Mapping[str, Any]) -> dict[str, Any]:
+    """The live Deployment with the desired template, strategy and replicas.
+
+    The selector (which is immutable), the labels and annotations of others and the resourceVersion are kept.
+    """
+    result: dict[str, Any] = live.to_dict()
+    metadata, wanted = result["metadata"], desired["metadata"]
+    metadata["labels"] = {**(metadata.get("labels") or {}), **wanted["labels"]}
+    metadata["annotations"] = {**(metadata.get("annotations") or {}), **wanted["annotations"]}
+    spec, strategy = result["spec"], desired["spec"]["strategy"]
+    spec["template"] = desired["spec"]["template"]
+    if is_recreated(desired):
+        spec["template"] = _as_new_revision(spec["template"], live)
+    if (spec.get("strategy") or {}).get("type") != strategy["type"]:
+        spec["strategy"] = strategy
+    spec["replicas"] = desired["spec"].get("replicas", replicas(live))
+    result.pop("status", None)
+    return result
+
+
+def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dict[str, Any]:
+    """A Deployment of Sedna's manager with its hash in an annotation. A label in the template would restart it."""
+    result: dict[str, Any] = live.to_dict()
+    added = {labels.GENERATION: str(job.generation), labels.ADOPTED: spec_hash}
+    result["metadata"]["annotations"] = {**live.annotations, **added}
+    if recreate:
+        result["spec"]["strategy"] = {"type": "Recreate"}
+    return result
+
+
+def scaled(live: Object, desired: Mapping[str, Any]) -> dict[str, Any] | None:
+    """The live Deployment with the desired number of replicas; None if it has that, or none is desired."""
+    wanted = desired["spec"].get("replicas")
+    if wanted is None or wanted == replicas(live):
+        return None
+    body: dict[str, Any] = live.to_dict()
+    return {**body, "spec": {**body["spec"], "replicas": wanted}}
+
+
+def is_recreated(deployment: Mapping[str, Any]) -> bool:
+    """Whether the Deployment stops its old pods before it starts new ones."""
+    return bool((deployment["spec"].get("strategy") or {}).get("type") == "Recreate")
+
+
+def _as_new_revision(template: Mapping[str, Any], live: Object) -> dict[str, Any]:
+    """The template with an annotation that no earlier template of this Deployment has.
+
+    With an earlier template, a Deployment scales up the ReplicaSet of that template and does not wait for that
+    ReplicaSet's own pods, which may still be stopping. A spec that is changed and changed back would then run twice.
+    """
+    metadata = template["metadata"]
+    annotations = {**(metadata.get("annotations") or {}), labels.ROLL: str(live.generation)}
+    return {**template, "metadata": {**metadata, "annotations": annotations}}
+
+
+def template_hash(live: Object, kind: str) -> str:
+    """The spec hash in the labels of the Deployment's template, or else the adopted one; empty if there is none.
+
+    A rollback by hand restores the earlier template with its hash.
+    """
+    metadata = ((live.get("spec") or {}).get("template") or {}).get("metadata") or {}
+    return str((metadata.get("labels") or {}).get(labels.hash_label(kind)) or live.annotations.get(labels.ADOPTED, ""))
+
+
+def replicas(live: Object) -> int:
+    """The number of replicas in the spec."""
+    wanted = (live.get("spec") or {}).get("replicas")
+    return 1 if wanted is None else int(wanted)
+
+
+def available(live: Object) -> bool:
+    """Whether all replicas are up to date and available. A Deployment that is scaled to 0 is not available."""
+    status, wanted = live.get("status") or {}, replicas(live)
+    return bool(
+        wanted > 0
+        and status.get("observedGeneration", 0) >= live.generation
+        and status.get("updatedReplicas", 0) >= wanted
+        and status.get("availableReplicas", 0) >= wanted
+    )
+
+
+def trouble(live: Object) -> Problem | None:
+    """Why the rollout is stuck, in the words of the Deployment's conditions; None if it is not."""
+    status = live.get("status") or {}
+    if status.get("observedGeneration", 0) < live.generation:
+        return None
+    for condition in status.get("conditions") or ():
+        kind, value = condition.get("type"), condition.get("status")
+        if (kind, value) in (("ReplicaFailure", "True"), ("Progressing", "False")):
+            said = condition.get("message") or f"{kind} is {value}"
+            return Problem(condition.get("reason") or kind, f"Deployment {live.name}: {said}")
+    return None

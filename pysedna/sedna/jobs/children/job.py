@@ -1,0 +1,69 @@
+"""A job as its controller sees it: the object, the decoded spec and the plain status.
+
+The status is not decoded, because other writers (local controllers, older managers) may put anything there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Generic, Self, TypeVar
+
+import msgspec
+
+from informers import Object
+from pysedna.sedna.api.common import Base
+from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
+
+S = TypeVar("S", bound=Base)
+
+
+@dataclass(frozen=True, slots=True)
+class Job(Generic[S]):
+    """One object of a Sedna kind.
+
+    `newest`: the server has confirmed, after the children were observed, that there is no later generation.
+    """
+
+    object: Object
+    kind: str
+    namespace: str
+    name: str
+    uid: str
+    generation: int
+    deleting: bool
+    annotations: Mapping[str, str]
+    spec: S
+    status: Mapping[str, Any]
+    newest: bool = False
+
+    @property
+    def conditions(self) -> Sequence[Mapping[str, Any]]:
+        """The conditions of the status, in their order."""
+        found = self.status.get("conditions")
+        return found if isinstance(found, Sequence) else ()
+
+    def with_status(self, status: Mapping[str, Any]) -> Self:
+        """The same job with another status."""
+        return replace(self, status=status)
+
+
+def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:
+    """Decode a stored job. The problem of an invalid spec names the field."""
+    body = obj.to_dict()
+    try:
+        decoded = msgspec.convert(body.get("spec"), spec)
+    except msgspec.ValidationError as error:
+        return Problem(INVALID_SPEC, f"invalid spec: {str(error).replace('`$', '`$.spec')}")
+    return Job(
+        object=obj,
+        kind=obj.kind,
+        namespace=obj.namespace,
+        name=obj.name,
+        uid=obj.uid,
+        generation=obj.generation,
+        deleting=obj.deletion_timestamp is not None,
+        annotations=obj.annotations,
+        spec=decoded,
+        status=body.get("status") or {},
+    )

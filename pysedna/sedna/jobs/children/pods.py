@@ -1,0 +1,82 @@
+"""From the pod template of a worker to its pod.
+
+Everything in the user's template is kept. Added are our labels, the environment, storage, and defaults. The same job
+always gives the same pod. The results share parts with the template and must not be changed.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.environment import Variable, merged
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.storage import Storage
+
+
+def with_defaults(
+    template: Mapping[str, Any], *, restart_policy: str | None = None, host_network: bool = False
+) -> dict[str, Any]:
+    """The template with defaults in its pod spec.
+
+    `restart_policy` is used when the template has none. `host_network` forces the host network. A pod on the host
+    network resolves the names of Services too, unless the template chooses a DNS policy.
+    """
+    spec = dict(template["spec"])
+    if restart_policy is not None and not spec.get("restartPolicy"):
+        spec["restartPolicy"] = restart_policy
+    if host_network:
+        spec["hostNetwork"] = True
+    if spec.get("hostNetwork") and not spec.get("dnsPolicy"):
+        spec["dnsPolicy"] = "ClusterFirstWithHostNet"
+    return {**template, "spec": spec}
+
+
+def pod_template(
+    template: Mapping[str, Any], *, own_labels: Mapping[str, str], environment: Sequence[Variable], storage: Storage
+) -> dict[str, Any]:
+    """The template of a worker's pods: `template` (see `with_defaults`) with labels, environment and storage added."""
+    metadata = template.get("metadata") or {}
+    kept = {name: metadata[name] for name in ("annotations", "finalizers") if metadata.get(name)}
+    spec = dict(template["spec"])
+    spec["containers"] = [_container(container, environment, storage) for container in spec["containers"]]
+    if storage.volumes:
+        spec["volumes"] = [*(spec.get("volumes") or ()), *storage.volumes]
+    if storage.init_containers:
+        spec["initContainers"] = [*(spec.get("initContainers") or ()), *storage.init_containers]
+    return {
+        **template,
+        "metadata": {"labels": {**(metadata.get("labels") or {}), **own_labels}, **kept},
+        "spec": spec,
+    }
+
+
+def bare_pod(job: Job[Any], name: str, template: Mapping[str, Any]) -> dict[str, Any]:
+    """A pod of this job made from a finished pod template."""
+    metadata = template["metadata"]
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": {**metadata, **labels.metadata(job, name, metadata["labels"], metadata.get("annotations"))},
+        "spec": template["spec"],
+    }
+
+
+def _container(container: Mapping[str, Any], environment: Sequence[Variable], storage: Storage) -> dict[str, Any]:
+    result = dict(container)
+    # The API server drops empty lists, so the stored pod would differ.
+    if env := merged(container.get("env") or (), [*environment, *storage.environment]):
+        result["env"] = env
+    mounts = [*(container.get("volumeMounts") or ())]
+    taken = {_path(mount) for mount in mounts}
+    # The API server refuses two mounts with the same path; the user's takes precedence.
+    mounts += [mount for mount in storage.mounts if _path(mount) not in taken]
+    if mounts:
+        result["volumeMounts"] = mounts
+    return result
+
+
+def _path(mount: Mapping[str, Any]) -> str:
+    return posixpath.normpath(str(mount.get("mountPath", "")))

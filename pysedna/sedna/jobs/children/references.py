@@ -1,0 +1,124 @@
+"""The Models, Datasets and Secrets that the workers of a job refer to by name.
+
+A look-up gives the object or a problem. A job that lacks an object waits until it is created.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from informers import Object
+from informers.redaction import redact_url
+from pysedna.sedna.api import Dataset, Model
+from pysedna.sedna.api.errors import InvalidResource
+from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.jobs.children import problems
+from pysedna.sedna.jobs.children.kinds import DATASET, MODEL, SECRET, Kind
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.storage import Source, Storage, credential, needs_credential, storage
+from pysedna.sedna.jobs.children.worker import Input
+
+Annotations = Mapping[str, str]
+
+
+@dataclass(frozen=True, slots=True)
+class Found:
+    """What the inputs of a job can use: the referenced objects that exist, by name, and the allowed host paths.
+
+    Of a Secret, only the annotations are known.
+    """
+
+    models: Mapping[str, Model | Problem] = field(default_factory=dict)
+    datasets: Mapping[str, Dataset | Problem] = field(default_factory=dict)
+    secrets: Mapping[str, Annotations] = field(default_factory=dict)
+    host_paths: HostPaths = DEFAULT_HOST_PATHS
+
+
+def references(inputs: Iterable[Input]) -> list[tuple[Kind, str]]:
+    """Kind and name of each object that the inputs name, without the Secrets that Models and Datasets name."""
+    named: dict[tuple[Kind, str], None] = {}
+    for one in inputs:
+        for kind, name in ((MODEL, one.model), (DATASET, one.dataset), (SECRET, one.secret)):
+            if name:
+                named[kind, name] = None
+    return list(named)
+
+
+def gather(inputs: Iterable[Input], look_up: Callable[[Kind, str], Object | None], host_paths: HostPaths) -> Found:
+    """Look up the objects that the inputs name, and the Secrets that those Models and Datasets name."""
+    models: dict[str, Model | Problem] = {}
+    datasets: dict[str, Dataset | Problem] = {}
+    secrets: dict[str, None] = {}
+    for kind, name in references(inputs):
+        if kind == SECRET:
+            secrets[name] = None
+        elif (obj := look_up(kind, name)) is not None:
+            if kind == MODEL:
+                models[name] = read_model(obj)
+            else:
+                datasets[name] = read_dataset(obj)
+    for found in (*models.values(), *datasets.values()):
+        if not isinstance(found, Problem) and found.spec.credential_name:
+            secrets[found.spec.credential_name] = None
+    present = {name: obj.annotations for name in secrets if (obj := look_up(SECRET, name)) is not None}
+    return Found(models, datasets, present, host_paths)
+
+
+def read_model(obj: Object) -> Model | Problem:
+    """Decode a stored Model."""
+    try:
+        return Model.from_dict(obj.to_dict())
+    except InvalidResource as error:
+        return Problem(problems.MODEL_INVALID, f"Model {obj.name} is invalid: {error}")
+
+
+def read_dataset(obj: Object) -> Dataset | Problem:
+    """Decode a stored Dataset."""
+    try:
+        return Dataset.from_dict(obj.to_dict())
+    except InvalidResource as error:
+        return Problem(problems.DATASET_INVALID, f"Dataset {obj.name} is invalid: {error}")
+
+
+def storage_of(inputs: Sequence[Input], found: Found) -> Storage | Problem:
+    """What a pod needs for its inputs; all problems at once if some of them cannot be used."""
+    sources = [_source(one, found) for one in inputs]
+    wrong = [source for source in sources if isinstance(source, Problem)]
+    usable = [source for source in sources if not isinstance(source, Problem)]
+    return problems.combined(wrong) or storage(usable, found.host_paths)
+
+
+def missing(inputs: Iterable[Input], found: Found) -> Problem | None:
+    """The Models and Datasets among the inputs that do not exist or are invalid."""
+    objects = [_referenced(one, found) for one in inputs]
+    return problems.combined([one for one in objects if isinstance(one, Problem)])
+
+
+def _referenced(one: Input, found: Found) -> Model | Dataset | Problem | None:
+    """The Model or Dataset of an input."""
+    if one.model is not None:
+        return found.models.get(one.model) or Problem(problems.MODEL_NOT_FOUND, f'Model "{one.model}" not found')
+    if one.dataset is not None:
+        missing = Problem(problems.DATASET_NOT_FOUND, f'Dataset "{one.dataset}" not found')
+        return found.datasets.get(one.dataset) or missing
+    return None
+
+
+def _source(one: Input, found: Found) -> Source | Problem:
+    """The URL of an input, with the credential if the URL needs one."""
+    url, secret = one.url or "", one.secret
+    referenced = _referenced(one, found)
+    if isinstance(referenced, Problem):
+        return referenced
+    if referenced is not None:
+        url, secret = url or referenced.spec.url, secret or referenced.spec.credential_name
+    source = Source(one.variable, url, download=bool(one.download), indirect=one.download == "index")
+    if not secret or not needs_credential(url, indirect=source.indirect):
+        return source
+    if secret not in found.secrets:
+        return Problem(problems.SECRET_NOT_FOUND, f'Secret "{secret}" with the keys for {redact_url(url)} not found')
+    opened = credential(secret, found.secrets[secret])
+    if isinstance(opened, Problem):
+        return opened
+    return replace(source, credential=opened)

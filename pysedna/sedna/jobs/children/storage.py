@@ -1,0 +1,256 @@
+"""How a worker gets its models and data: host paths, downloads before it starts, and credentials.
+
+The meaning of URLs is upstream's. A URL without a scheme is a path of the node, mounted below `/home/data`. `s3`,
+`http` and `https` URLs are downloaded to `/downloads` by an init container, if asked for. All others are passed to
+the worker.
+
+Some things are safer than upstream. Only allowed host paths are mounted. A worker gets the directory around a path, as
+upstream, unless that is not allowed (`/model`) or the path ends with a slash; then it gets the path itself. Names of
+volumes have a hash of the path, so they are unique, and each path is mounted once. Keys stay in their Secret and do not
+appear in the pod spec.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import posixpath
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import SplitResult, urlsplit
+
+from informers.redaction import redact_url
+from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.jobs.children.environment import Variable, literal, secret_variable, variables
+from pysedna.sedna.jobs.children.problems import (
+    CREDENTIAL_CLASH,
+    HOST_PATH_FORBIDDEN,
+    INVALID_URL,
+    SECRET_INVALID,
+    Problem,
+)
+
+HOST_PREFIX = "/home/data"
+DOWNLOADS = "/downloads"
+DOWNLOAD_VOLUME = "sedna-storage-initializer"
+INITIALIZER = "storage-initializer"
+INITIALIZER_IMAGE = "kubeedge/sedna-storage-initializer:v0.3.0"
+INDIRECT_MARK = "@"
+ENDPOINT_ANNOTATION = "s3-endpoint"
+HTTPS_ANNOTATION = "s3-usehttps"
+_DOWNLOADABLE = ("s3", "http", "https")
+
+
+@dataclass(frozen=True, slots=True)
+class Credential:
+    """A Secret with the keys of an S3 store, and the address of that store."""
+
+    secret: str
+    endpoint: str
+
+    def environment(self) -> list[Variable]:
+        """The S3 variables of the worker library."""
+        return [
+            *variables({"S3_ENDPOINT_URL": self.endpoint}),
+            secret_variable("ACCESS_KEY_ID", secret=self.secret, key="ACCESS_KEY_ID"),
+            secret_variable("SECRET_ACCESS_KEY", secret=self.secret, key="SECRET_ACCESS_KEY"),
+        ]
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """What a worker reads or writes: the URL, and the variable that tells the worker the location.
+
+    `download`: fetch it before the worker starts. `indirect`: the URL is an index file whose entries are fetched too.
+    """
+
+    variable: str
+    url: str
+    download: bool = False
+    indirect: bool = False
+    credential: Credential | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Storage:
+    """What to add to a pod: to each container `mounts` and `environment`, to the pod `volumes` and init containers."""
+
+    volumes: Sequence[dict[str, Any]] = ()
+    mounts: Sequence[dict[str, Any]] = ()
+    environment: Sequence[Variable] = ()
+    init_containers: Sequence[dict[str, Any]] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class _Place:
+    """The location of one source.
+
+    `host_path`: what to mount, which may be a file unless `is_directory`. `fetch`: what to download, and where to.
+    """
+
+    path: str
+    host_path: str = ""
+    is_directory: bool = False
+    fetch: tuple[str, str] | None = None
+
+
+def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Problem:
+    """The credential in a Secret, whose annotations name the store."""
+    endpoint = annotations.get(ENDPOINT_ANNOTATION, "")
+    if not endpoint:
+        return Problem(
+            SECRET_INVALID,
+            f"Secret {secret} has no annotation {ENDPOINT_ANNOTATION}: set it to the HOST[:PORT] of the store",
+        )
+    if "://" in endpoint:
+        return Problem(
+            SECRET_INVALID,
+            f"annotation {ENDPOINT_ANNOTATION} of Secret {secret}: expected HOST[:PORT], got {redact_url(endpoint)!r}; "
+            f'for http, set {HTTPS_ANNOTATION} to "0"',
+        )
+    scheme = "http" if annotations.get(HTTPS_ANNOTATION) == "0" else "https"
+    return Credential(secret, f"{scheme}://{endpoint}")
+
+
+def needs_credential(url: str, *, indirect: bool = False) -> bool:
+    """Whether access to this URL may need keys."""
+    return indirect or url.lower().startswith("s3://")
+
+
+def storage(sources: Sequence[Source], host_paths: HostPaths = DEFAULT_HOST_PATHS) -> Storage | Problem:
+    """What a pod needs for these sources, or what is wrong with one of them."""
+    places: list[tuple[Source, _Place]] = []
+    for source in sources:
+        place = _place(source, host_paths)
+        if isinstance(place, Problem):
+            return place
+        places.append((source, place))
+    inside = _credentials(source for source, place in places if place.fetch is None)
+    if isinstance(inside, Problem):
+        return inside
+    before = _credentials(source for source, place in places if place.fetch is not None)
+    if isinstance(before, Problem):
+        return before
+    return _assemble(places, inside, before)
+
+
+def _assemble(
+    places: Sequence[tuple[Source, _Place]], inside: Sequence[Variable], before: Sequence[Variable]
+) -> Storage:
+    own = {place.host_path: place for source, place in places if place.host_path and not source.indirect}
+    initial = {place.host_path: place for source, place in places if place.host_path and source.indirect}
+    volumes = list({place.host_path: _host_volume(place) for _, place in places if place.host_path}.values())
+    mounts = [_host_mount(place) for place in own.values()]
+    paths: dict[str, list[str]] = {}
+    for source, place in places:
+        paths.setdefault(source.variable, []).append(place.path)
+    environment = variables({variable: ";".join(several) for variable, several in paths.items()})
+    if own:
+        environment += variables({"DATA_PATH_PREFIX": HOST_PREFIX})
+    init_containers = []
+    fetches = [place.fetch for _, place in places if place.fetch is not None]
+    if fetches:
+        volumes.insert(0, {"name": DOWNLOAD_VOLUME, "emptyDir": {}})
+        mounts.insert(0, {"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS, "readOnly": True})
+        init_containers.append(_initializer(fetches, before, [_host_mount(place) for place in initial.values()]))
+    return Storage(volumes, mounts, [*environment, *inside], init_containers)
+
+
+def _initializer(
+    fetches: Sequence[tuple[str, str]], keys: Sequence[Variable], mounts: Sequence[dict[str, Any]]
+) -> dict[str, Any]:
+    return {
+        "name": INITIALIZER,
+        "image": INITIALIZER_IMAGE,
+        "imagePullPolicy": "IfNotPresent",
+        "args": [literal(part) for fetch in fetches for part in fetch],
+        "env": [*keys, *variables({"INDIRECT_URL_MARK": INDIRECT_MARK})],
+        "resources": {"limits": {"cpu": "1", "memory": "1Gi"}},
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "volumeMounts": [{"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS}, *mounts],
+    }
+
+
+def _place(source: Source, host_paths: HostPaths) -> _Place | Problem:
+    try:
+        url = urlsplit(source.url)
+    except ValueError:  # its message may quote the password
+        return _invalid(source, "has an invalid host, or special characters that are not percent-encoded")
+    if ".." in url.path.split("/"):
+        return _invalid(source, "must not contain '..'")
+    if not url.scheme:
+        return _host_place(source, host_paths)
+    if url.scheme.lower() not in _DOWNLOADABLE:
+        return _Place(source.url)
+    if not url.netloc:
+        return _invalid(source, f"has no {'bucket' if url.scheme.lower() == 's3' else 'host'}")
+    if not source.download:
+        return _Place(source.url)
+    path = _download_path(url)
+    return _Place(path, fetch=(source.url, _mark(source) + _folder(path)))
+
+
+def _host_place(source: Source, host_paths: HostPaths) -> _Place | Problem:
+    if not source.url.startswith("/"):
+        return _invalid(source, "must be an absolute path of the node or have a scheme")
+    if refusal := host_paths.check(source.url):
+        return Problem(HOST_PATH_FORBIDDEN, f"{source.variable}: {refusal}")
+    path = posixpath.normpath("/" + source.url.lstrip("/"))
+    directory = path if source.url.endswith("/") else posixpath.dirname(path)
+    is_directory = host_paths.check(directory) is None
+    host_path = directory if is_directory else path
+    inside = HOST_PREFIX + path
+    if not source.indirect:
+        return _Place(inside, host_path, is_directory)
+    fetched = DOWNLOADS + path
+    return _Place(fetched, host_path, is_directory, (inside, _mark(source) + _folder(fetched)))
+
+
+def _download_path(url: SplitResult) -> str:
+    host = url.netloc.rpartition("@")[2]  # workers log this path
+    return posixpath.normpath(f"{DOWNLOADS}/{host}{url.path}")
+
+
+def _folder(path: str) -> str:
+    return posixpath.dirname(path) + "/"
+
+
+def _mark(source: Source) -> str:
+    return INDIRECT_MARK if source.indirect else ""
+
+
+def _invalid(source: Source, why: str) -> Problem:
+    return Problem(INVALID_URL, f"{source.variable}: invalid URL {redact_url(source.url)!r}: {why}")
+
+
+def _credentials(sources: Iterable[Source]) -> list[Variable] | Problem:
+    """The keys for these sources. A container can have those of one store; of two Secrets for it, the first is used."""
+    chosen: Credential | None = None
+    for source in sources:
+        found = source.credential
+        if found is None or not needs_credential(source.url, indirect=source.indirect):
+            continue
+        if chosen is not None and chosen.endpoint != found.endpoint:
+            return Problem(
+                CREDENTIAL_CLASH,
+                f"a worker can use one S3 store only, but needs {chosen.endpoint} (Secret {chosen.secret}) and "
+                f"{found.endpoint} (Secret {found.secret}): keep its models and data in one store",
+            )
+        chosen = chosen or found
+    return chosen.environment() if chosen is not None else []
+
+
+def _host_volume(place: _Place) -> dict[str, Any]:
+    source = {"path": place.host_path, "type": "Directory" if place.is_directory else ""}
+    return {"name": _volume_name(place.host_path), "hostPath": source}
+
+
+def _host_mount(place: _Place) -> dict[str, Any]:
+    return {"name": _volume_name(place.host_path), "mountPath": HOST_PREFIX + place.host_path}
+
+
+def _volume_name(directory: str) -> str:
+    readable = re.sub(r"[^a-z0-9]+", "-", directory.lower()).strip("-")[:50].rstrip("-")
+    digest = hashlib.sha256(directory.encode()).hexdigest()[:8]
+    return f"{readable}-{digest}" if readable else f"host-{digest}"

@@ -1,0 +1,152 @@
+"""From the workers of a job to its children: names, checks and manifests.
+
+Jobs that run to completion have one pod per worker, services one Deployment per worker.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, TypeAlias
+
+import msgspec
+
+from pysedna.sedna.jobs.children import autoscaling, labels, names
+from pysedna.sedna.jobs.children.deployments import deployment
+from pysedna.sedna.jobs.children.environment import variables
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, Kind
+from pysedna.sedna.jobs.children.limits import limits_of
+from pysedna.sedna.jobs.children.pods import bare_pod, pod_template, with_defaults
+from pysedna.sedna.jobs.children.ports import Occupant, check_ports, needs_node_ports
+from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
+from pysedna.sedna.jobs.children.references import Found, storage_of
+from pysedna.sedna.jobs.children.services import service
+from pysedna.sedna.jobs.children.spec_hash import spec_hash
+from pysedna.sedna.jobs.children.storage import Storage
+from pysedna.sedna.jobs.children.worker import Worker
+
+Children: TypeAlias = Mapping[Kind, Mapping[str, Mapping[str, Any]]]
+"""Manifests by kind and name."""
+
+
+@dataclass(frozen=True, slots=True)
+class Workload:
+    """The pod or Deployment that runs a worker.
+
+    `template` is the worker's template with defaults filled in. A live object with another `spec_hash` is out of date.
+    """
+
+    kind: Kind
+    name: str
+    template: Mapping[str, Any]
+    spec_hash: str
+    worker: Worker
+
+    @property
+    def recreate(self) -> bool:
+        """Whether the old pod of a Deployment must stop before a new one starts."""
+        return self.worker.at_edge or self.worker.exclusive or needs_node_ports(self.template["spec"])
+
+
+def workload_name(job: Job[Any], worker: Worker, kind: Kind) -> str:
+    """The name of the pod or Deployment that runs a worker. It never changes, so no worker can be created twice."""
+    if kind == POD:
+        return names.pod_name(job.name, worker.type, worker.index or 0)
+    return names.deployment_name(job.name, worker.type, worker.index)
+
+
+def child_names(job: Job[Any], workers: Iterable[Worker], kind: Kind) -> list[tuple[Kind, str]]:
+    """Kind and name of each child that the job has or will have, apart from autoscalers. `kind`: what runs a worker."""
+    result: list[tuple[Kind, str]] = []
+    for worker in workers:
+        result.append((kind, workload_name(job, worker, kind)))
+        if worker.port is not None:
+            result.append((SERVICE, names.service_name(job.name, worker.type)))
+    return result
+
+
+def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: Kind) -> list[Workload]:
+    """The pods or Deployments that run the workers.
+
+    Deployments have one hash each: a change of one worker does not restart the others. Pods share one hash, unless they
+    are independent: when a worker changes, all workers of the job are replaced.
+    """
+    restart_policy = "OnFailure" if kind == POD else None
+    templates = [
+        (worker, with_defaults(worker.template, restart_policy=restart_policy, host_network=worker.host_network))
+        for worker in workers
+    ]
+    parts = [
+        {"template": template, "inputs": msgspec.to_builtins(worker.inputs), "shape": worker.shape}
+        for worker, template in templates
+    ]
+    shared = spec_hash(parts)
+    return [
+        Workload(
+            kind,
+            workload_name(job, worker, kind),
+            template,
+            shared if kind == POD and not worker.independent else spec_hash(part),
+            worker,
+        )
+        for (worker, template), part in zip(templates, parts, strict=True)
+    ]
+
+
+def check(job: Job[Any], workloads: Sequence[Workload]) -> Problem | None:
+    """Why these workloads can never run; None if nothing is known to prevent it."""
+    at_once = workloads[: limits_of(job.spec).at_once]
+    services = [names.service_name(job.name, one.worker.type) for one in workloads if one.worker.port is not None]
+    apps = [names.app_label(job.name, one.worker.type) for one in workloads if one.kind == DEPLOYMENT]
+    return (
+        names.check_names(job.name, services=services, labels=[job.name, *apps])
+        or check_ports([Occupant(one.name, one.template["spec"], one.worker.port) for one in at_once])
+        or next(filter(None, (autoscaling.check(one.worker.type, one.worker.autoscaling) for one in workloads)), None)
+        or next(filter(None, map(_check_restart_policy, workloads)), None)
+    )
+
+
+def _check_restart_policy(workload: Workload) -> Problem | None:
+    """The problem of a worker that must succeed, but whose containers are restarted even after they have."""
+    endless = workload.kind == POD and workload.template["spec"]["restartPolicy"] == "Always"
+    if not (endless and workload.worker.must_succeed):
+        return None
+    return Problem(
+        INVALID_SPEC,
+        f"restartPolicy of {workload.name}: must be OnFailure or Never, got Always (the worker would never succeed)",
+    )
+
+
+def manifests(job: Job[Any], workloads: Iterable[Workload], found: Found) -> tuple[Children, dict[str, Problem]]:
+    """The children of a job, and by name the workloads that cannot be created, with the reason."""
+    children: dict[Kind, dict[str, Mapping[str, Any]]] = {SERVICE: {}, DEPLOYMENT: {}, POD: {}, AUTOSCALER: {}}
+    problems: dict[str, Problem] = {}
+    for workload in workloads:
+        worker = workload.worker
+        if worker.port is not None:
+            children[SERVICE][names.service_name(job.name, worker.type)] = service(job, worker.type, worker.port)
+        if worker.autoscaling is not None:
+            scaler = autoscaling.autoscaler(job, worker.type, workload.name, worker.autoscaling)
+            children[AUTOSCALER][scaler["metadata"]["name"]] = scaler
+        storage = storage_of(worker.inputs, found)
+        if isinstance(storage, Problem):
+            problems[workload.name] = storage
+            continue
+        children[workload.kind][workload.name] = _manifest(job, workload, storage)
+    return children, problems
+
+
+def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, Any]:
+    worker, is_pod = workload.worker, workload.kind == POD
+    own_labels = {
+        **labels.selector(job, worker.type, (worker.index or 0) if is_pod else worker.index),
+        labels.hash_label(job.kind): workload.spec_hash,
+        **({} if is_pod else {labels.APP: names.app_label(job.name, worker.type)}),
+    }
+    template = pod_template(
+        workload.template, own_labels=own_labels, environment=variables(worker.environment), storage=storage
+    )
+    if is_pod:
+        return bare_pod(job, workload.name, template)
+    return deployment(job, worker, template, spec_hash=workload.spec_hash, recreate=workload.recreate)

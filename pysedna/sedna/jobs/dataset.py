@@ -1,0 +1,59 @@
+"""Dataset: the location of data. The message layer (`pysedna.sedna.edge`) lets its node count the samples."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from informers import Object
+from pysedna.controller import Controller, Manager
+from pysedna.sedna.edge import EdgeSink, Key, NullSink
+from pysedna.sedna.edge.locations import check_location
+from pysedna.sedna.jobs.children.kinds import DATASET
+from pysedna.sedna.jobs.children.spec_hash import spec_hash
+from pysedna.sedna.jobs.children.worker import Input
+from pysedna.sedna.jobs.reconcile.conditions import READY, find
+from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
+from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, add_reference_controller
+
+COUNT_SECONDS = 30.0  # a local controller reads the file at once, and then every 60 s
+NO_SAMPLES = "NoSamples"
+
+
+def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
+    """Add the controller of Datasets to a manager."""
+
+    def check(dataset: Object, stored: Mapping[str, Any]) -> Readiness:
+        spec = dataset["spec"]
+        if sink is None or isinstance(sink, NullSink) or spec["format"].lower() not in ("csv", "txt"):
+            return USABLE
+        if obstacle := check_location(spec["url"], spec.get("credentialName")):
+            message = f"workers can use it, but its samples are not counted: {obstacle}"
+            return Readiness(True, "Usable", message, {"numberOfSamples": None})
+        told = sink.told_since(spec["nodeName"], Key.of(dataset))
+        return _readiness(dataset, stored, 0.0 if told is None else manager.clock.now() - told)
+
+    return add_reference_controller(
+        manager, DATASET, lambda name: Input("spec.url", dataset=name), check, options=options
+    )
+
+
+def _readiness(dataset: Object, stored: Mapping[str, Any], waited: float) -> Readiness:
+    """Judge a Dataset by its count. `waited`: the seconds for which its node has been connected and has known it.
+
+    A local controller reports nothing about a file that is missing, unreadable or empty, so silence is the only sign.
+    """
+    node, url = dataset["spec"]["nodeName"], dataset["spec"]["url"]
+    location, samples = spec_hash([node, url]), stored.get("numberOfSamples")
+    fields: dict[str, Any] = {"location": location}
+    has_moved = stored.get("location", location) != location
+    if has_moved and samples == (dataset.get("status") or {}).get("numberOfSamples"):  # else it has just been reported
+        samples = fields["numberOfSamples"] = None
+    if samples:
+        return Readiness(True, "Counted", f"node {node} has counted the samples", fields)
+    was_empty = (find(stored.get("conditions") or (), READY) or {}).get("reason") == NO_SAMPLES
+    if not has_moved and (samples == 0 or was_empty or waited >= COUNT_SECONDS):
+        message = f"node {node} reports no samples in {url}: the file is missing, unreadable or empty"
+        return Readiness(False, NO_SAMPLES, message, fields)
+    message = f"waiting for the local controller of node {node} to count the samples"
+    return Readiness("Unknown", "NotCounted", message, fields, again=max(1.0, COUNT_SECONDS - waited))

@@ -1,0 +1,111 @@
+"""FederatedLearningJob: training workers that keep their data, and one aggregation worker that combines the results.
+
+Each worker is a pod. The training workers reach the aggregation worker through its Service.
+"""
+
+from __future__ import annotations
+
+from pysedna.controller import Controller, Manager
+from pysedna.sedna.api import FederatedLearningJobSpec
+from pysedna.sedna.edge import EdgeSink
+from pysedna.sedna.jobs.children import names, problems
+from pysedna.sedna.jobs.children.environment import POD_IP
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.reconcile.conditions import COMPLETE, TRAINING
+from pysedna.sedna.jobs.reconcile.controller import add_job_controller
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
+from pysedna.sedna.jobs.reconcile.job_status import Words
+from pysedna.sedna.jobs.reconcile.lifecycle import RunsToCompletion
+
+AGGREGATION = "aggregation"
+TRAIN = "train"
+AGGREGATION_PORT = 7363
+COMPLETION_POLICY = "sedna.io/completion-policy"
+ALL_WORKERS = "AllWorkers"
+TRAINING_WORKERS = "TrainingWorkers"
+
+
+def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
+    """Add the controller of FederatedLearningJobs to a manager. `sink` receives the messages for edge nodes."""
+    return add_job_controller(manager, FEDERATED_LEARNING, options=options, sink=sink)
+
+
+def check(job: Job[FederatedLearningJobSpec]) -> Problem | None:
+    """What is wrong with a job, apart from what is checked for all kinds."""
+    if not job.spec.training_workers:
+        return Problem(problems.NO_TRAINING_WORKERS, "spec.trainingWorkers is empty: add at least one training worker")
+    policy = job.annotations.get(COMPLETION_POLICY, ALL_WORKERS)
+    if policy not in (ALL_WORKERS, TRAINING_WORKERS):
+        return Problem(
+            problems.INVALID_SPEC,
+            f"annotation {COMPLETION_POLICY}: expected {ALL_WORKERS} or {TRAINING_WORKERS}, got {policy!r}",
+        )
+    return None
+
+
+def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Worker]:
+    """The aggregation worker, then the training workers."""
+    spec = job.spec
+    inputs = _shared_inputs(spec)
+    common = {
+        "NAMESPACE": job.namespace,
+        "JOB_NAME": job.name,
+        "PARTICIPANTS_COUNT": str(len(spec.training_workers)),
+        "TRANSMITTER": "s3" if spec.transmitter is not None and spec.transmitter.s3 is not None else "ws",
+    }
+    aggregation = Worker(
+        AGGREGATION,
+        spec.aggregation_worker.template,
+        environment={
+            **common,
+            "WORKER_NAME": names.worker_name("aggworker", job.name, 0),
+            "AGG_BIND_IP": POD_IP,
+            "AGG_BIND_PORT": str(AGGREGATION_PORT),
+        },
+        inputs=inputs,
+        port=AGGREGATION_PORT,
+        must_succeed=job.annotations.get(COMPLETION_POLICY) != TRAINING_WORKERS,
+    )
+    training = [
+        Worker(
+            TRAIN,
+            worker.template,
+            environment={
+                **common,
+                "WORKER_NAME": names.worker_name("trainworker", job.name, index),
+                "AGG_IP": names.service_host(names.service_name(job.name, AGGREGATION), job.namespace),
+                "AGG_PORT": str(AGGREGATION_PORT),
+                "MODEL_NAME": spec.aggregation_worker.model.name,
+                "DATASET_NAME": worker.dataset.name,
+                "LC_SERVER": options.local_controller_server,
+            },
+            inputs=[*inputs, Input("TRAIN_DATASET_URL", dataset=worker.dataset.name)],
+            index=index,
+            at_edge=True,
+            host_network=True,
+        )
+        for index, worker in enumerate(spec.training_workers)
+    ]
+    return [aggregation, *training]
+
+
+def _shared_inputs(spec: FederatedLearningJobSpec) -> list[Input]:
+    """What every worker of the job reads or writes."""
+    inputs = [Input("MODEL_URL", model=spec.aggregation_worker.model.name)]
+    if spec.pretrained_model is not None:
+        inputs.append(Input("PRETRAINED_MODEL_URL", model=spec.pretrained_model.name, download=True))
+    if spec.transmitter is not None and spec.transmitter.s3 is not None:
+        s3 = spec.transmitter.s3
+        inputs.append(Input("AGG_DATA_PATH", url=s3.agg_data_path, secret=s3.credential_name))
+    return inputs
+
+
+FEDERATED_LEARNING = JobKind(
+    name="FederatedLearningJob",
+    spec=FederatedLearningJobSpec,
+    lifecycle=RunsToCompletion(Words(TRAINING, COMPLETE)),
+    workers=workers,
+    check=check,
+)

@@ -1,0 +1,113 @@
+"""IncrementalLearningJob: trains a model again when there are new samples, and deploys it if it is better.
+
+The inference worker always runs. The local controller on the node of the Dataset starts the other stages.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from informers import Object
+from pysedna.controller import Controller, Manager
+from pysedna.sedna.api import IncrementalLearningJobSpec
+from pysedna.sedna.edge import EdgeSink, stages
+from pysedna.sedna.edge.learning import HOT_UPDATE_FILE, hot_update_folder
+from pysedna.sedna.jobs.children.environment import hard_example_mining
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.learning.edge_controller import add_learning_controllers
+from pysedna.sedna.jobs.learning.lifecycle import LearnsInRounds
+from pysedna.sedna.jobs.learning.refusals import check
+from pysedna.sedna.jobs.learning.workers import (
+    INFERENCE,
+    data_inputs,
+    deployment_of,
+    learning_worker,
+    located,
+    prepared,
+)
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
+
+HOT_UPDATE_VOLUME = "sedna-model-hot-update-volume"
+HOT_UPDATE_MOUNT = "/model-hot-update"
+
+
+def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
+    """Add the controllers of IncrementalLearningJobs to a manager. `sink` receives what edge nodes need to know."""
+    return add_learning_controllers(manager, INCREMENTAL_LEARNING, options=options, sink=sink)
+
+
+def workers(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> list[Worker]:
+    """The workers for training, evaluation and inference."""
+    spec = job.spec
+    for_training, for_eval = (prepared(job, stage) for stage in (stages.TRAIN, stages.EVAL))
+    base = next(iter(for_training.models), "")
+    new, old = [*for_eval.models, "", ""][:2]
+    compared = spec.eval_spec.initial_eval_model or spec.deploy_spec.model
+    output = for_training.output or spec.output_dir
+    return [
+        learning_worker(
+            job,
+            "train",
+            spec.train_spec.template,
+            [
+                located(job, "BASE_MODEL_URL", base, model=spec.initial_model.name, download=True),
+                Input("MODEL_URL", url=output, secret=spec.credential_name),
+                *data_inputs(job, "TRAIN_DATASET_URL", for_training),
+            ],
+            options,
+        ),
+        learning_worker(
+            job,
+            "eval",
+            spec.eval_spec.template,
+            [
+                *([located(job, "MODEL_URLS", new, download=True)] if new else []),
+                located(job, "MODEL_URLS", old, model=compared.name, download=True),
+                *data_inputs(job, "TEST_DATASET_URL", for_eval),
+            ],
+            options,
+        ),
+        _inference(job, options),
+    ]
+
+
+def _inference(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> Worker:
+    deploy = job.spec.deploy_spec
+    mining = hard_example_mining(deploy.hard_example_mining)
+    template, hot = deploy.template, {}
+    if deploy.model.hot_update_enabled:
+        template = _with_hot_updates(template, job.object)
+        hot = {
+            "MODEL_HOT_UPDATE": "true",
+            "MODEL_POLL_PERIOD_SECONDS": str(deploy.model.poll_period_seconds),
+            "MODEL_HOT_UPDATE_CONFIG": f"{HOT_UPDATE_MOUNT}/{HOT_UPDATE_FILE}",
+        }
+    return learning_worker(
+        job,
+        INFERENCE,
+        template,
+        [Input("MODEL_URL", model=deploy.model.name, download=True)],
+        options,
+        environment={**mining, **hot},
+        shape={**mining, **hot} if hot else {**mining, "deployed": deployment_of(job)},
+    )
+
+
+def _with_hot_updates(template: Mapping[str, Any], job: Object) -> dict[str, Any]:
+    """The template with the directory through which the local controller tells the worker of a new model."""
+    spec = template["spec"]
+    volume = {"name": HOT_UPDATE_VOLUME, "hostPath": {"path": hot_update_folder(job), "type": "DirectoryOrCreate"}}
+    mount = {"name": HOT_UPDATE_VOLUME, "mountPath": HOT_UPDATE_MOUNT}
+    containers = [{**one, "volumeMounts": [*(one.get("volumeMounts") or ()), mount]} for one in spec["containers"]]
+    return {**template, "spec": {**spec, "containers": containers, "volumes": [*(spec.get("volumes") or ()), volume]}}
+
+
+INCREMENTAL_LEARNING = JobKind(
+    name="IncrementalLearningJob",
+    spec=IncrementalLearningJobSpec,
+    lifecycle=LearnsInRounds(),
+    workers=workers,
+    check=check,
+)

@@ -1,0 +1,73 @@
+"""JointInferenceService: a small model at the edge that asks a big model in the cloud about its hard examples.
+
+Each worker is a Deployment. The edge worker reaches the cloud worker through its Service.
+"""
+
+from __future__ import annotations
+
+from pysedna.controller import Controller, Manager
+from pysedna.sedna.api import JointInferenceServiceSpec
+from pysedna.sedna.edge import EdgeSink
+from pysedna.sedna.jobs.children import names
+from pysedna.sedna.jobs.children.environment import POD_IP, hard_example_mining
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.reconcile.controller import add_job_controller
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
+from pysedna.sedna.jobs.reconcile.lifecycle import KeepsRunning
+
+CLOUD = "cloud"
+EDGE = "edge"
+BIG_MODEL_PORT = 5000
+
+
+def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
+    """Add the controller of JointInferenceServices to a manager. `sink` receives the messages for edge nodes."""
+    return add_job_controller(manager, JOINT_INFERENCE, options=options, sink=sink)
+
+
+def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Worker]:
+    """The cloud worker and the edge worker."""
+    cloud, edge = job.spec.cloud_worker, job.spec.edge_worker
+    mining = edge.hard_example_mining
+    parameters = [{"key": pair.key, "value": pair.value} for pair in mining.parameters or ()]
+    common = {"NAMESPACE": job.namespace, "JOB_NAME": job.name, "SERVICE_NAME": job.name}
+    return [
+        Worker(
+            CLOUD,
+            cloud.template,
+            environment={
+                **common,
+                "WORKER_NAME": names.worker_name("cloudworker", job.name),
+                "BIG_MODEL_BIND_IP": POD_IP,
+                "BIG_MODEL_BIND_PORT": str(BIG_MODEL_PORT),
+            },
+            inputs=[Input("MODEL_URL", model=cloud.model.name, download=True)],
+            port=BIG_MODEL_PORT,
+            autoscaling=cloud.hpa,
+        ),
+        Worker(
+            EDGE,
+            edge.template,
+            environment={
+                **common,
+                "WORKER_NAME": names.worker_name("edgeworker", job.name),
+                "BIG_MODEL_IP": names.service_host(names.service_name(job.name, CLOUD), job.namespace),
+                "BIG_MODEL_PORT": str(BIG_MODEL_PORT),
+                **hard_example_mining(mining),
+                "LC_SERVER": options.local_controller_server,
+            },
+            inputs=[Input("MODEL_URL", model=edge.model.name, download=True)],
+            at_edge=True,
+            shape={"hardExampleMining": {"name": mining.name, "parameters": parameters}},
+            autoscaling=edge.hpa,
+        ),
+    ]
+
+
+JOINT_INFERENCE = JobKind(
+    name="JointInferenceService",
+    spec=JointInferenceServiceSpec,
+    lifecycle=KeepsRunning(),
+    workers=workers,
+)

@@ -1,0 +1,253 @@
+"""Tells local controllers about learning jobs, and notices when they do not answer.
+
+The local controller on the node of the Dataset starts the stages. It gets the job with its Dataset and its Models. The
+local controllers on the nodes of other workers only relay reports.
+
+The time for an answer runs only while an answer could arrive: the node is connected and knows the job, and the manager
+is running and reaches the API server. After any interruption it starts again.
+"""
+
+from __future__ import annotations
+
+import functools
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from informers import Object, ObjectKey
+from pysedna.controller import BoundClient, Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
+from pysedna.sedna.api import IncrementalLearningJobSpec
+from pysedna.sedna.edge import EdgeObject, EdgeSink, Key, edge_dataset, stages
+from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
+from pysedna.sedna.edge.learning import edge_learning_job
+from pysedna.sedna.edge.objects import edge_model
+from pysedna.sedna.edge.stages import Condition, put, state
+from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.job import Job, read_job
+from pysedna.sedna.jobs.children.kinds import DATASET, MODEL, POD, SECRET, Kind
+from pysedna.sedna.jobs.children.pod_state import PodState, pod_state
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.references import gather, references
+from pysedna.sedna.jobs.children.worker import Worker
+from pysedna.sedna.jobs.learning.lifecycle import NOT_SENT, explained, facts_of_round
+from pysedna.sedna.jobs.learning.refusals import check_references, unfit
+from pysedna.sedna.jobs.learning.rounds import is_based_on
+from pysedna.sedna.jobs.learning.workers import INFERENCE
+from pysedna.sedna.jobs.reconcile import indexes
+from pysedna.sedna.jobs.reconcile.caches import Listers, look_up
+from pysedna.sedna.jobs.reconcile.controller import add_job_controller
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
+from pysedna.sedna.jobs.reconcile.status import StatusChange, write_status
+from workqueue import Clock
+
+ANSWER_SECONDS = 90.0  # a local controller answers within 10 s, after a rehearsal within 35 s
+HOT_UPDATE_SECONDS = 600.0  # for an inference worker to load a new model, after it has noticed it
+RESULT_SECONDS = 60.0  # for the result of a worker that has succeeded
+CHECK_SECONDS = 15.0  # between two checks for an answer; a gap of twice as much means that the manager was away
+
+
+@dataclass(frozen=True, slots=True)
+class _Answer:
+    """What a node owes within `seconds`. `reason` and `omission` describe the failure if it does not come."""
+
+    node: str
+    seconds: float
+    reason: str = "NoAnswer"
+    omission: str = "has not answered"
+
+
+@dataclass(frozen=True, slots=True)
+class _Timer:
+    """Since when the manager has waited for an answer without interruption, and when it last checked."""
+
+    answer: _Answer
+    started: float
+    checked: float
+
+
+def add_learning_controllers(
+    manager: Manager, kind: JobKind[Any], *, options: JobOptions | None, sink: EdgeSink | None
+) -> Controller:
+    """Add the controller of a kind to a manager and, with a `sink`, the one that tells local controllers."""
+    controller = add_job_controller(manager, kind, options=options, sink=None)
+    if sink is None:
+        return controller
+    name = kind.name
+    caches = {of: manager.informers.informer(*of) for of in (kind.resource, MODEL, DATASET, POD)}
+    secrets = manager.informers.informer(*SECRET, metadata_only=True)
+    listers = {**{of: cache.lister for of, cache in caches.items()}, SECRET: secrets.lister}
+    jobs, holders = listers[kind.resource], {of: listers[of] for of in (MODEL, DATASET)}
+    manager.controller(
+        f"edge-{name.lower()}",
+        kind.resource,
+        LearningClaims(
+            kind,
+            listers,
+            manager.recorder(f"{name.lower()}-controller"),
+            sink,
+            options=options if options is not None else JobOptions(),
+            clock=manager.clock,
+            now=time.time,
+        ),
+        watches=[
+            *(Watch(of, indexes.to_jobs(name, jobs, of)) for of in holders),
+            Watch(POD, indexes.to_job_of_label(name)),
+            Watch(SECRET, indexes.to_jobs_of_secret(name, jobs, holders), metadata_only=True),
+        ],
+    )
+    return controller
+
+
+class LearningClaims:
+    """Claims what nodes need to know of the jobs of one kind. `now` gives the Unix time."""
+
+    def __init__(
+        self,
+        kind: JobKind[Any],
+        listers: Listers,
+        recorder: EventRecorder,
+        sink: EdgeSink,
+        *,
+        options: JobOptions,
+        clock: Clock,
+        now: Callable[[], float],
+    ) -> None:
+        self._kind, self._listers, self._recorder, self._sink = kind, listers, recorder, sink
+        self._options, self._clock, self._now = options, clock, now
+        self._timers: dict[ObjectKey, _Timer] = {}
+
+    def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
+        """State which nodes have to know a job, unless its state is about to change."""
+        timer = self._timers.pop(key, None)  # it goes on only if this run gets to the end
+        seen = look_up(self._listers[self._kind.resource], *key)
+        job = read_job(seen, self._kind.spec) if seen is not None else None
+        if seen is None or not isinstance(job, Job):
+            self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
+            return None
+        if job.deleting or not job.conditions:
+            return None
+        workers = self._kind.workers(job, self._options)
+        find = functools.cache(functools.partial(self._find, job))  # once each, because they may be deleted meanwhile
+        found = gather((one for worker in workers for one in worker.inputs), find, self._options.host_paths)
+        if self._kind.check(job) or check_references(job, workers, found):
+            self._sink.claim(Key.of(seen), {})
+            return None
+        # A node must hear of a Ready that lasts: in Train/Waiting it would go on using up samples.
+        _, type = state(job.conditions)
+        if type == stages.COMPLETED or (type == stages.READY and not job.conditions[-1].get("reason")):
+            return None
+        if not is_based_on(job.conditions, facts_of_round(job, workers, found)) or unfit(job, found):
+            return None
+
+        def wanted() -> Mapping[str, Iterable[EdgeObject]]:
+            return self._wanted(job, workers, context.client, find)
+
+        obstacle = claim_with_credentials(self._sink, seen, wanted, self._recorder)
+        if obstacle is not None or job.conditions[-1].get("reason") == NOT_SENT:
+            self._write(job, functools.partial(_with_obstacle, obstacle=obstacle), context)
+            return None
+        answer = self._due_answer(job, found.datasets[job.spec.dataset.name])
+        return None if answer is None else self._expect(job, answer, timer, context)
+
+    def _find(self, job: Job[Any], of: Kind, name: str) -> Object | None:
+        return look_up(self._listers[of], job.namespace, name)
+
+    def _wanted(
+        self,
+        job: Job[Any],
+        workers: Iterable[Worker],
+        client: BoundClient,
+        find: Callable[[Kind, str], Object | None],
+    ) -> Mapping[str, Iterable[EdgeObject]]:
+        """The objects for each node."""
+        named = references(one for worker in workers for one in worker.inputs)
+        objects = [found for of, name in named if of in (MODEL, DATASET) and (found := find(of, name))]
+        root = self._options.local_controller_root
+        models = [edge_model(one, credential_of(one, client), root=root) for one in objects if one.kind == MODEL[1]]
+        (dataset,) = (one for one in objects if one.kind == DATASET[1])
+        credential = credential_of(job.object, client)
+        relayed = edge_learning_job(job.object, credential, decides=False)
+        wanted = {node: [*models, relayed] for node in self._nodes_of_workers(job)}
+        name = job.spec.initial_model.name if isinstance(job.spec, IncrementalLearningJobSpec) else None
+        initial = next((model for model in models if model.key.name == name), None)
+        decided = edge_learning_job(job.object, credential, initial=initial)
+        data = edge_dataset(dataset, credential_of(dataset, client))
+        return {**wanted, dataset["spec"]["nodeName"]: [data, *models, decided]}
+
+    def _nodes_of_workers(self, job: Job[Any]) -> list[str]:
+        """The nodes of the workers that report: of the current stage, and for inference if it has hot updates."""
+        stage, type = state(job.conditions)
+        types = [stage.lower()] if type in stages.AT_WORK else []
+        if isinstance(job.spec, IncrementalLearningJobSpec) and job.spec.deploy_spec.model.hot_update_enabled:
+            types.append(INFERENCE)
+        return [node for type in types if (node := _node_of(self._pod(job, type)))]
+
+    def _pod(self, job: Job[Any], type: str) -> Object | None:
+        """The pod of a worker. It is found by its labels, because an adopted pod has a random name."""
+        pods = self._listers[POD].by_index(indexes.owner_index(job.kind), job.uid)
+        here = (pod for pod in pods if pod.namespace == job.namespace)
+        return next((pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")), None)
+
+    def _due_answer(self, job: Job[Any], dataset: Any) -> _Answer | None:
+        """The answer that the job waits for, if it has a time limit."""
+        stage, type = state(job.conditions)
+        if type == stages.WAITING and stage != stages.TRAIN:
+            return _Answer(dataset.spec.node_name, ANSWER_SECONDS)
+        if (stage, type) == (stages.DEPLOY, stages.RUNNING) and isinstance(job.spec, IncrementalLearningJobSpec):
+            node = _node_of(self._pod(job, INFERENCE)) or dataset.spec.node_name
+            return _Answer(node, HOT_UPDATE_SECONDS + job.spec.deploy_spec.model.poll_period_seconds)
+        pod = self._pod(job, stage.lower()) if type in stages.AT_WORK else None
+        if pod is not None and pod_state(pod) is PodState.SUCCEEDED:
+            return _Answer(_node_of(pod), RESULT_SECONDS, "NoResult", f"has not reported the result of pod {pod.name}")
+        return None
+
+    def _expect(self, job: Job[Any], answer: _Answer, timer: _Timer | None, context: Context) -> Result | None:
+        """Let the stage fail if the answer is overdue."""
+        key, now = job.object.key, self._clock.now()
+        told = self._sink.told_since(answer.node, Key.of(job.object))
+        if told is None:
+            return Result(requeue_after=CHECK_SECONDS)
+        started = now
+        if timer is not None and timer.answer == answer:
+            # Raises while the API server is away: the answer may have arrived, and be waiting to be written.
+            context.client.resource(*self._kind.resource).get(key)
+            if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
+                started = max(timer.started, told)
+        left = started + answer.seconds - now
+        if left > 0:
+            self._timers[key] = _Timer(answer, started, now)
+            return Result(requeue_after=min(left, CHECK_SECONDS))
+        stage, _ = state(job.conditions)
+        message = f"node {answer.node} is connected, but {answer.omission} for {answer.seconds:g} seconds"
+
+        def fail(conditions: Sequence[Condition]) -> list[Condition]:
+            return put(conditions, stage, stages.FAILED, rfc3339(self._now()), reason=answer.reason, message=message)
+
+        self._write(job, fail, context)
+        self._recorder.event(job.object, "Warning", answer.reason, message)
+        return None
+
+    def _write(
+        self, job: Job[Any], change: Callable[[Sequence[Condition]], Sequence[Condition]], context: Context
+    ) -> None:
+        """Change the conditions, unless the job has another state meanwhile."""
+
+        def status(stored: Mapping[str, Any]) -> StatusChange:
+            conditions = stored.get("conditions") or ()
+            is_same = state(conditions) == state(job.conditions)
+            return StatusChange(conditions=change(conditions) if is_same else conditions)
+
+        write_status(context.client.resource(*self._kind.resource), job.object, status, self._recorder)
+
+
+def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:
+    """The conditions with the reason why a node does not get the job. Reasons of the job's own controller stay."""
+    if conditions[-1].get("reason") not in (None, "", NOT_SENT):
+        return conditions
+    return explained(conditions, Problem(NOT_SENT, obstacle) if obstacle is not None else None)
+
+
+def _node_of(pod: Object | None) -> str:
+    """The node that a pod is bound to; empty if there is none."""
+    return "" if pod is None else str((pod.get("spec") or {}).get("nodeName") or "")

@@ -1,0 +1,138 @@
+"""Finds mistakes that make a local controller crash or wait forever, and says what to change. Pure."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import PurePosixPath
+from typing import Any, TypeAlias
+
+from informers.redaction import redact_url
+from pysedna.sedna.api import IncrementalLearningJobSpec, LifelongLearningJobSpec, Model
+from pysedna.sedna.edge import stages
+from pysedna.sedna.edge.locations import check_location
+from pysedna.sedna.edge.model_metrics import score
+from pysedna.sedna.edge.stages import model_reference, models_of, newest, state
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.problems import DATASET_INVALID, HOST_PATH_FORBIDDEN, INVALID_SPEC, Problem
+from pysedna.sedna.jobs.children.references import Found, missing, storage_of
+from pysedna.sedna.jobs.children.worker import Input, Worker
+
+LearningSpec: TypeAlias = IncrementalLearningJobSpec | LifelongLearningJobSpec
+
+
+def check(job: Job[Any]) -> Problem | None:
+    """Find mistakes in the spec that its type cannot detect."""
+    spec: LearningSpec = job.spec
+    output = spec.output_dir
+    if not re.match(r"/+[^/]|s3://[^/]", output):
+        expected = "a directory of the node, such as /output, or an s3 URL"
+        return _invalid("outputDir", f"must be {expected}, got {redact_url(output)!r}")
+    if obstacle := check_location(output, spec.credential_name):
+        return _invalid("outputDir", obstacle)
+    return None
+
+
+def check_references(job: Job[Any], workers: Sequence[Worker], found: Found) -> Problem | None:
+    """Find mistakes in the objects that a job refers to."""
+    spec: LearningSpec = job.spec
+    if problem := missing([one for worker in workers for one in worker.inputs], found):
+        return problem
+    # The local controller reads and writes these itself, and it sees all files of its node.
+    for kind, objects in (("Dataset", found.datasets), ("Model", found.models)):
+        for name, obj in objects.items():
+            if not isinstance(obj, Problem) and (refusal := found.host_paths.check_url(obj.spec.url)):
+                return Problem(HOST_PATH_FORBIDDEN, f"{kind} {name}: {refusal}")
+    dataset = found.datasets[spec.dataset.name]
+    formats = ("txt",) if isinstance(spec, IncrementalLearningJobSpec) else ("txt", "csv")
+    if not isinstance(dataset, Problem) and dataset.spec.format.lower() not in formats:
+        said = f"format must be {' or '.join(formats)} for this kind of job, got {dataset.spec.format!r}"
+        return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {said}")
+    output = Input("spec.outputDir", url=spec.output_dir.rstrip("/") + "/", secret=spec.credential_name)
+    storage = storage_of([output], found)
+    return storage if isinstance(storage, Problem) else _check_locations(spec, found)
+
+
+def _check_locations(spec: LearningSpec, found: Found) -> Problem | None:
+    """The local controller reads the Dataset with the Dataset's keys. It writes with the job's keys, also to Models."""
+    dataset = found.datasets[spec.dataset.name]
+    if isinstance(dataset, Problem):
+        return dataset
+    if obstacle := check_location(dataset.spec.url, dataset.spec.credential_name):
+        return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {obstacle}")
+    targets = {"outputDir": spec.output_dir}
+    if isinstance(spec, IncrementalLearningJobSpec):
+        for field, reference in (
+            ("deploySpec.model", spec.deploy_spec.model),
+            ("evalSpec.initialEvalModel", spec.eval_spec.initial_eval_model),
+        ):
+            if reference is not None and isinstance(model := found.models.get(reference.name), Model):
+                targets[field] = model.spec.url
+    for field, url in targets.items():
+        if obstacle := check_location(url, spec.credential_name):
+            return _invalid(field, obstacle)
+        if url.startswith("/") and PurePosixPath(url).is_relative_to(dataset.spec.url):
+            return _invalid(field, f"{url} must not be at or below {dataset.spec.url}, the file of the Dataset")
+    return None
+
+
+def unfit(job: Job[Any], found: Found) -> str:
+    """Why a result of this round cannot be used; empty if all can.
+
+    Earlier results are checked again in each later state, because another manager may have accepted them.
+    """
+    stage, type = state(job.conditions)
+    if type == stages.FAILED or (stage, type) == (stages.DEPLOY, stages.COMPLETED):
+        return ""
+    done = {stages.EVAL: [stages.TRAIN], stages.DEPLOY: [stages.TRAIN, stages.EVAL]}.get(stage, [])
+    if type == stages.COMPLETED:
+        done.append(stage)
+    return next(filter(None, (_unfit_result(job, name, found) for name in done)), "")
+
+
+def _unfit_result(job: Job[Any], stage: str, found: Found) -> str:
+    models = models_of(newest(job.conditions, stage, stages.COMPLETED), "output")
+    if not models:
+        return f"the {stage.lower()} worker reported no model"
+    if stage == stages.TRAIN and not all(model_reference(model).get("url") for model in models):
+        return "the train worker reported a model without a URL"
+    spec: LearningSpec = job.spec
+    if not isinstance(spec, IncrementalLearningJobSpec):
+        return ""
+    if stage == stages.EVAL:
+        return _unfit_metrics(models, spec.deploy_spec.trigger.condition.metric)
+    formats = [one.get("format") for one in models]
+    for name, model in sorted(found.models.items()):
+        if isinstance(model, Problem):
+            continue
+        if model.spec.format not in formats:
+            expected = f"{model.spec.format}, the format of Model {name}"
+            return f"the train worker reported models of the formats {formats}, but none in {expected}"
+        devices = model.spec.device_soc_versions
+        candidates = [trained for trained in models if trained.get("format") == model.spec.format]
+        if devices and not any(_runs_on(trained, devices) for trained in candidates):
+            return f"the train worker reported no model for {' or '.join(devices)}, the devices of Model {name}"
+    return ""
+
+
+def _runs_on(model: Mapping[str, Any], devices: Sequence[str]) -> bool:
+    """The local controller compares devices only if the trained model names exactly one."""
+    named = model_reference(model).get(stages.DEVICES, ())
+    return len(named) != 1 or named[0] in devices
+
+
+def _unfit_metrics(models: Sequence[Mapping[str, Any]], trigger: str) -> str:
+    """The local controller compares the score of the new model with that of the deployed one."""
+    if len(models) != 2:
+        return f"the eval worker must report the new and the deployed model, but reported {len(models)} models"
+    for role, model in zip(("new", "deployed"), models, strict=True):
+        if score(model, trigger) is None:
+            return (
+                f"deploySpec.trigger.condition.metric is {trigger}, which needs a number or a list of numbers, "
+                f"but the eval worker reported for the {role} model: {model.get('metrics')!r:.300}"
+            )
+    return ""
+
+
+def _invalid(field: str, said: str) -> Problem:
+    return Problem(INVALID_SPEC, f"spec.{field}: {said}")

@@ -1,0 +1,168 @@
+"""The rounds of a learning job: train, evaluate, deploy, and again. Pure.
+
+The state of a job is its last condition. `step` makes these transitions:
+
+| state | event | next state |
+| --- | --- | --- |
+| none | | Train/Waiting |
+| Train/Ready | the local controller has skipped a round | Train/Waiting, in the same round |
+| Train, Eval/Ready | the old pod is gone and a new one can be created | Starting |
+| Train, Eval/Starting | the pod runs | Running |
+| Train, Eval/Starting, Running | the pod has failed | Failed |
+| Train, Eval/Completed | the result is fit | Waiting, in the next stage |
+| from Train/Completed on | a result of the round is unfit | Failed |
+| Deploy/Ready | | Completed; with hot updates, Running |
+| Deploy/Starting, Running | there are no hot updates | Completed |
+| Deploy/Completed | | Train/Waiting, in the next round |
+| any/Failed | after a pause; after repeated unfit results, also new samples or an edit | Train/Waiting, same round |
+| any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
+
+The others are reported (`pysedna.sedna.edge.stages`): the local controller answers Waiting with Ready, and the workers
+report Completed. The data of Train/Waiting says where the round starts: the rounds and samples before it, the `models`
+that they led to, and `start`, which counts how often the round was started over. Whether an answer is overdue depends
+on the connections to the nodes, so `edge_controller` decides that.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from informers.objects.timestamps import unix_time
+from pysedna.sedna.edge import stages
+from pysedna.sedna.edge.stages import Condition, base_models, data_of, newest, put, round_of, state
+from pysedna.sedna.jobs.children.pod_state import PodState
+from pysedna.sedna.jobs.reconcile.attempts import FIRST_DELAY, MAX_DELAY
+
+UNFIT_ATTEMPTS = 3  # of a round, after which the same samples and workers are not tried again
+_NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Facts:
+    """What the next step depends on, apart from the conditions.
+
+    - `dataset` and `basis`: identify the data, and what else a round is based on. Empty if something is missing
+    - `samples`: the number of samples in the Dataset
+    - `generation`: that of the job
+    - `blocked`: whether a worker cannot be created
+    - `worker`: the state of the pod of the current stage, None if there is none
+    - `failure`: why that worker has failed
+    - `unfit`: why a result of this round cannot be used
+    - `hot_update`: whether the inference worker loads a new model while it runs
+    """
+
+    dataset: str = ""
+    basis: str = ""
+    samples: int = 0
+    generation: int = 0
+    blocked: bool = False
+    worker: PodState | None = None
+    failure: str = ""
+    unfit: str = ""
+    hot_update: bool = False
+
+
+def step(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Condition]:
+    """Return the conditions after the next step of the manager; the same ones if there is none. `now`: RFC 3339."""
+    stage, type = state(conditions)
+    if (stage, type) == (stages.DEPLOY, stages.COMPLETED):  # it counts even if the spec has just changed
+        return _next_round(conditions, now)
+    if not conditions or (facts.basis and not is_based_on(conditions, facts)):
+        return _start_over(conditions, facts, now)
+    if facts.unfit:
+        return _reject(conditions, facts, now)
+    if type == stages.READY:
+        return _prepare(conditions, facts, now)
+    if type in stages.AT_WORK and stage != stages.DEPLOY:
+        return _watch(conditions, facts, now)
+    if type in stages.AT_WORK and not facts.hot_update:  # left by Sedna's manager; no worker will report
+        return put(conditions, stage, stages.COMPLETED, now)
+    if type == stages.COMPLETED:
+        return put(conditions, _NEXT[stage], stages.WAITING, now)
+    if seconds_left(conditions, now) == 0 and data_of(conditions[-1]) != _attempt(facts):
+        base = _base(conditions)
+        again = {"start": base.get("start", 0) + 1, "failures": base.get("failures", 0) + 1}
+        return put(conditions, stages.TRAIN, stages.WAITING, now, data={**base, **again})
+    return conditions
+
+
+def seconds_left(conditions: Sequence[Condition], now: str) -> float | None:
+    """Return in how many seconds a round that has failed starts again; None if it has not failed."""
+    if state(conditions)[1] != stages.FAILED:
+        return None
+    pause: float = min(FIRST_DELAY * 2 ** min(_base(conditions).get("failures", 0), 10), MAX_DELAY)
+    return max(0.0, unix_time(conditions[-1].get("lastTransitionTime"), 0.0) + pause - unix_time(now, 0.0))
+
+
+def is_based_on(conditions: Sequence[Condition], facts: Facts) -> bool:
+    """Whether the round was started for this data, spec and these Models."""
+    base = _base(conditions)
+    return (base.get("dataset"), base.get("basis")) == (facts.dataset, facts.basis)
+
+
+def _reject(conditions: Sequence[Condition], facts: Facts, now: str) -> list[Condition]:
+    """Fail because of an unfit result. The last attempt is recorded, so that it is not repeated."""
+    stage, _ = state(conditions)
+    message, data = facts.unfit, None
+    if _base(conditions).get("failures", 0) + 1 >= UNFIT_ATTEMPTS:
+        message, data = f"{message}; waiting for new samples or a change of the spec", _attempt(facts)
+    return put(conditions, stage, stages.FAILED, now, data=data, reason="UnfitResult", message=message)
+
+
+def _attempt(facts: Facts) -> dict[str, int]:
+    return {"samples": facts.samples, "generation": facts.generation}
+
+
+def _next_round(conditions: Sequence[Condition], now: str) -> list[Condition]:
+    done = {
+        "round": round_of(newest(conditions, stages.TRAIN, stages.READY)),
+        "samples": data_of(newest(conditions, stages.TRAIN, stages.STARTING)).get("samples", 0),
+        "failures": 0,
+    }
+    return put(conditions, stages.TRAIN, stages.WAITING, now, data={**_base(conditions), **done})
+
+
+def _start_over(conditions: Sequence[Condition], facts: Facts, now: str) -> list[Condition]:
+    base = _base(conditions)
+    before = {
+        "round": base.get("round", round_of(newest(conditions, stages.TRAIN, stages.READY))),
+        "samples": base.get("samples", 0) if base.get("dataset") == facts.dataset else 0,
+        "start": base["start"] + 1 if "start" in base else 0,
+        "failures": 0,
+        "models": base["models"],
+    }
+    data = {**before, "dataset": facts.dataset, "basis": facts.basis}
+    return put(conditions, stages.TRAIN, stages.WAITING, now, data=data)
+
+
+def _prepare(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Condition]:
+    """From Ready to the worker. The samples are counted at once, because more may arrive before the worker starts."""
+    stage, _ = state(conditions)
+    if stage == stages.DEPLOY:
+        return put(conditions, stage, stages.RUNNING if facts.hot_update else stages.COMPLETED, now)
+    if stage == stages.TRAIN and facts.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
+        return _start_over(conditions, facts, now)  # it lacks the samples of trainings that only the node knows of
+    data = data_of(conditions[-1])
+    taken = {} if stage == stages.EVAL else {"samples": data.get("samples", facts.samples)}
+    if facts.worker is None and not facts.blocked:
+        return put(conditions, stage, stages.STARTING, now, data=taken)
+    if taken.keys() <= data.keys():
+        return conditions
+    return put(conditions, stage, stages.READY, now, data={**data, **taken})
+
+
+def _watch(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Condition]:
+    """From the start of a worker to its result, which it reports through the local controller."""
+    stage, type = state(conditions)
+    if facts.failure:
+        return put(conditions, stage, stages.FAILED, now, reason="WorkerFailed", message=facts.failure)
+    if type == stages.STARTING and facts.worker is PodState.RUNNING:
+        return put(conditions, stage, stages.RUNNING, now)
+    return conditions
+
+
+def _base(conditions: Sequence[Condition]) -> Mapping[str, Any]:
+    """Where the round starts."""
+    return {**data_of(newest(conditions, stages.TRAIN, stages.WAITING)), "models": base_models(conditions)}

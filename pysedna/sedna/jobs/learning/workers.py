@@ -1,0 +1,96 @@
+"""The workers of learning jobs: what those of incremental and of lifelong learning have in common."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from pysedna.sedna.edge import stages
+from pysedna.sedna.edge.stages import data_of, models_of, newest, state
+from pysedna.sedna.jobs.children import names
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
+
+INFERENCE = "inference"
+
+
+@dataclass(frozen=True, slots=True)
+class Prepared:
+    """What the local controller has prepared for a stage; empty before it has.
+
+    - `models`: the URLs of the models to start from, or to compare
+    - `data`: the URL of a file with the samples. `index`: of a file that lists them, if they are in a store
+    - `output`: the directory for the results
+    """
+
+    models: Sequence[str] = ()
+    data: str = ""
+    index: str = ""
+    output: str = ""
+
+
+def prepared(job: Job[Any], stage: str) -> Prepared:
+    """Read the condition Ready of a stage, whose locations `pysedna.sedna.edge.screening` has checked."""
+    ready = newest(job.conditions, stage, stages.READY)
+    given = data_of(ready).get("input")
+    given = given if isinstance(given, dict) else {}
+    models = [str(model.get("url") or "") for model in models_of(ready, "input")]
+    return Prepared(models, *(str(given.get(name) or "") for name in ("dataURL", "dataIndexURL", "outputDir")))
+
+
+def located(job: Job[Any], variable: str, url: str, **more: Any) -> Input:
+    """An input at a URL that the local controller has given. What the job itself wrote needs the job's Secret."""
+    written_by_job = url.startswith(job.spec.output_dir.rstrip("/") + "/")
+    return Input(variable, url=url or None, secret=job.spec.credential_name if written_by_job else None, **more)
+
+
+def data_inputs(job: Job[Any], variable: str, given: Prepared) -> list[Input]:
+    """The samples for a stage, and the Dataset that they are from."""
+    dataset, index = job.spec.dataset.name, given.index
+    return [
+        located(job, variable, given.data, dataset=dataset, download=True),
+        Input("ORIGINAL_DATASET_URL", dataset=dataset, url=index or None, download="index" if index else True),
+    ]
+
+
+def learning_worker(
+    job: Job[Any],
+    type: str,
+    template: Mapping[str, Any],
+    inputs: Sequence[Input],
+    options: JobOptions,
+    *,
+    environment: Mapping[str, str] | None = None,
+    shape: Any = None,
+) -> Worker:
+    """A worker of the type "train", "eval" or "inference". The inference worker never exits."""
+    ends = type != INFERENCE
+    if not ends:
+        template = {**template, "spec": {"restartPolicy": "Always", **template["spec"]}}
+    # In Deploy/Ready, Sedna's manager has not yet restarted a worker that depends on the deployed model.
+    awaits_restart = "deployed" in (shape or ()) and state(job.conditions) == (stages.DEPLOY, stages.READY)
+    return Worker(
+        type,
+        template,
+        environment={
+            "NAMESPACE": job.namespace,
+            "JOB_NAME": job.name,
+            "WORKER_NAME": names.worker_name(f"{type}-worker" if ends else "inferworker", job.name),
+            "LC_SERVER": options.local_controller_server,
+            **(environment or {}),
+        },
+        inputs=inputs,
+        host_network=True,
+        independent=True,
+        must_succeed=ends,
+        adoptable=not awaits_restart,
+        shape=shape,
+    )
+
+
+def deployment_of(job: Job[Any]) -> str | None:
+    """Identify the last deployment, whose model the inference worker uses; None before the first."""
+    deployed = newest(job.conditions, stages.DEPLOY, stages.READY)
+    return None if deployed is None else str(deployed.get("lastTransitionTime"))

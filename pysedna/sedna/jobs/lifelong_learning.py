@@ -1,0 +1,89 @@
+"""LifelongLearningJob: learns new tasks without forgetting those that it knows.
+
+The inference worker starts after the first round. What the job knows is in an index file in its output directory.
+"""
+
+from __future__ import annotations
+
+from pysedna.controller import Controller, Manager
+from pysedna.sedna.api import LifelongLearningJobSpec
+from pysedna.sedna.edge import EdgeSink, stages
+from pysedna.sedna.edge.stages import base_models
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.learning.edge_controller import add_learning_controllers
+from pysedna.sedna.jobs.learning.lifecycle import LearnsInRounds
+from pysedna.sedna.jobs.learning.refusals import check
+from pysedna.sedna.jobs.learning.workers import (
+    INFERENCE,
+    Prepared,
+    data_inputs,
+    deployment_of,
+    learning_worker,
+    located,
+    prepared,
+)
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
+
+INDEX = "index.pkl"
+
+
+def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
+    """Add the controllers of LifelongLearningJobs to a manager. `sink` receives what edge nodes need to know."""
+    return add_learning_controllers(manager, LIFELONG_LEARNING, options=options, sink=sink)
+
+
+def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Worker]:
+    """The workers for training and evaluation, and the one for inference once there is a model."""
+    spec = job.spec
+    for_training, for_eval = (prepared(job, stage) for stage in (stages.TRAIN, stages.EVAL))
+    knowledge = {"KB_SERVER": options.knowledge_base_server}
+    known = [str(model.get("url", "")) for model in base_models(job.conditions)][:1]
+    made = [
+        learning_worker(
+            job,
+            "train",
+            spec.train_spec.template,
+            [
+                _output(job, for_training),
+                *(located(job, "CLOUD_KB_INDEX", url) for url in known if url),
+                *data_inputs(job, "TRAIN_DATASET_URL", for_training),
+            ],
+            options,
+            environment={**knowledge, "HAS_COMPLETED_INITIAL_TRAINING": "true" if known else "false"},
+        ),
+        learning_worker(
+            job,
+            "eval",
+            spec.eval_spec.template,
+            [
+                *(located(job, "MODEL_URLS", url, download=True) for url in for_eval.models),
+                _output(job, for_eval),
+                *data_inputs(job, "TEST_DATASET_URL", for_eval),
+            ],
+            options,
+            environment=knowledge,
+        ),
+    ]
+    deployed = deployment_of(job)
+    if deployed is not None:
+        index = located(job, "MODEL_URLS", f"{spec.output_dir.rstrip('/')}/deploy/{INDEX}")
+        inputs = [index, _output(job, Prepared())]
+        template = spec.deploy_spec.template
+        made.append(learning_worker(job, INFERENCE, template, inputs, options, shape={"deployed": deployed}))
+    return made
+
+
+def _output(job: Job[LifelongLearningJobSpec], given: Prepared) -> Input:
+    """The directory for results: the one of the round, or else the one of the job."""
+    url = given.output or job.spec.output_dir.rstrip("/") + "/"
+    return Input("OUTPUT_URL", url=url, secret=job.spec.credential_name)
+
+
+LIFELONG_LEARNING = JobKind(
+    name="LifelongLearningJob",
+    spec=LifelongLearningJobSpec,
+    lifecycle=LearnsInRounds(),
+    workers=workers,
+    check=check,
+)

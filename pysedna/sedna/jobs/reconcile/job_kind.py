@@ -1,0 +1,61 @@
+"""What makes one kind of job different from another. The reconciler is the same for all of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+from pysedna.sedna.api.common import API_VERSION, Base
+from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.kinds import Kind
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.worker import Worker
+from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
+
+S = TypeVar("S", bound=Base)
+
+
+@dataclass(frozen=True, slots=True)
+class JobOptions:
+    """What an operator sets for all jobs of a manager.
+
+    - `local_controller_server`: the address at which workers reach the local controller of their node (LC_SERVER)
+    - `local_controller_root`: where local controllers see the file system of their node; empty if they run outside of a
+      container
+    - `knowledge_base_server`: the address of the knowledge base of lifelong learning (KB_SERVER)
+    - `workers`: how many jobs of the same kind are reconciled at the same time
+    - `host_paths`: the paths of nodes that jobs may use
+    - `reserved_accounts`: service accounts that workers may not use, as `NAMESPACE:NAME`, or `NAME` for any namespace
+    """
+
+    local_controller_server: str = "http://localhost:9100"
+    local_controller_root: str = "/rootfs"
+    knowledge_base_server: str = "http://localhost:9020"
+    workers: int = 2
+    host_paths: HostPaths = DEFAULT_HOST_PATHS
+    reserved_accounts: tuple[str, ...] = ("pysedna-manager",)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JobKind(Generic[S]):
+    """One kind of job.
+
+    - `name`, `api_version` and `spec`: the kind in the API, and the type of its spec
+    - `lifecycle`: whether the workers run to completion or keep running
+    - `workers`: lists the workers of a job. It is called once per run, and for an invalid spec too
+    - `check`: says what is wrong with a job, apart from what is checked for all kinds
+    """
+
+    name: str
+    spec: type[S]
+    lifecycle: Lifecycle
+    workers: Callable[[Job[S], JobOptions], Sequence[Worker]]
+    check: Callable[[Job[S]], Problem | None] = lambda job: None
+    api_version: str = API_VERSION
+
+    @property
+    def resource(self) -> Kind:
+        """API version and kind."""
+        return self.api_version, self.name

@@ -1,0 +1,256 @@
+"""The status of a job that runs to completion, computed from its pods. Pure.
+
+The job is complete when all workers that must succeed have succeeded. It has failed when the pod of a worker has
+failed and there are no retries left; with the default restart policy (OnFailure) a crash restarts the container and
+does not fail the pod. Pods that are being deleted and pods of an older spec do not count, whatever their phase.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from informers import Object
+from informers.objects.timestamps import unix_time
+from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.kinds import POD
+from pysedna.sedna.jobs.children.limits import Limits, limits_of
+from pysedna.sedna.jobs.children.pod_state import (
+    PodState,
+    failure,
+    is_active,
+    not_started,
+    pod_state,
+    pod_trouble,
+    still_there,
+)
+from pysedna.sedna.jobs.children.problems import Problem, combined
+from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile.attempts import Attempts, attempts
+from pysedna.sedna.jobs.reconcile.conditions import (
+    COMPLETED,
+    FAILED,
+    PENDING,
+    RUNNING,
+    SPEC_CHANGED,
+    TRAINING,
+    Condition,
+    Note,
+    clear,
+    find,
+    is_true,
+    pending,
+    set_condition,
+)
+from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.status import StatusChange, why
+
+_ROUND = "DoTraining"  # the reason under which local controllers report rounds
+
+
+@dataclass(frozen=True, slots=True)
+class Words:
+    """The types of two conditions: `running` is True while all workers run, `complete` after they have succeeded."""
+
+    running: str = RUNNING
+    complete: str = COMPLETED
+
+    def is_finished(self, conditions: Sequence[Condition]) -> bool:
+        """Whether a job is complete or has failed, for good."""
+        return is_true(conditions, self.complete) or is_true(conditions, FAILED)
+
+
+class Progress:
+    """The workers of a job by the state of their pods.
+
+    - `workloads` and `pods`: the current attempt of each worker, and the pods by name
+    - `missing`, `queued`, `starting`, `running`, `succeeded`: names of workers. The queued ones wait until others end
+    - `together`: whether all workers have to run at the same time
+    - `failure`: why the job has failed, if it has
+    - `delay`: seconds until the missing workers may start; `left`: until the job has failed, if it has a deadline
+    """
+
+    def __init__(self, job: Job[Any], workloads: Sequence[Workload], observed: Observed, now: str = "") -> None:
+        limits, time = limits_of(job.spec), unix_time(now, 0.0)
+        tries = attempts(job, workloads, observed, limits.retries)
+        self.workloads, self.pods = tries.workloads, tries.pods
+        states = {name: pod_state(pod) for name, pod in self.pods.items()}
+        current = {
+            one.name: self.pods[one.name]
+            for one in self.workloads
+            if one.name in self.pods
+            and labels.spec_hash_of(self.pods[one.name], job.kind) == one.spec_hash
+            and states[one.name] is not PodState.STOPPING
+        }
+        self.active = sum(1 for pod in self.pods.values() if is_active(pod))
+        self.missing = [one.name for one in self.workloads if one.name not in current]
+        self.together, free = limits.at_once is None, len(self.missing)
+        if limits.at_once is not None:
+            free = max(0, limits.at_once - self.active)
+        self.queued = self.missing[free:]
+        self.running = [name for name in current if states[name] is PodState.RUNNING]
+        self.succeeded = [name for name in current if states[name] is PodState.SUCCEEDED]
+        failed = [pod for name, pod in current.items() if states[name] is PodState.FAILED]
+        soon = {*self.missing[:free], *(name for name in current if states[name] is PodState.WAITING)}
+        self.starting = [one.name for one in self.workloads if one.name in soon]
+        self.troubles = [trouble for pod in current.values() if (trouble := pod_trouble(pod)) is not None]
+        self.waits = [still_there(pod) for name, pod in self.pods.items() if states[name] is PodState.STOPPING]
+        self.waits += [said for pod in current.values() if (said := not_started(pod))]
+        self.waits += [f"{failure(pod)} and is tried again" for pod in tries.past[-1:] if self.missing]
+        decisive = {one.name for one in self.workloads if one.worker.must_succeed}
+        self.complete = bool(decisive) and decisive <= set(self.succeeded)
+        self.counts = {
+            "active": self.active,
+            "succeeded": len(self.succeeded),
+            "failed": len(failed) + len(tries.past),
+        }
+        self.delay = max(0.0, tries.next_start(observed) - time)
+        started = unix_time(job.status.get("startTime"), None)
+        self.left = None if limits.seconds is None or started is None else started + limits.seconds - time
+        self.failure = _failure(limits, tries, failed, self.left)
+
+
+def _failure(limits: Limits, tries: Attempts, failed: Sequence[Object], left: float | None) -> Problem | None:
+    """Why a job with these failed pods has failed; None if it has not."""
+    said = [failure(pod) for pod in failed or tries.past]
+    if limits.retries is not None and tries.count > limits.retries:
+        message = f"pods failed or restarted more often than backoffLimit allows ({limits.retries})"
+        return Problem("BackoffLimitExceeded", "; ".join([message, *said[-1:]]))
+    if failed:
+        return Problem("workerFailed", "; ".join(said))
+    if left is not None and left <= 0:
+        message = f"the job ran longer than activeDeadlineSeconds allows ({limits.seconds})"
+        return Problem("DeadlineExceeded", message)
+    return None
+
+
+def status(
+    job: Job[Any],
+    workloads: Sequence[Workload],
+    observed: Observed,
+    words: Words,
+    *,
+    problem: Problem | None,
+    now: str,
+) -> StatusChange:
+    """The status of a job. `problem`: why workers cannot be created; `now`: the time as RFC 3339."""
+    if words.is_finished(job.conditions):
+        return _after_the_end(job, observed, words, now)
+    progress = Progress(job, workloads, observed, now)
+    if progress.complete:
+        return _succeeded(job, progress, words, now)
+    if progress.failure is not None:
+        return _failed(job, progress, progress.failure, words, now)
+    return _unfinished(job, progress, words, problem, now)
+
+
+def _unfinished(job: Job[Any], progress: Progress, words: Words, problem: Problem | None, now: str) -> StatusChange:
+    waiting = _waiting(progress)
+    fields = {
+        **progress.counts,
+        "phase": "Running" if _has_started(progress) else "Pending",
+        "observedGeneration": job.generation,
+        **why(combined([*([problem] if problem else []), *([waiting] if waiting else [])])),
+    }
+    if not job.status.get("startTime") and problem is None:
+        fields["startTime"] = now
+    conditions, notes = pending(job.conditions, problem, now=now)
+    return StatusChange(fields, _running(conditions, progress, words, waiting, now), notes)
+
+
+def _has_started(progress: Progress) -> bool:
+    if progress.together:
+        return not progress.starting
+    return bool(progress.running or progress.succeeded)
+
+
+def _waiting(progress: Progress) -> Problem | None:
+    """What keeps the workers from running; None if they run, apart from those whose turn comes later."""
+    if progress.troubles:
+        message = "; ".join([*(trouble.message for trouble in progress.troubles), *progress.waits])
+        return Problem(progress.troubles[0].reason, message)
+    if progress.starting and (progress.together or not progress.running):
+        return Problem("WorkersStarting", "; ".join([f"waiting for {', '.join(progress.starting)}", *progress.waits]))
+    if progress.queued and not progress.running:
+        return Problem("Suspended", f"no worker is started until parallelism is raised: {len(progress.queued)} wait")
+    return None
+
+
+def _running(
+    conditions: Sequence[Condition], progress: Progress, words: Words, waiting: Problem | None, now: str
+) -> list[Condition]:
+    if waiting is not None:
+        return _set_running(conditions, words, False, now=now, reason=waiting.reason, message=waiting.message)
+    old = find(conditions, words.running)
+    if old is not None and old.get("status") == "True" and _is_round(old):
+        return list(conditions)  # a local controller has reported more than we know: the current round
+    all_run = not progress.succeeded and not progress.queued
+    message = "all workers are running" if all_run else f"still running: {', '.join(progress.running)}"
+    return _set_running(conditions, words, True, now=now, reason="WorkersRunning", message=message)
+
+
+def _set_running(
+    conditions: Sequence[Condition], words: Words, status: bool, *, now: str, reason: str = "", message: str = ""
+) -> list[Condition]:
+    """Set our condition, as the newest of its type. The rounds that local controllers have reported stay."""
+    ours = [condition for condition in conditions if not _is_round(condition)]
+    changed = set_condition(ours, words.running, status, now=now, reason=reason, message=message)
+    if len(ours) == len(conditions):
+        return changed
+    newest = find(changed, words.running)
+    if newest is None or newest == find(conditions, words.running):
+        return list(conditions)
+    kept = [condition for condition in conditions if condition.get("type") != words.running or _is_round(condition)]
+    return [*kept, newest]
+
+
+def _is_round(condition: Condition) -> bool:
+    return condition.get("type") == TRAINING and condition.get("reason") == _ROUND
+
+
+def _succeeded(job: Job[Any], progress: Progress, words: Words, now: str) -> StatusChange:
+    message = f"succeeded: {', '.join(progress.succeeded)}"
+    end = Problem("WorkersSucceeded", message)
+    fields, conditions = _end(job, progress, words, "Succeeded", words.complete, end, now)
+    note = Note("Normal", "Completed", "all required workers have succeeded")
+    return StatusChange({**fields, **why(None), "completionTime": now}, conditions, [note])
+
+
+def _failed(job: Job[Any], progress: Progress, end: Problem, words: Words, now: str) -> StatusChange:
+    fields, conditions = _end(job, progress, words, "Failed", FAILED, end, now)
+    return StatusChange({**fields, **why(end)}, conditions, [Note("Warning", end.reason, end.message)])
+
+
+def _end(
+    job: Job[Any], progress: Progress, words: Words, phase: str, type: str, end: Problem, now: str
+) -> tuple[dict[str, Any], list[Condition]]:
+    """The fields and conditions of a job that has just finished."""
+    conditions = clear(job.conditions, PENDING, now=now)
+    if find(conditions, words.running) is not None:
+        conditions = _set_running(conditions, words, False, now=now)
+    conditions = set_condition(
+        conditions, type, True, now=now, reason=end.reason, message=end.message, observed_generation=job.generation
+    )
+    fields = {
+        **progress.counts,
+        "phase": phase,
+        "startTime": job.status.get("startTime") or now,
+        "observedGeneration": job.generation,
+    }
+    return fields, conditions
+
+
+def _after_the_end(job: Job[Any], observed: Observed, words: Words, now: str) -> StatusChange:
+    """A finished job keeps its status, even if its pods are deleted; only `active` is recomputed."""
+    active = sum(1 for pod in observed.of(POD).values() if is_active(pod))
+    fields = {"active": active, "observedGeneration": job.generation}
+    end = find(job.conditions, words.complete if is_true(job.conditions, words.complete) else FAILED) or {}
+    seen = end.get("observedGeneration")
+    if not isinstance(seen, int) or job.generation <= seen:
+        return StatusChange(fields, job.conditions)
+    message = "the spec was changed after the job had finished, which has no effect: create a new job to run it again"
+    is_news = not is_true(job.conditions, SPEC_CHANGED)
+    conditions = set_condition(job.conditions, SPEC_CHANGED, True, now=now, reason="JobFinished", message=message)
+    return StatusChange(fields, conditions, [Note("Warning", "JobFinished", message)] if is_news else [])

@@ -1,0 +1,84 @@
+"""The objects that a reconcile finds for a job.
+
+An object is a child of the job if its controller reference has the job's uid; names and labels do not count. A child
+that was made for a later generation of the job than the one in hand is left alone: another manager knows more.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence, Set
+from dataclasses import dataclass, field
+from typing import Any
+
+from informers import Object
+from pysedna.sedna.jobs.children import labels, problems
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.kinds import POD, Kind
+from pysedna.sedna.jobs.children.pod_state import still_there
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.workload import Workload
+
+
+@dataclass(frozen=True, slots=True)
+class Observed:
+    """The live objects that concern a job.
+
+    - `owned`: its children by kind and name
+    - `taken`: objects of other owners under names that the job needs
+    - `pods`: the pods that were made for the job, also those that have lost their owner
+    - `earlier`: pods that may still run for an earlier job of the same name
+    - `known`: the uids of all pods whose labels name the job
+    - `ended`: by uid, the Unix time at which this manager first saw that a pod had ended. The times in the status of a
+      pod are of no use for that, because they come from the clock of its node
+    """
+
+    owned: Mapping[Kind, Mapping[str, Object]] = field(default_factory=dict)
+    taken: Mapping[tuple[Kind, str], Object] = field(default_factory=dict)
+    pods: Sequence[Object] = ()
+    earlier: Sequence[Object] = ()
+    known: Set[str] = frozenset()
+    ended: Mapping[str, float] = field(default_factory=dict)
+
+    def of(self, kind: Kind) -> Mapping[str, Object]:
+        """The job's children of one kind, by name."""
+        return self.owned.get(kind, {})
+
+    def pods_of(self, workload: Workload, job: Job[Any]) -> list[Object]:
+        """The pods of a workload, up to date or not."""
+        if workload.kind == POD:
+            pod = self.of(POD).get(workload.name)
+            return [pod] if pod is not None else []
+        worker, kind = workload.worker, job.kind
+        index = None if worker.index is None else str(worker.index)
+        return [pod for pod in self.pods if labels.worker_of(pod.labels, kind) == (worker.type, index)]
+
+
+def is_newer(child: Object, job: Job[Any]) -> bool:
+    """Whether a child was made for a later generation than the job in hand.
+
+    If the server has no later generation, the annotation was changed by hand and is ignored.
+    """
+    return not job.newest and labels.generation_of(child) > job.generation
+
+
+def any_newer(observed: Observed, job: Job[Any]) -> bool:
+    """Whether a child shows that the job in hand is out of date."""
+    return any(is_newer(child, job) for children in observed.owned.values() for child in children.values())
+
+
+def old_workers(pods: Sequence[Object]) -> list[Problem]:
+    """The problem of pods that must stop before new workers start, if there are any."""
+    said = "; ".join(still_there(pod) for pod in pods)
+    return [Problem(problems.OLD_WORKERS, f"waiting for old workers to stop: {said}")] if said else []
+
+
+def name_taken(kind: Kind, child: Object, job: Job[Any]) -> Problem:
+    """The problem of a name that the job needs and that another object has."""
+    owner = child.controller
+    of_earlier = owner is not None and (owner.kind, owner.name) == (job.kind, job.name)
+    if child.deletion_timestamp is not None or of_earlier:
+        return Problem(problems.NAME_TAKEN, f"waiting for the old {kind[1]} {child.name} to be deleted")
+    whose = f"is owned by {owner.kind} {owner.name}" if owner is not None else "does not belong to this job"
+    return Problem(
+        problems.NAME_TAKEN, f"{kind[1]} {child.name} already exists and {whose}: delete it, or rename the job"
+    )

@@ -1,0 +1,130 @@
+"""The status of a service, computed from its Deployments and their pods. Pure.
+
+A worker is active when its Deployment has the template of the current spec and all its pods are available. It has
+failed when it cannot run without help: a crash loop, an image that cannot be pulled, a rollout that is stuck. Neither
+is final: the status recovers when the workers do.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from informers import Object
+from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.kinds import DEPLOYMENT, POD
+from pysedna.sedna.jobs.children.pod_state import PodState, may_run, not_started, pod_state, pod_trouble, still_there
+from pysedna.sedna.jobs.children.problems import Problem, combined
+from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile.conditions import (
+    FAILED,
+    RUNNING,
+    Condition,
+    Note,
+    clear,
+    pending,
+    set_condition,
+    warn,
+)
+from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.status import StatusChange, why
+
+
+@dataclass(frozen=True, slots=True)
+class _State:
+    """The state of one worker: `waits` says what it waits for, `trouble` why it cannot run."""
+
+    worker: str
+    active: bool = False
+    waits: Sequence[str] = ()
+    trouble: Problem | None = None
+
+
+def status(
+    job: Job[Any], workloads: Sequence[Workload], observed: Observed, *, problem: Problem | None, now: str
+) -> StatusChange:
+    """The status of a service. `problem`: why a worker cannot be created; `now`: the time as RFC 3339."""
+    states = [_state(job, workload, observed) for workload in workloads]
+    troubles = [
+        Problem(state.trouble.reason, f"{state.worker} worker: {state.trouble.message}")
+        for state in states
+        if state.trouble is not None
+    ]
+    fields: dict[str, Any] = {
+        "active": sum(1 for state in states if state.active),
+        "failed": len(troubles),
+        "observedGeneration": job.generation,
+    }
+    if not job.status.get("startTime") and (observed.of(DEPLOYMENT) or problem is None):
+        fields["startTime"] = now
+    waiting = _waiting(states)
+    conditions, notes = pending(job.conditions, problem, now=now)
+    conditions = _running(conditions, waiting, now)
+    conditions, more = _failed(conditions, combined(troubles), now)
+    fields |= why(combined([*([problem] if problem else []), *troubles]) or waiting)
+    return StatusChange(fields, conditions, [*notes, *more])
+
+
+def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
+    worker = workload.worker.type
+    if workload.kind == POD:  # adopted from Sedna's manager
+        return _state_of_pod(job, workload, observed.of(POD)[workload.name])
+    found = observed.of(DEPLOYMENT).get(workload.name)
+    if found is None:
+        return _State(worker)
+    pods = observed.pods_of(workload, job)
+    if found.deletion_timestamp is not None:
+        return _State(worker, waits=_waits(found, pods))
+    digest = deployments.template_hash(found, job.kind)
+    # The pods of an adopted Deployment have no hash.
+    troubles = [
+        trouble
+        for pod in pods
+        if labels.spec_hash_of(pod, job.kind) in (digest, "") and (trouble := pod_trouble(pod)) is not None
+    ]
+    stuck = deployments.trouble(found)
+    if stuck is not None:
+        troubles.append(stuck)
+    active = digest == workload.spec_hash and deployments.available(found)
+    return _State(worker, active, _waits(found, pods), combined(troubles))
+
+
+def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
+    trouble, wait = pod_trouble(pod), not_started(pod)
+    runs = pod_state(pod) is PodState.RUNNING and labels.spec_hash_of(pod, job.kind) == workload.spec_hash
+    return _State(workload.worker.type, runs and trouble is None, [wait] if wait else [], trouble)
+
+
+def _waits(found: Object, pods: Sequence[Object]) -> list[str]:
+    """What a worker that is not available waits for, as far as it is known."""
+    if deployments.replicas(found) == 0:
+        return [f"Deployment {found.name} is scaled to 0"]
+    waits = [said for pod in pods if (said := not_started(pod))]
+    if found.deletion_timestamp is not None or deployments.is_recreated(found):
+        waits += [still_there(pod) for pod in pods if pod_state(pod) is PodState.STOPPING and may_run(pod)]
+    return waits
+
+
+def _waiting(states: Sequence[_State]) -> Problem | None:
+    """Which workers are not available, and what they wait for; None if all are."""
+    missing = [state for state in states if not state.active]
+    if not missing:
+        return None
+    message = f"workers not available: {', '.join(state.worker for state in missing)}"
+    return Problem("WorkersUnavailable", "; ".join([message, *(wait for state in missing for wait in state.waits)]))
+
+
+def _running(conditions: Sequence[Condition], waiting: Problem | None, now: str) -> list[Condition]:
+    reason, message = "WorkersAvailable", "all workers are available"
+    if waiting is not None:
+        reason, message = waiting.reason, waiting.message
+    return set_condition(conditions, RUNNING, waiting is None, now=now, reason=reason, message=message)
+
+
+def _failed(conditions: Sequence[Condition], trouble: Problem | None, now: str) -> tuple[list[Condition], list[Note]]:
+    if trouble is None:
+        return clear(conditions, FAILED, now=now), []
+    changed, notes = warn(conditions, FAILED, reason=trouble.reason, message=trouble.message, now=now)
+    return changed, [Note("Warning", "workerFailed", note.message) for note in notes]

@@ -1,0 +1,135 @@
+"""Adopts the workers that Sedna's Global Manager has created, without restarting them. Pure.
+
+They already belong to the job, but they have no spec hash, and pods have random names and no index. Each is matched
+with a worker of the spec once, and the result is recorded in its metadata. From then on the usual rules apply. An
+adopted pod stands in for its worker until it is gone; its replacement has the usual name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from informers import Object
+from informers.objects.timestamps import unix_time
+from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.drift import drift
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.kinds import DEPLOYMENT, POD
+from pysedna.sedna.jobs.children.pod_state import is_active
+from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.reconcile.actions import Action, Patch, Replace
+from pysedna.sedna.jobs.reconcile.observed import Observed
+
+_OUTDATED = "outdated"  # the spec hash of a pod that runs an earlier spec
+_WHY = "adopted from Sedna's Global Manager"
+
+
+@dataclass(frozen=True, slots=True)
+class Takeover:
+    """The writes that adopt children, and the job's workloads and children as if those writes were done.
+
+    A failed write therefore costs no worker.
+    """
+
+    actions: Sequence[Action]
+    workloads: Sequence[Workload]
+    observed: Observed
+
+
+def take_over(job: Job[Any], workloads: Sequence[Workload], found: Found, observed: Observed) -> Takeover:
+    """Adopt the children that Sedna's manager has left. For other jobs, nothing changes."""
+    actions: list[Action] = []
+    pods = {pod.name: pod for pod in observed.pods if pod.controller is not None and pod.controller.uid == job.uid}
+    pods |= observed.of(POD)
+    live = dict(observed.of(DEPLOYMENT))
+    for workload in workloads:
+        deployment = live.get(workload.name)
+        if deployment is None or deployment.deletion_timestamp is not None or not _is_inherited(deployment, job):
+            continue
+        if _is_current(job, workload, deployment.to_dict()["spec"]["template"]["spec"], found):
+            manifest = deployments.adopt(deployment, job, spec_hash=workload.spec_hash, recreate=workload.recreate)
+            actions.append(Replace(DEPLOYMENT, manifest, _WHY))
+            live[workload.name] = Object.from_dict(manifest)
+
+    pairs = _match(job, [workload for workload in workloads if workload.name not in live], pods, found)
+    # Workers that share a hash are replaced together.
+    outdated = {
+        workload.spec_hash for workload, pod in pairs if not _is_current(job, workload, pod.to_dict()["spec"], found)
+    }
+    for workload, pod in pairs:
+        digest = _OUTDATED if workload.spec_hash in outdated else workload.spec_hash
+        added = {labels.index_label(job.kind): _slot(workload)[1], labels.hash_label(job.kind): digest}
+        metadata = {
+            "resourceVersion": pod.resource_version,
+            "labels": {**pod.labels, **added},
+            "annotations": {**pod.annotations, labels.GENERATION: str(job.generation), labels.ADOPTED: digest},
+        }
+        actions.append(Patch(POD, pod.key, {"metadata": metadata}, _WHY))
+        body = pod.to_dict()
+        pods[pod.name] = Object.from_dict({**body, "metadata": {**body["metadata"], **metadata}})
+
+    adopted = {
+        labels.worker_of(pod.labels, job.kind): pod for pod in pods.values() if labels.ADOPTED in pod.annotations
+    }
+    return Takeover(
+        actions,
+        [_stand_in(workload, adopted.get(_slot(workload))) for workload in workloads],
+        replace(
+            observed,
+            owned={**observed.owned, POD: pods, DEPLOYMENT: live},
+            pods=[pods.get(pod.name, pod) for pod in observed.pods],
+        ),
+    )
+
+
+def _match(
+    job: Job[Any], workloads: Sequence[Workload], pods: Mapping[str, Object], found: Found
+) -> list[tuple[Workload, Object]]:
+    """Pair each worker that has no pod with the most similar inherited one; among equals, the newest that is active.
+
+    Sedna's manager leaves duplicates and the pods of past rounds. They get no worker, so they are deleted.
+    """
+    inherited = [pod for pod in pods.values() if _is_inherited(pod, job) and pod["metadata"].get("generateName")]
+    specs = {pod.name: pod.to_dict()["spec"] for pod in inherited}
+    filled = {labels.worker_of(pod.labels, job.kind) for pod in pods.values()}
+
+    def rank(pair: tuple[Workload, Object]) -> tuple[int, bool, float, str]:
+        workload, pod = pair
+        created = unix_time(pod["metadata"].get("creationTimestamp"), 0.0)
+        return drift(workload.worker, specs[pod.name], found), not is_active(pod), -created, pod.name
+
+    candidates = [
+        (workload, pod)
+        for pod in inherited
+        for workload in workloads
+        if labels.is_selected(pod, job, workload.worker.type)
+    ]
+    pairs: dict[str, tuple[Workload, Object]] = {}
+    for workload, pod in sorted(candidates, key=rank):
+        if pod.name not in pairs and _slot(workload) not in filled:
+            filled.add(_slot(workload))
+            pairs[pod.name] = workload, pod
+    return list(pairs.values())
+
+
+def _stand_in(workload: Workload, pod: Object | None) -> Workload:
+    """Return the workload as its adopted pod runs it. In a service, a Deployment succeeds a pod that ends."""
+    if pod is None or (workload.kind == DEPLOYMENT and not is_active(pod)):
+        return workload
+    return replace(workload, kind=POD, name=pod.name)
+
+
+def _is_inherited(child: Object, job: Job[Any]) -> bool:
+    return labels.GENERATION not in child.annotations and not labels.spec_hash_of(child, job.kind)
+
+
+def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], found: Found) -> bool:
+    """Whether a child runs the current spec. If the job was never edited, it does, whatever webhooks have changed."""
+    return workload.worker.adoptable and (job.generation == 1 or not drift(workload.worker, pod_spec, found))
+
+
+def _slot(workload: Workload) -> tuple[str, str]:
+    return workload.worker.type, str(workload.worker.index or 0)

@@ -1,0 +1,153 @@
+"""Finds out why a job does not run. Pure.
+
+The answer is in the job's conditions and in the state of its pods, in the words of the controller, the API server, the
+scheduler or the kubelet. `refusals` recognizes causes in these words that several jobs can have in common.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from informers.objects.timestamps import unix_time
+from pysedna.sedna.status.refusals import shared_causes
+from pysedna.sedna.status.snapshot import ENDED, Condition, Finding, Job, Node, Worker
+
+FAILED_FOR = 24 * 3600.0  # a job that failed longer ago is history, not news
+UNSEEN = 60.0  # seconds until the controller of a job should have written a status
+SLOW = 600.0  # seconds that workers may take to start
+PATIENCE = 60.0  # seconds for which warnings about a new pod are normal
+
+_LOOK = "Look at the job's events to find out more."
+_ADVICE = {
+    "NameTaken": "Delete or rename the object that has the name, or rename the job.",
+    "OldWorkersRunning": "Wait, or delete the old pods if their node does not come back.",
+    "WorkerRejected": "Change what the API server objects to. The manager tries again within a minute.",
+    "ServerError": "Check the API server. The manager tries again within a minute.",
+    "AutoscalingUnavailable": "Remove hpa from the spec, or install the autoscaling API.",
+    "ModelInvalid": "Correct the Model.",
+    "DatasetInvalid": "Correct the Dataset.",
+    "SecretInvalid": "Correct the Secret.",
+    "InvalidURL": "Correct the URL in the Model, Dataset or job.",
+    "HostPathForbidden": "Use another path of the node, or add this one to the manager's --allowed-host-path.",
+    "ServiceAccountForbidden": "Set another serviceAccountName in the job's template.",
+    "CredentialClash": "Use one Secret for all inputs of a worker.",
+}
+_SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash")
+_TROUBLE = {
+    "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
+    "ContainerExited": ("has exited", "Read the log of the container to see why it ended."),
+    "InvalidImageName": ("has an invalid image name", "Correct the name of the image in the job's template."),
+    "ErrImageNeverPull": ("has no image", "Load the image onto the node, or change imagePullPolicy."),
+    "CreateContainerConfigError": ("has an incomplete configuration", "Create what the container refers to."),
+}
+
+
+def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
+    """What is wrong with a job. Causes that several jobs share have the same id. `nodes`: by name, if known."""
+    if job.state in ENDED:
+        return list(_ended(job, now))
+    found = [finding for one in job.conditions if one.type == "Pending" for finding in _condition(job, one)]
+    found += [finding for worker in job.workers for finding in _worker(job, worker, nodes, now)]
+    if not found:  # the condition Failed of a service mostly repeats what its pods say
+        found = [finding for one in job.conditions if one.type == "Failed" for finding in _condition(job, one)]
+    return found or list(_slow(job, now))
+
+
+def _ended(job: Job, now: float) -> Iterator[Finding]:
+    failed = next((one for one in reversed(job.conditions) if one.type == "Failed" and one.status == "True"), None)
+    if job.state == "failed" and failed is not None and now - unix_time(failed.since, now) < FAILED_FOR:
+        advice = "The job has ended. To run it again, correct the cause and create a new job."
+        yield _own(job, f"{job.name} has failed", failed.message, advice, since=failed.since, ended=True)
+
+
+def _condition(job: Job, condition: Condition) -> Iterator[Finding]:
+    if condition.status != "True":
+        return
+    shared = shared_causes(condition.message, job, condition.since)
+    if shared:
+        yield from shared
+        return
+    title = f"{job.name} cannot start" if job.state == "starting" else f"{job.name} runs, but not as its spec says"
+    advice = "Correct the job's spec." if condition.reason in _SPEC else _ADVICE.get(condition.reason, _LOOK)
+    yield _own(job, title, condition.message, advice, since=condition.since)
+
+
+def _worker(job: Job, worker: Worker, nodes: Mapping[str, Node], now: float) -> Iterator[Finding]:
+    if worker.state in ENDED:
+        return
+    node = nodes.get(worker.node)
+    if node is not None and not node.ready:
+        yield lost_node(node, job)
+    elif worker.state == "starting" and worker.node and nodes and node is None:
+        yield _missing_node(worker, job)
+    elif worker.state == "trouble":
+        yield from _trouble(job, worker)
+    elif worker.reason and now - unix_time(worker.since, now) > PATIENCE:
+        title = f"{_name(worker)} of {job.name} does not start"
+        yield from shared_causes(worker.message, job, worker.since) or [_of_worker(job, worker, title, _LOOK)]
+
+
+def _trouble(job: Job, worker: Worker) -> Iterator[Finding]:
+    if worker.reason in ("ImagePullBackOff", "ErrImagePull") and worker.image:
+        title = f"Image {worker.image} cannot be pulled"
+        advice = "Check the name of the image, the registry, and that the node may pull from it."
+        command = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
+        yield Finding(title, title, worker.message, advice, command, worker.since, worker.node, (job.id,))
+        return
+    if shared := shared_causes(worker.message, job, worker.since):
+        yield from shared
+        return
+    verb, advice = _TROUBLE.get(worker.reason, ("does not run", _LOOK))
+    if "OOMKilled" in worker.message:
+        advice = "The container ran out of memory. Raise its memory limit, or make the batches smaller."
+    yield _of_worker(job, worker, f"{_name(worker)} of {job.name} {verb}", advice)
+
+
+def _slow(job: Job, now: float) -> Iterator[Finding]:
+    age = now - unix_time(job.since, now)
+    if job.state != "starting":
+        return
+    if not job.conditions and not job.workers and age > UNSEEN:
+        title = f"No manager handles {job.kind}s"
+        advice = "Check that a manager is running, and that its options --controllers and --namespace include the job."
+        command = ("kubectl", "get", "pods", "-A", "-l", "app=pysedna-manager")
+        yield Finding(title, title, "", advice, command, job.since, jobs=(job.id,))
+    elif age > SLOW:
+        said = next((one.message for one in reversed(job.conditions) if one.message), "")
+        yield _own(job, f"{job.name} has not started yet", said, _LOOK, since=job.since)
+
+
+def lost_node(node: Node, job: Job | None = None) -> Finding:
+    """The finding for a node that is not ready, and for a job with a worker on it."""
+    title = f"Node {node.name} is not ready"
+    advice = "Check its power, its network and its kubelet"
+    advice += " (EdgeCore). Workers there may still be running, so jobs wait until it is back or has been deleted."
+    command = ("kubectl", "describe", "node", node.name)
+    return Finding(title, title, node.message, advice, command, node.since, node.name, (job.id,) if job else ())
+
+
+def _missing_node(worker: Worker, job: Job) -> Finding:
+    title = f"Node {worker.node} does not exist"
+    advice = "Correct nodeName in the job's template, or add the node."
+    return Finding(title, title, "", advice, ("kubectl", "get", "nodes"), worker.since, worker.node, (job.id,))
+
+
+def _of_worker(job: Job, worker: Worker, title: str, advice: str) -> Finding:
+    """A finding that concerns only this worker."""
+    message = worker.message
+    if worker.restarts:
+        message += f" ({worker.restarts} restart{'s' if worker.restarts > 1 else ''})"
+    command: Sequence[str] = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
+    if worker.reason == "CrashLoopBackOff" and worker.container:
+        command = ("kubectl", "logs", worker.pod, "-n", job.namespace, "-c", worker.container, "--previous")
+    return Finding(f"{job.id}/{worker.pod}", title, message, advice, command, worker.since, worker.node, (job.id,))
+
+
+def _own(job: Job, title: str, message: str, advice: str, *, since: str, ended: bool = False) -> Finding:
+    """A finding that concerns only this job."""
+    command = ("kubectl", "describe", job.kind.lower(), job.name, "-n", job.namespace)
+    return Finding(job.id, title, message, advice, command, since, jobs=(job.id,), ended=ended)
+
+
+def _name(worker: Worker) -> str:
+    return worker.role[:1].upper() + worker.role[1:]

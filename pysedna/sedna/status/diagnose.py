@@ -1,0 +1,146 @@
+"""`diagnose`: finds out what is wrong in a snapshot. Pure.
+
+There is one finding per cause, however many jobs it affects. `causes` explains a single job; here the explanations are
+put together, with what is wrong with the API server, the managers and the nodes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from msgspec.structs import replace
+
+from informers.objects.timestamps import rfc3339, unix_time
+from pysedna.sedna.jobs.dataset import NO_SAMPLES
+from pysedna.sedna.status.causes import causes, lost_node
+from pysedna.sedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
+
+LEADERLESS = 30.0  # seconds; a change of leaders takes less
+GRACE = 60.0  # seconds that a node may be away before that is a problem, unless it has workers
+BEHIND = 30.0  # seconds that a job may wait for its reconcile
+
+
+def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
+    """What is wrong at the Unix time `now`: first what stops everything, last the jobs that have failed for good."""
+    if not snapshot.api.ok:
+        now = min(now, unix_time(snapshot.api.since, now))  # nothing is known about the time since then
+    nodes = {node.name: node for node in snapshot.nodes}
+    found: dict[str, Finding] = {}
+    for job in snapshot.jobs:
+        for finding in causes(job, nodes, now):
+            _add(found, finding)
+    for finding in (*_managers(snapshot, now), *_nodes(snapshot, now), *_datasets(snapshot)):
+        _add(found, finding)
+
+    def order(finding: Finding) -> tuple[bool, bool, int, float]:
+        return not finding.blocks, finding.ended, -len(finding.jobs), -unix_time(finding.since, 0.0)
+
+    return sorted(found.values(), key=order)
+
+
+def _add(found: dict[str, Finding], new: Finding) -> None:
+    """Add a finding, or its jobs to the one with the same cause, which began when the first of them was affected."""
+    old = found.get(new.id)
+    if old is None:
+        found[new.id] = new
+        return
+    jobs = tuple(dict.fromkeys((*old.jobs, *new.jobs)))
+    found[new.id] = replace(
+        old, jobs=jobs, since=min(old.since, new.since), node=old.node if old.node == new.node else ""
+    )
+
+
+def _managers(snapshot: Snapshot, now: float) -> Iterator[Finding]:
+    """What keeps the managers from their work."""
+    api, leader = snapshot.api, snapshot.leader
+    if not api.ok:
+        title = "The API server does not respond"
+        advice = "Workers that are running are not affected, but none is started or replaced until it responds."
+        yield Finding(title, title, api.message, advice, ("kubectl", "get", "--raw=/readyz"), api.since, blocks=True)
+        return
+    yield from _unreadable(api)
+    if leader.expired or (not leader.name and now - unix_time(leader.since, now) > LEADERLESS):
+        title = "No manager leads"
+        advice = "No worker is started or replaced. Check that a manager is running."
+        command = ("kubectl", "get", "pods", "-A", "-l", "app=pysedna-manager")
+        yield Finding(title, title, "No manager holds the lease.", advice, command, leader.since, blocks=True)
+    for controller in snapshot.controllers:
+        if controller.oldest > BEHIND:
+            yield _behind(controller, now)
+
+
+def _unreadable(api: Server) -> Iterator[Finding]:
+    """The kinds that the API server does not serve, and those that the manager has no permission to read."""
+    missing, forbidden = ([one for one in api.unreadable if one.missing is gone] for gone in (True, False))
+    until = "" if api.synced else "The manager does nothing until this is corrected. "
+    if missing:
+        title = "Some kinds that the manager needs are not installed"
+        advice = f"{until}Install them: pysedna crds | kubectl apply -f -"
+        names = ", ".join(one.name for one in missing)
+        command: Sequence[str] = ("kubectl", "api-resources", "--api-group=sedna.io")
+        yield Finding(title, title, names, advice, command, min(one.since for one in missing), blocks=not api.synced)
+    if forbidden:
+        title = f"The manager cannot read {', '.join(one.name for one in forbidden)}"
+        advice = f"{until}Grant the permission: kubectl apply -f deploy/rbac.yaml"
+        command = ("kubectl", "describe", "clusterrole", "pysedna-manager")
+        message, since = forbidden[0].message, min(one.since for one in forbidden)
+        yield Finding(title, title, message, advice, command, since, blocks=not api.synced)
+
+
+def _behind(controller: ControllerLoad, now: float) -> Finding:
+    title = f"Changes to {controller.kind}s are delayed"
+    message = f"{controller.queue} of them wait for the manager."
+    advice = "Check that the manager has enough processor time, and that the API server answers quickly."
+    command = ("kubectl", "top", "pods", "-A", "-l", "app=pysedna-manager")
+    return Finding(title, title, message, advice, command, rfc3339(now - controller.oldest))
+
+
+def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
+    """Datasets without samples. Their other problems are named by the jobs that cannot start."""
+    unfinished = {job.id for job in snapshot.jobs if job.state not in ENDED}
+    for dataset in snapshot.datasets:
+        if dataset.ready.reason == NO_SAMPLES:
+            title = f"Dataset {dataset.name} in {dataset.namespace} has no samples"
+            advice = "Put the samples there, or correct url and nodeName of the Dataset."
+            command = ("kubectl", "describe", "dataset", dataset.name, "-n", dataset.namespace)
+            jobs = tuple(job for job in dataset.jobs if job in unfinished)
+            yield Finding(title, title, dataset.ready.message, advice, command, dataset.ready.since, jobs=jobs)
+
+
+def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:
+    """Nodes that are away, also those without workers."""
+    jobs = [job for job in snapshot.jobs if job.state not in ENDED]
+    listed = [job.disconnected for job in jobs] + [dataset.disconnected for dataset in snapshot.datasets]
+    cut = {name: Link(False, since) for nodes in listed for name, since in nodes.items()}
+    for node in snapshot.nodes:
+        if not node.ready:
+            if cut.pop(node.name, None) or now - unix_time(node.since, now) > GRACE:
+                yield lost_node(node)
+                yield from (lost_node(node, job) for job in jobs if node.name in job.disconnected)
+        elif node.link is not None and not node.link.connected and now - unix_time(node.link.since, now) > GRACE:
+            cut[node.name] = node.link
+    if cut:
+        yield _unconnected(snapshot, dict(sorted(cut.items())))
+
+
+def _unconnected(snapshot: Snapshot, links: Mapping[str, Link]) -> Finding:
+    """One finding for all local controllers: if several do not connect, it is mostly for the same reason."""
+    names, waiting = ", ".join(links), sum(link.waiting for link in links.values())
+    title = f"The local controller of {names} is not connected"
+    if len(links) > 1:
+        title = f"The local controllers of {len(links)} nodes are not connected"
+    message = f"{names}: {waiting} object{'' if waiting == 1 else 's'} could not be sent."
+    if not waiting:
+        message = f"The manager has no connection to {names}."
+    advice = (
+        "Check that the local controllers run, and that they reach the address in GM_ADDRESS. Until they connect, they "
+        "neither learn of changes nor report progress."
+    )
+    command = ("kubectl", "get", "pods", "-A", "-o", "wide", f"--field-selector=spec.nodeName={next(iter(links))}")
+    jobs = tuple(
+        job.id
+        for job in snapshot.jobs
+        if job.state not in ENDED and links.keys() & {*job.disconnected, *(worker.node for worker in job.workers)}
+    )
+    since = min(link.since for link in links.values())
+    return Finding("local controllers", title, message, advice, command, since, names if len(links) == 1 else "", jobs)

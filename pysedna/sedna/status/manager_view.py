@@ -1,0 +1,171 @@
+"""`ManagerView`: a snapshot of the cluster from the caches of a running manager."""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Container, Mapping, Sequence
+from importlib.metadata import version
+from urllib.parse import urlsplit
+
+from msgspec.structs import replace
+
+from informers import InformerStatus
+from informers.objects.timestamps import rfc3339
+from pysedna.controller import Manager
+from pysedna.controller.event_correlator import Occurrence
+from pysedna.sedna.edge import NodeStatus
+from pysedna.sedna.jobs import cached_jobs
+from pysedna.sedna.jobs.children.kinds import DATASET
+from pysedna.sedna.status.cluster_view import read_warnings
+from pysedna.sedna.status.job_rows import JobRows, Pairs
+from pysedna.sedna.status.node_cache import NodeCache
+from pysedna.sedna.status.observe import Warnings, clean, is_stuck, node_of, troubled_datasets
+from pysedna.sedna.status.samples import INTERVAL, Samples
+from pysedna.sedna.status.snapshot import Dataset, Event, Job, Leader, Link, Server, Snapshot, ThisManager, Unreadable
+from pysedna.sedna.status.web import StatusPage
+
+_log = logging.getLogger(__name__)
+IDLE = 60.0
+BRIEF = 3.0  # seconds; shorter failures are normal when the API server ends its watches
+ASK_AGAIN = 30.0  # seconds between two requests for the warnings about pods
+_DOWN = ("refused", "connection", "tls", "unavailable")  # kinds of failures if the API server does not work
+_ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # and those that somebody has to correct
+
+Links = Callable[[], Mapping[str, NodeStatus]]
+
+
+class ManagerView:
+    """Describes what a manager knows. Thread-safe.
+
+    `namespaces`: those that it caches (none: all). `links`: returns the edge nodes, if it serves them while it leads.
+
+    As a runnable it takes samples, without requests. All else is done only for `snapshot`: the nodes are watched until
+    it has not been called for `IDLE` seconds, and warnings about pods are requested if some do not start.
+    """
+
+    name = "status"
+
+    def __init__(self, manager: Manager, *, namespaces: Sequence[str], links: Links | None) -> None:
+        self._manager, self._namespaces, self._read_links = manager, namespaces, links
+        self._nodes, self._rows = NodeCache(manager.client), JobRows()
+        self._lock = threading.Lock()
+        self._samples = Samples()
+        self._warnings: Warnings = {}
+        self._asked = 0.0
+        self._is_running = False
+        self._called = 0.0
+
+    def run(self, stop: threading.Event) -> None:
+        """Take samples until `stop` is set."""
+        self._is_running = True
+        while not stop.wait(INTERVAL):
+            try:
+                self._sample()
+            except Exception:  # noqa: BLE001 - the page is no reason to stop the manager
+                _log.exception("cannot take a sample for the status page")
+        with self._lock:
+            self._is_running = False
+            self._nodes.stop()
+
+    def snapshot(self) -> Snapshot:
+        """What is known now."""
+        with self._lock:
+            self._called = time.monotonic()
+            nodes = self._nodes.list() if self._is_running else []
+            now = time.time()
+            api, leader, links = self._managers(now)
+            pairs = cached_jobs(self._manager)
+            jobs = self._jobs(pairs, now, may_ask=api.ok)
+            return Snapshot(
+                cluster=urlsplit(self._manager.client.server).hostname or "",
+                api=api,
+                leader=leader,
+                jobs=jobs,
+                nodes=tuple(
+                    sorted((node_of(node, links.get(node.name)) for node in nodes), key=lambda node: node.name)
+                ),
+                events=events_of(self._manager.recent_events(), {job.id for job in jobs}),
+                controllers=tuple(
+                    self._samples.load(controller.kind[1], controller.status())
+                    for controller in self._manager.controllers()
+                ),
+                manager=ThisManager(self._manager.identity, version("pysedna")),
+                datasets=self._datasets(pairs) if api.synced else (),
+            )
+
+    def _sample(self) -> None:
+        with self._lock:
+            for controller in self._manager.controllers():
+                self._samples.add(controller.status())
+            self._managers(time.time())
+            if time.monotonic() - self._called > IDLE:
+                self._nodes.stop()
+                self._rows = JobRows()
+
+    def _managers(self, now: float) -> tuple[Server, Leader, dict[str, Link]]:
+        """The API server, the leader and the edge nodes, and since when they are as they are."""
+        api = server_of([informer.status() for informer in self._manager.informers.informers()], self._samples, now)
+        name, since = self._manager.leader()
+        noticed = self._samples.since("leader", name, now)
+        leader = Leader(name, rfc3339(since) if name and since is not None else noticed)
+        links = self._read_links() if self._read_links is not None and self._manager.is_leader() else {}
+        return api, leader, self._samples.links(links, now)
+
+    def _datasets(self, pairs: Pairs) -> tuple[Dataset, ...]:
+        if all(controller.kind != DATASET for controller in self._manager.controllers()):
+            return ()
+        return troubled_datasets(self._manager.informers.informer(*DATASET).lister.list(), (job for job, _ in pairs))
+
+    def _jobs(self, pairs: Pairs, now: float, *, may_ask: bool) -> tuple[Job, ...]:
+        jobs = self._rows.update(pairs, self._warnings, now)
+        if may_ask and now - self._asked > ASK_AGAIN and (self._warnings or is_stuck(jobs, now)):
+            self._warnings, self._asked = read_warnings(self._manager.client, self._namespaces), now
+            jobs = self._rows.update(pairs, self._warnings, now)
+        return jobs
+
+
+def add_status_page(manager: Manager, *, namespaces: Sequence[str] = (), links: Links | None = None) -> None:
+    """Let a manager serve the status page at /. Add its controllers first. See `ManagerView` for the arguments."""
+    view = ManagerView(manager, namespaces=namespaces, links=links)
+    web = StatusPage(view.snapshot)
+    manager.add_page("/", web.page)
+    manager.add_page("/api/state", web.state)
+    manager.add(view, needs_leadership=False)
+
+
+def server_of(caches: Sequence[InformerStatus], samples: Samples, now: float) -> Server:
+    """The API server, as the manager's caches see it."""
+    unreadable, down = [], []
+    for cache in caches:
+        for source in cache.sources:
+            age = source.failing_age or 0.0
+            since = samples.since(f"cache/{source.source}", source.failure, now - age)
+            if source.failure in _ANSWERS:
+                message, missing = clean(source.last_error), source.failure == "not found"
+                unreadable.append(Unreadable(cache.name, since, message, missing))
+            elif source.failure in _DOWN and age > BRIEF:
+                down.append((age, source.last_error))
+    age, message = max(down, default=(0.0, ""))
+    since = samples.since("api", not down, now - age)
+    return Server(not down, since, clean(message), all(cache.synced for cache in caches), tuple(unreadable))
+
+
+def events_of(occurrences: Sequence[tuple[float, Occurrence]], jobs: Container[str]) -> tuple[Event, ...]:
+    """What controllers reported, newest first. The same message about the same object is listed once, with a count.
+
+    `jobs`: the ids of the jobs that exist. What concerns other objects has their names in the message.
+    """
+    found: dict[Occurrence, Event] = {}
+    for at, what in reversed(occurrences):
+        old = found.get(what)
+        if old is not None:
+            found[what] = replace(old, count=old.count + 1)
+            continue
+        about = dict(what.involved)
+        job = f"{about['kind']}/{about.get('namespace', '')}/{about['name']}"
+        is_known = job in jobs
+        message = what.message if is_known else f"{about['kind']} {about['name']}: {what.message}"
+        found[what] = Event(rfc3339(at), what.type, what.reason, job if is_known else "", clean(message))
+    return tuple(found.values())

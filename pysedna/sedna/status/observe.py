@@ -1,0 +1,267 @@
+"""Turns API objects into the parts of a `Snapshot`. Pure.
+
+Whoever reaches the status page can read it. So it contains no specs, and of messages neither credentials in URLs nor
+more than `LIMIT` characters.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from informers import Object
+from informers.objects.timestamps import rfc3339, unix_time
+from informers.redaction import redact
+from pysedna.sedna.edge import stages
+from pysedna.sedna.edge.disconnections import disconnected_nodes
+from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.pod_state import CRASH_LOOP, PodState, failure, pod_state, pod_trouble, restarts
+from pysedna.sedna.jobs.dataset import NO_SAMPLES
+from pysedna.sedna.status.snapshot import Condition, Dataset, Job, Link, Node, State, Worker, WorkerState
+
+LIMIT = 1000
+EDGE = "node-role.kubernetes.io/edge"
+CRASHING = 600.0  # seconds that a container has to run until its kubelet forgets earlier crashes
+ENDS: Mapping[str, State] = {"Succeeded": "succeeded", "Failed": "failed"}
+ROLES = {
+    "aggregation": "aggregator",
+    "train": "trainer",
+    "reid": "re-identification worker",
+    "reidworker": "re-identification worker",
+    "trackingworker": "tracking worker",
+    "userworker": "user worker",
+    "videoanalytics": "analysis worker",
+    "fe": "feature extraction worker",
+}
+STUCK = 30.0
+_STATES: Mapping[PodState, WorkerState] = {
+    PodState.WAITING: "starting",
+    PodState.STOPPING: "starting",  # it will be replaced
+    PodState.RUNNING: "running",
+    PodState.SUCCEEDED: "succeeded",
+    PodState.FAILED: "failed",
+}
+
+Warnings = Mapping[str, tuple[str, str]]
+"""Reason and message of the latest warning about each pod, by its uid."""
+
+
+def clean(message: object) -> str:
+    """A message without the credentials that URLs in it may contain, and not too long."""
+    text = redact(str(message or ""))
+    return text if len(text) <= LIMIT else text[: LIMIT - 3] + "..."
+
+
+def is_stuck(jobs: Iterable[Job], now: float) -> bool:
+    """Whether a pod has not started for a while, and it is unknown why. The events of the pod may tell."""
+    return any(
+        worker.state == "starting" and not worker.reason and now - unix_time(worker.since, now) > STUCK
+        for job in jobs
+        for worker in job.workers
+    )
+
+
+def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) -> Job:
+    """A job or service with its workers. `pods`: those whose labels have its name; `now`: the Unix time."""
+    status = obj.get("status") or {}
+    told = status.get("conditions") or ()
+    created = str(obj.creation_timestamp or "")
+    mine = [pod for pod in pods if pod.labels.get(labels.uid_label(obj.kind)) == obj.uid]
+    workers = _workers(obj.kind, _current(obj.kind, mine), warnings, now)
+    away = disconnected_nodes(obj)
+    if told and told[-1].get("stage"):
+        state, current = _round(told[-1], workers)
+        return Job(obj.kind, obj.namespace, obj.name, created, state, current.since, (current,), workers, away)
+    conditions = tuple(_condition(one) for one in told)
+    state, since = _state(status, conditions, created)
+    return Job(obj.kind, obj.namespace, obj.name, created, state, since, conditions, workers, away)
+
+
+def troubled_datasets(datasets: Iterable[Object], jobs: Iterable[Object]) -> tuple[Dataset, ...]:
+    """The Datasets that have no samples, or whose local controller is away."""
+    rows = [
+        Dataset(obj.namespace, obj.name, _condition(_find(obj, "Ready") or {}), (), disconnected_nodes(obj))
+        for obj in datasets
+    ]
+    rows = [row for row in rows if row.disconnected or row.ready.reason == NO_SAMPLES]
+    users: dict[tuple[str, str], set[str]] = {}
+    for job in jobs if rows else ():
+        spec = job.get("spec") or {}
+        for part in (spec, *(spec.get("trainingWorkers") or ())):
+            name = (part.get("dataset") or {}).get("name", "")
+            users.setdefault((job.namespace, name), set()).add(f"{job.kind}/{job.key}")
+    return tuple(replace(row, jobs=tuple(sorted(users.get((row.namespace, row.name), ())))) for row in rows)
+
+
+def node_of(obj: Object, link: Link | None = None) -> Node:
+    """A node. `link`: its connection to the manager."""
+    ready = _find(obj, "Ready") or {}
+    since = str(ready.get("lastTransitionTime") or obj.creation_timestamp or "")
+    is_ready = ready.get("status") == "True"
+    message = "" if is_ready else clean(ready.get("message"))
+    return Node(obj.name, EDGE in obj.labels or link is not None, is_ready, since, message, link)
+
+
+def small_node(obj: Object) -> Object:
+    """A node with only what `node_of` reads. Images and addresses are most of its size."""
+    names = ("name", "uid", "resourceVersion", "creationTimestamp")
+    metadata: dict[str, Any] = {name: obj.metadata.get(name) for name in names}
+    metadata["labels"] = {EDGE: obj.labels[EDGE]} if EDGE in obj.labels else {}
+    ready = _find(obj, "Ready")
+    status = {"conditions": [ready] if ready is not None else []}
+    small = {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": status}
+    return Object.from_dict(small, source=obj.source)
+
+
+def warnings_of(events: Iterable[Object]) -> Warnings:
+    """The latest warning about each pod."""
+    found: dict[str, tuple[str, tuple[str, str]]] = {}
+    for event in events:
+        uid = str((event.get("involvedObject") or {}).get("uid") or "")
+        at = str(event.get("lastTimestamp") or event.get("eventTime") or "")
+        if at >= found.get(uid, ("",))[0]:
+            found[uid] = at, (str(event.get("reason") or ""), str(event.get("message") or ""))
+    return {uid: said for uid, (_, said) in found.items()}
+
+
+def _condition(one: Mapping[str, Any]) -> Condition:
+    since = one.get("lastTransitionTime") or one.get("lastHeartbeatTime") or ""
+    type_, status, reason = (str(one.get(name) or "") for name in ("type", "status", "reason"))
+    return Condition(type_, status, str(since), reason, clean(one.get("message")))
+
+
+def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: str) -> tuple[State, str]:
+    """The state of a job, and since when. A service has no phase: it never ends."""
+    ended = ENDS.get(str(status.get("phase")))
+    if ended is not None:
+        kinds = ("Failed",) if ended == "failed" else ("Complete", "Completed")
+        end = next((one for one in reversed(conditions) if one.type in kinds and one.status == "True"), None)
+        return ended, end.since if end else created
+    running = next((one for one in reversed(conditions) if one.type in ("Running", "Training")), None)
+    if running is None:
+        return "starting", created
+    return "running" if running.status == "True" else "starting", running.since or created
+
+
+def _round(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, Condition]:
+    """The state of a job that learns in rounds, and the condition that says so: the last one. The others are history.
+
+    Its reason says what the job waits for. That is a problem of the job, unless a worker has it.
+    """
+    condition = _condition(last)
+    known = {"", "WorkersStarting", *(worker.reason for worker in workers)}
+    if last["type"] != stages.FAILED and condition.reason not in known:
+        return "starting", replace(condition, type="Pending")
+    return "starting" if last["type"] in (stages.READY, stages.STARTING) else "running", condition
+
+
+def _current(kind: str, pods: Sequence[Object]) -> list[Object]:
+    """The pods without those that have been replaced: they are stopping or have failed, and a newer one exists."""
+    newest: dict[tuple[str | None, str | None], str] = {}
+    for pod in pods:
+        worker = labels.worker_of(pod.labels, kind)
+        newest[worker] = max(newest.get(worker, ""), str(pod.creation_timestamp))
+    return [
+        pod
+        for pod in pods
+        if pod_state(pod) not in (PodState.STOPPING, PodState.FAILED)
+        or str(pod.creation_timestamp) == newest[labels.worker_of(pod.labels, kind)]
+    ]
+
+
+def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) -> tuple[Worker, ...]:
+    def order(pod: Object) -> tuple[bool, str, int, str]:
+        type_, index = (part or "" for part in labels.worker_of(pod.labels, kind))
+        return type_ not in ("aggregation", "cloud"), type_, int(index) if index.isdecimal() else 0, pod.name
+
+    pods = sorted(pods, key=order)
+    types = Counter(labels.worker_of(pod.labels, kind)[0] for pod in pods)
+    found, numbers = [], Counter[str | None]()
+    for pod in pods:
+        type_, index = labels.worker_of(pod.labels, kind)
+        role = ROLES.get(type_ or "", f"{type_} worker" if type_ else "worker")
+        if index is not None and type_ != "aggregation":
+            role = f"{role} {index}"
+        elif types[type_] > 1:
+            numbers[type_] += 1
+            role = f"{role} {numbers[type_]}"
+        found.append(_worker(pod, role, warnings, now))
+    return tuple(found)
+
+
+def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
+    phase, trouble, bad = pod_state(pod), pod_trouble(pod), _bad_container(pod, now)
+    state, reason, message = _STATES[phase], "", ""
+    if trouble is not None or (bad and phase is PodState.RUNNING):
+        state = "trouble"
+        reason, message = (trouble.reason, trouble.message) if trouble is not None else (CRASH_LOOP, "")
+        if reason == CRASH_LOOP and (exit_ := _last_exit(bad)):
+            message = f"pod {pod.name}: container {bad.get('name')} keeps exiting with {exit_}"
+    elif phase is PodState.FAILED:
+        message = failure(pod)
+    elif phase is PodState.WAITING:
+        reason, message = warnings.get(pod.uid, ("", ""))
+    return Worker(
+        role=role,
+        pod=pod.name,
+        node=str((pod.get("spec") or {}).get("nodeName") or ""),
+        state=state,
+        since=_since(pod),
+        restarts=restarts(pod),
+        reason=reason,
+        message=clean(message),
+        container=str(bad.get("name") or ""),
+        image=str(bad.get("image") or ""),
+    )
+
+
+def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
+    """The status of the first container that cannot start, or that has crashed and just been started again.
+
+    Between two crashes a container runs for a moment, which does not make it healthy.
+    """
+    status = pod.get("status") or {}
+    for one in [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]:
+        state = one.get("state") or {}
+        if (state.get("waiting") or {}).get("reason") not in (None, "ContainerCreating", "PodInitializing"):
+            return dict(one)
+        if (state.get("terminated") or {}).get("exitCode"):
+            return dict(one)
+        started = unix_time((state.get("running") or {}).get("startedAt"), None)
+        is_new = started is not None and now - _cluster_time(pod, started) < CRASHING
+        if is_new and one.get("restartCount", 0) > 1 and _last_exit(one):
+            return dict(one)
+    return {}
+
+
+def _last_exit(container: Mapping[str, Any]) -> str:
+    """How a container failed the last time that it ran; empty if it has not."""
+    current, last = (container.get(name) or {} for name in ("state", "lastState"))
+    ended = current.get("terminated") or last.get("terminated") or {}
+    reason = ended.get("reason")
+    why = f" ({reason})" if reason and reason != "Error" else ""
+    return f"code {ended['exitCode']}{why}" if ended.get("exitCode") else ""
+
+
+def _since(pod: Object) -> str:
+    """Since when a pod has been ready or not, as the kubelet tells; otherwise when it was created."""
+    ready = _find(pod, "Ready") or {}
+    since = unix_time(ready.get("lastTransitionTime"), None)
+    return str(pod.creation_timestamp or "") if since is None else rfc3339(_cluster_time(pod, since))
+
+
+def _cluster_time(pod: Object, node_time: float) -> float:
+    """Convert a Unix time from the clock of a pod's node to that of the API server.
+
+    The kubelet accepts a pod about when it is created. The result is early by as long as the pod waited for a node.
+    """
+    accepted = unix_time((pod.get("status") or {}).get("startTime"), None)
+    return node_time if accepted is None else unix_time(pod.creation_timestamp, accepted) + node_time - accepted
+
+
+def _find(obj: Object, type_: str) -> Mapping[str, Any] | None:
+    conditions = (obj.get("status") or {}).get("conditions") or ()
+    return next((one for one in conditions if one.get("type") == type_), None)

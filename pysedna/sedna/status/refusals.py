@@ -1,0 +1,110 @@
+"""Recognizes causes that several jobs can have in common in the messages about one of them. Pure.
+
+Each message is that of the current Kubernetes or pysedna version. If another version words it differently, the job is
+still reported, with the message itself, but on its own.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from pysedna.sedna.status.snapshot import Finding, Job
+
+_REST = r"(?P<text>.*?)(?=; cannot |$)"  # what follows is about another worker
+_KINDS = {"secret": "Secret", "configmap": "ConfigMap", "serviceaccount": "ServiceAccount"}
+
+
+@dataclass(frozen=True, slots=True)
+class _Rule:
+    """The texts may contain the groups of `pattern` and `{namespace}`.
+
+    `apart`: with another message it is another cause.
+    """
+
+    pattern: str
+    title: str
+    advice: str
+    command: Sequence[str]
+    message: str = "{text}"
+    apart: bool = False
+
+
+_RULES = (
+    _Rule(
+        r'(?P<kind>Model|Dataset|Secret|secret|configmap|serviceaccount) "(?P<name>[^"]+)"'
+        r"(?: with the keys for \S+)? not found",
+        "{kind} {name} does not exist in {namespace}",
+        "Create the {kind}. The workers start as soon as it exists.",
+        ("kubectl", "get", "{resource}", "-n", "{namespace}"),
+        message="",
+    ),
+    _Rule(
+        r"exceeded quota: (?P<name>[^,\s]+), " + _REST,
+        "Quota {name} of {namespace} is used up",
+        "Delete what is no longer needed, or raise the quota.",
+        ("kubectl", "describe", "resourcequota", "{name}", "-n", "{namespace}"),
+    ),
+    _Rule(
+        r'admission webhook "(?P<name>[^"]+)" denied the request:? ?' + _REST,
+        "Webhook {name} refuses workers",
+        "Change the job so that it meets the rule, or change the rule.",
+        ("kubectl", "get", "validatingwebhookconfigurations,mutatingwebhookconfigurations"),
+    ),
+    _Rule(
+        r"ValidatingAdmissionPolicy '(?P<name>[^']+)' (?:with binding '[^']+' )?denied request:? ?" + _REST,
+        "Policy {name} refuses workers",
+        "Change the job so that it meets the policy, or change the policy.",
+        ("kubectl", "describe", "validatingadmissionpolicy", "{name}"),
+    ),
+    _Rule(
+        r'failed calling webhook "(?P<name>[^"]+)":? ?' + _REST,
+        "Webhook {name} does not respond",
+        "Check the service behind the webhook. Until it responds, the API server accepts no workers.",
+        ("kubectl", "get", "validatingwebhookconfigurations,mutatingwebhookconfigurations"),
+    ),
+    _Rule(
+        r'violates PodSecurity "(?P<name>[^"]+)": ' + _REST,
+        "The pod security level of {namespace} refuses workers",
+        "Add the missing securityContext to the job's template, or change the label of the namespace.",
+        ("kubectl", "describe", "namespace", "{namespace}"),
+    ),
+    _Rule(
+        r'User "(?P<user>[^"]+)" cannot (?P<verb>\w+) resource "(?P<name>[^"]+)"',
+        "The manager may not {verb} {name} in {namespace}",
+        "Grant the permission with deploy/rbac.yaml. The manager tries again within a minute.",
+        ("kubectl", "auth", "can-i", "{verb}", "{name}", "-n", "{namespace}", "--as", "{user}"),
+        message="",
+    ),
+    _Rule(
+        r"cannot be scheduled: (?P<text>\d+/\d+ nodes are available: .*?)(?= preemption:|; |$)",
+        "No node can take these workers",
+        "{advice}",
+        ("kubectl", "describe", "nodes"),
+        apart=True,
+    ),
+)
+_ROOM = (
+    ("Insufficient", "Make room on a node, or lower the requests in the job's template."),
+    ("node affinity/selector", "Correct nodeSelector or affinity in the job's template, or label a node."),
+    ("unschedulable", "Allow pods on a node again: kubectl uncordon NODE."),
+    ("taint", "Remove the taint from a node, or add a toleration to the job's template."),
+)
+_ANY_ROOM = "Compare what the job's template asks for with the nodes."
+
+
+def shared_causes(message: str, job: Job, since: str) -> list[Finding]:
+    """The causes that the message about a job names, if they can concern further jobs."""
+    found = {}
+    for rule in _RULES:
+        for match in re.finditer(rule.pattern, message, re.DOTALL):
+            words = {"text": "", **match.groupdict(), "namespace": job.namespace}
+            kind = words.get("kind", "")
+            words |= {"kind": _KINDS.get(kind, kind), "resource": kind.lower()}
+            words["advice"] = next((advice for said, advice in _ROOM if said in words["text"]), _ANY_ROOM)
+            title, text, advice = (part.format(**words) for part in (rule.title, rule.message, rule.advice))
+            command = tuple(part.format(**words) for part in rule.command)
+            key = f"{title}: {text}" if rule.apart else title
+            found[key] = Finding(key, title, text, advice, command, since, jobs=(job.id,))
+    return list(found.values())

@@ -1,0 +1,72 @@
+"""Samples of a running manager that the status page needs from before it was opened.
+
+One sample takes microseconds and no request. `Samples` keeps those of the last five minutes.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from informers.objects.timestamps import rfc3339
+from pysedna.controller import ControllerStatus
+from pysedna.sedna.edge import NodeStatus
+from pysedna.sedna.status.observe import clean
+from pysedna.sedna.status.snapshot import ControllerLoad, Link
+
+INTERVAL = 5.0
+KEPT = 60
+
+
+@dataclass(frozen=True, slots=True)
+class _Sample:
+    """The state of a controller at one moment; `runs`, `failures` and `seconds` count from its start."""
+
+    waiting: int = 0
+    runs: int = 0
+    failures: int = 0
+    seconds: float = 0.0
+
+
+class Samples:
+    """What the controllers did, and since when facts have been as they are. Not thread-safe."""
+
+    def __init__(self) -> None:
+        self._controllers: dict[str, deque[_Sample]] = {}
+        self._facts: dict[str, tuple[object, float]] = {}
+
+    def add(self, status: ControllerStatus) -> None:
+        """Record the state of a controller. Call it every `INTERVAL` seconds."""
+        past = self._controllers.setdefault(status.name, deque([_Sample()] * KEPT, maxlen=KEPT))
+        past.append(_Sample(status.queue.ready, status.runs, status.failures, status.seconds))
+
+    def load(self, kind: str, status: ControllerStatus) -> ControllerLoad:
+        """How busy a controller has been since the oldest sample."""
+        past = self._controllers.get(status.name) or deque([_Sample()])
+        runs = status.runs - past[0].runs
+        return ControllerLoad(
+            kind=kind,
+            queue=status.queue.ready,
+            oldest=float(round(status.queue.oldest_age)),
+            run=round((status.seconds - past[0].seconds) / runs, 3) if runs else 0.0,
+            retries=status.failures - past[0].failures,
+            last_error=clean(status.last_error),
+            history=tuple(sample.waiting for sample in past),
+        )
+
+    def since(self, fact: str, value: object, now: float) -> str:
+        """Since when this fact has had this value, as far as it was noticed."""
+        old = self._facts.get(fact)
+        if old is None or old[0] != value:
+            old = self._facts[fact] = value, now
+        return rfc3339(old[1])
+
+    def links(self, nodes: Mapping[str, NodeStatus], now: float) -> dict[str, Link]:
+        """The connections of the edge nodes. Nodes that are no longer known are forgotten."""
+        for fact in [fact for fact in self._facts if fact.startswith("link/") and fact[5:] not in nodes]:
+            del self._facts[fact]
+        return {
+            name: Link(node.connected, self.since(f"link/{name}", node.connected, now), node.outstanding)
+            for name, node in nodes.items()
+        }

@@ -1,0 +1,174 @@
+"""`LearningJobs`: how Sedna's local controller takes part in the rounds of learning jobs. Pure.
+
+It remembers which samples are new, and binds the spec when it first sees a job. It binds each Model when it first
+needs it. In Train/Waiting it starts a training whenever there are enough new samples, whether or not the manager has
+heard of the last one. It takes every other step once, and again only after it has seen Train/Waiting.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge.stages import (
+    COMPLETED,
+    DEPLOY,
+    DEVICES,
+    EVAL,
+    RUNNING,
+    TRAIN,
+    WAITING,
+    models_of,
+    newest,
+    state,
+)
+
+_KINDS = ("incrementallearningjob", "lifelonglearningjob")
+_MODEL_FIELDS = {"format": str, "url": str, DEVICES: list, "metrics": dict, "classes": list}
+
+
+class LocalControllerCrashed(AssertionError):
+    """The manager sent something that makes a real local controller crash or misbehave."""
+
+
+@dataclass(slots=True)
+class _Memory:
+    """`used`: the samples of earlier rounds. `evaluation`: whether it has samples for the next evaluation."""
+
+    spec: Mapping[str, Any]
+    rounds: int
+    used: int
+    evaluation: bool = False
+    handled: set[tuple[str, str]] = field(default_factory=set)
+    models: dict[str, dict[str, Any]] = field(default_factory=dict)
+
+
+class LearningJobs:
+    """The learning jobs of one local controller."""
+
+    def __init__(self) -> None:
+        self._jobs: dict[Key, _Memory] = {}
+        self.hot_updates: list[str] = []
+
+    def insert(self, key: Key, content: Mapping[str, Any]) -> None:
+        """The manager has sent an object."""
+        if key.kind not in _KINDS:
+            return
+        if not content.get("status", {}).get("conditions"):
+            raise LocalControllerCrashed(f"{key}: a learning job without conditions makes it run in a busy loop")
+        if key not in self._jobs:
+            notes = content["metadata"]["annotations"]
+            rounds, used = (int(notes[f"sedna.io/{name}"]) for name in ("rounds", "number-of-samples"))
+            self._jobs[key] = _Memory(content["spec"], rounds, used)
+
+    def delete(self, key: Key) -> None:
+        """The manager has deleted an object."""
+        self._jobs.pop(key, None)
+
+    def restart(self) -> None:
+        """Forget everything."""
+        self._jobs.clear()
+
+    def look(self, objects: Mapping[Key, Any], samples: Mapping[str, int]) -> list[Report]:
+        """What a look at all jobs leads to, which a real one takes every 10 s. `samples`: by the URL of the Dataset."""
+        return [answer for key in list(self._jobs) if (answer := self._answer(key, objects, samples)) is not None]
+
+    def _answer(self, key: Key, objects: Mapping[Key, Any], samples: Mapping[str, int]) -> Report | None:
+        job, memory = objects[key], self._jobs[key]
+        conditions = job["status"]["conditions"]
+        stage, type = state(conditions)
+        if (stage, type) in memory.handled:
+            return None
+        if (stage, type) == (DEPLOY, RUNNING) and memory.spec["deploySpec"].get("model", {}).get("hotUpdateEnabled"):
+            deployed = _model(key, memory, objects, memory.spec["deploySpec"]["model"])
+            self.hot_updates.append(_trained(key, conditions, deployed)["url"])
+            memory.handled.add((stage, type))
+        if type != WAITING:
+            return None
+        data = objects.get(Key("dataset", key.namespace, memory.spec["dataset"]["name"]))
+        if data is None:
+            raise LocalControllerCrashed(f"{key}: waits in the stage {stage} without its Dataset")
+        count = samples.get(data["spec"]["url"], 0)
+        memory.evaluation = memory.evaluation or count > memory.used
+        if stage == TRAIN:
+            memory.handled.clear()
+        answer = {TRAIN: _train, EVAL: _evaluate, DEPLOY: _deploy}[stage](key, memory, conditions, objects, count)
+        if answer is None:
+            return None
+        if stage != TRAIN:
+            memory.handled.add((stage, type))
+        return Report(key, {"phase": stage, "output": None, **answer})
+
+
+def _train(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int) -> dict[str, Any] | None:
+    models = [_model(key, memory, objects, memory.spec["initialModel"])] if "initialModel" in memory.spec else []
+    for_training = int(memory.spec["dataset"]["trainProb"] * (count - memory.used))
+    if for_training <= memory.spec["trainSpec"]["trigger"]["condition"]["threshold"]:
+        return None
+    memory.rounds, memory.used = memory.rounds + 1, count
+    folder = memory.spec["outputDir"]
+    if memory.rounds > 1:
+        models = [_trained(key, conditions, initial) for initial in models]
+    urls = {"dataURL": f"{folder}/data/train/{memory.rounds}/data.txt", "outputDir": f"{folder}/train/{memory.rounds}"}
+    return {"status": "Ready", "input": {"models": models, **urls}}
+
+
+def _evaluate(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int) -> dict[str, Any] | None:
+    if not memory.evaluation:
+        return None
+    models = models_of(newest(conditions, TRAIN, COMPLETED), "output")
+    if "initialModel" in memory.spec:
+        reference = memory.spec["evalSpec"].get("initialEvalModel") or memory.spec["deploySpec"]["model"]
+        compared = _model(key, memory, objects, reference)
+        models = [_trained(key, conditions, compared), compared]
+    memory.evaluation = False
+    folder = memory.spec["outputDir"]
+    urls = {"dataURL": f"{folder}/data/eval/{memory.rounds}/data.txt"}
+    if "initialModel" not in memory.spec:
+        urls["outputDir"] = f"{folder}/eval/{memory.rounds}"
+    return {"status": "Ready", "input": {"models": models, **urls}}
+
+
+def _deploy(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int) -> dict[str, Any]:
+    models = models_of(newest(conditions, EVAL, COMPLETED), "output")
+    trigger = memory.spec["deploySpec"].get("trigger")
+    if trigger is not None:
+        if len(models) != 2:
+            raise LocalControllerCrashed(f"{key}: expected results of two models, got {json.dumps(models)}")
+        for metric, values in models[0]["metrics"].items():
+            if len(values) > len(models[1]["metrics"].get(metric, ())):
+                raise LocalControllerCrashed(f"{key}: the deployed model has too few values of {metric}")
+        name = trigger["condition"]["metric"].removesuffix("[0]").removesuffix("_delta")
+        new, old = (model["metrics"][name][0] for model in models)
+        if new - old <= trigger["condition"]["threshold"]:
+            return {"status": "Completed"}
+        deployed = _model(key, memory, objects, memory.spec["deploySpec"]["model"])
+        models = [_trained(key, conditions, deployed), deployed]
+    elif not models:
+        raise LocalControllerCrashed(f"{key}: the evaluation has no model to deploy")
+    return {"status": "Ready", "input": {"models": models}}
+
+
+def _trained(key: Key, conditions: Any, like: Mapping[str, Any]) -> dict[str, Any]:
+    """The first trained model with the format and device of a Model. One value of a wrong type hides all models."""
+    models = models_of(newest(conditions, TRAIN, COMPLETED), "output")
+    if all(isinstance(model.get(name), type | None) for model in models for name, type in _MODEL_FIELDS.items()):
+        for model in models:
+            devices = model.get(DEVICES) or []
+            runs = not like.get(DEVICES) or len(devices) != 1 or devices[0] in like[DEVICES]
+            if runs and model.get("format") == like["format"]:
+                return model
+    raise LocalControllerCrashed(f"{key}: no trained model is like {json.dumps(like)}")
+
+
+def _model(key: Key, memory: _Memory, objects: Mapping[Key, Any], reference: Mapping[str, Any]) -> dict[str, Any]:
+    name = reference["name"]
+    found = objects.get(Key("model", key.namespace, name))
+    if found is None:
+        raise LocalControllerCrashed(f"{key}: its Model {name} is missing")
+    return memory.models.setdefault(
+        name, {part: found["spec"][part] for part in _MODEL_FIELDS if part in found["spec"]}
+    )

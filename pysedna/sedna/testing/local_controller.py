@@ -1,0 +1,215 @@
+"""`LocalController`: a simulated local controller of Sedna, which connects to a manager as a node does.
+
+It has the limits of the real one (see `local_controller_state`): a test fails if the manager sends something that would
+crash it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import contextlib
+import json
+import socket
+import ssl
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Self
+
+from aiohttp import ClientError, ClientSession, ClientWebSocketResponse, WSMsgType, WSServerHandshakeError
+
+from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.testing.learning_jobs import LocalControllerCrashed
+from pysedna.sedna.testing.local_controller_state import LocalControllerState
+
+GREETING = '{"namespace":"","resourceKind":"","resourceName":"","operation":""}'
+
+
+class LocalController:
+    """Connects to `url` as `node`, and connects again `retry` seconds after it was cut off.
+
+    `token` follows the node's name, as with NODENAME="edge1 TOKEN". `tls`: the context of a tunnel on the node.
+    `samples`: the number of samples at the URL of each Dataset. It looks at them, and at its learning jobs, every
+    `period` seconds. Use it as a context manager, which runs it on a thread, or await `run` yourself. The other methods
+    may be called from any thread.
+    """
+
+    def __init__(
+        self,
+        url: str,
+        node: str,
+        *,
+        token: str = "",
+        tls: ssl.SSLContext | None = None,
+        samples: Mapping[str, int] | None = None,
+        retry: float = 0.1,
+        period: float = 10.0,
+    ) -> None:
+        self.node = node
+        self.state = LocalControllerState(samples)
+        self.refused: int | None = None
+        """The HTTP status with which the manager refused the last attempt to connect."""
+        self._url, self._header, self._retry, self._period = url, f"{node} {token}".strip(), retry, period
+        self._tls = tls if tls is not None else True
+        self._changed = threading.Condition()
+        self._crash: LocalControllerCrashed | None = None
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._reports: asyncio.Queue[Report] = asyncio.Queue()
+        self._stopping = False
+        self._offline = False
+        self._socket: ClientWebSocketResponse | None = None
+        self._thread = threading.Thread(
+            target=lambda: asyncio.run(self._supervise()), name=f"local-controller-{node}", daemon=True
+        )
+
+    def __enter__(self) -> Self:
+        self._thread.start()
+        self.wait(lambda: self._socket is not None or self.refused is not None)
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self._stopping = True
+        self.cut()
+        self._thread.join()
+        self._note()
+        if self._crash is not None and exception[0] is None:
+            raise self._crash
+
+    @property
+    def connected(self) -> bool:
+        """Whether it has a connection."""
+        return self._socket is not None
+
+    def wait(self, condition: Callable[[], bool], timeout: float = 30.0) -> None:
+        """Block until `condition()` is true; it is checked whenever something happens here.
+
+        Raises LocalControllerCrashed, and TimeoutError, also if another thread ends the context meanwhile.
+        """
+        with self._changed:
+            done = self._changed.wait_for(lambda: self._crash is not None or self._stopping or condition(), timeout)
+        if self._crash is not None:
+            raise self._crash
+        if self._stopping or not done:
+            raise TimeoutError(f"{self.node}: nothing like that within {timeout:g} s; it has {self.state.objects}")
+
+    def wait_for_objects(self, *keys: Key) -> None:
+        """Block until it has exactly the objects with these keys."""
+        self.wait(lambda: self.state.objects.keys() == self.state.database == set(keys))
+
+    def report(self, key: Key, content: Mapping[str, Any]) -> None:
+        """Report on an object, as soon as there is a connection."""
+        report = Report(key, dict(content))
+        if self._loop is None:  # it has not started
+            self._reports.put_nowait(report)
+        else:
+            self._call(lambda: self._reports.put_nowait(report))
+
+    def cut(self, *, restart: bool = False) -> None:
+        """Lose the connection. `restart`: lose everything in memory too."""
+        self._call(lambda: self._cut(restart))
+
+    @contextlib.contextmanager
+    def offline(self, *, restart: bool = False) -> Iterator[None]:
+        """Lose the connection, and do not connect again before the end of the `with` block. `restart`: as for `cut`."""
+        self._offline = True
+        try:
+            self.cut(restart=restart)
+            self.wait(lambda: not self.connected)
+            yield
+        finally:
+            self._offline = False
+
+    async def run(self) -> None:
+        """Run until the task is cancelled. Raises LocalControllerCrashed."""
+        self._loop = asyncio.get_running_loop()
+        looker = asyncio.create_task(self._look())
+        try:
+            async with ClientSession() as session:
+                while not self._stopping:
+                    if self._crash is not None:
+                        raise self._crash
+                    if not self._offline:
+                        await self._connect(session)
+                    await asyncio.sleep(self._retry)
+        finally:
+            looker.cancel()
+
+    async def _supervise(self) -> None:
+        try:
+            await self.run()
+        except LocalControllerCrashed as error:
+            self._crash = error
+            self._note()
+
+    async def _connect(self, session: ClientSession) -> None:
+        """Connect, and serve the connection until it ends."""
+        headers = {"Node-Name": self._header}
+        try:
+            async with session.ws_connect(self._url, headers=headers, ssl=self._tls, max_msg_size=0) as connection:
+                await self._serve(connection)
+        except WSServerHandshakeError as error:
+            self._note(refused=error.status)
+        except (ClientError, ConnectionError):
+            pass
+
+    async def _serve(self, connection: ClientWebSocketResponse) -> None:
+        await connection.send_str(GREETING)
+        if self._stopping or self._offline or self._crash is not None:
+            return
+        self._note(connection)
+        sender = asyncio.create_task(self._send_reports(connection))
+        try:
+            async for message in connection:
+                if message.type is WSMsgType.TEXT:
+                    report = self.state.handle(message.data, time.monotonic())
+                    if report is not None:
+                        self._reports.put_nowait(report)
+                    self._note(connection)
+        finally:
+            sender.cancel()
+            self._note()
+
+    async def _look(self) -> None:
+        """Look at the samples and learning jobs now and then, with or without a connection."""
+        try:
+            while True:
+                await asyncio.sleep(self._period)
+                for report in self.state.look():
+                    self._reports.put_nowait(report)
+        except LocalControllerCrashed as error:
+            self._crash = error
+            if self._socket is not None:
+                await self._socket.close()
+
+    def _note(self, connection: ClientWebSocketResponse | None = None, *, refused: int | None = None) -> None:
+        """Something has happened: tell those who wait."""
+        with self._changed:
+            self._socket, self.refused = connection, refused
+            self._changed.notify_all()
+
+    async def _send_reports(self, connection: ClientWebSocketResponse) -> None:
+        """Send reports until the connection ends. One that cannot be sent is kept for the next connection."""
+        while True:
+            report = await self._reports.get()
+            kind, namespace, name = report.key
+            header = {"namespace": namespace, "resourceKind": kind, "resourceName": name, "operation": "status"}
+            content = base64.b64encode(json.dumps(report.content).encode()).decode()
+            try:
+                await connection.send_str(json.dumps({"header": header, "content": content}))
+            except ConnectionError:
+                self._reports.put_nowait(report)
+                return
+
+    def _cut(self, restart: bool) -> None:
+        if self._socket is not None:
+            self._socket.get_extra_info("socket").shutdown(socket.SHUT_RDWR)
+        if restart:
+            self.state.restart(time.monotonic())
+            self._reports = asyncio.Queue()
+
+    def _call(self, function: Callable[[], object]) -> None:
+        """Run `function` on the event loop."""
+        if self._loop is not None:
+            with contextlib.suppress(RuntimeError):  # the loop has ended
+                self._loop.call_soon_threadsafe(function)

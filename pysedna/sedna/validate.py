@@ -1,0 +1,177 @@
+"""Finds the mistakes in manifests, with their lines. No cluster is needed.
+
+Manifests are read as kubectl reads them (see `informers.yaml`). An object is checked by the rules of the
+API server: by `FakeClient` for built-in kinds, metadata and pod templates, and by the schemas of the CRDs for Sedna's
+kinds. Then come the rules of its controller. Custom resources of others are not checked.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from functools import cache
+from typing import Any
+
+from informers import Object, YAMLError, yaml
+from informers.errors import ApiError, KindNotFoundError
+from informers.redaction import redact
+from informers.testing import FakeClient
+from pysedna.localcluster.api.rules import UNCHECKED
+from pysedna.localcluster.api.schema import Schema
+from pysedna.sedna.api import API_VERSION, KINDS, crds
+from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.job import read_job
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.workload import check, workloads_of
+from pysedna.sedna.jobs.kinds import JOB_KINDS
+
+Json = dict[str, Any]
+Found = Iterator[tuple[str, str]]
+"""Paths of fields, and what is wrong with them."""
+
+
+@dataclass(frozen=True, slots=True)
+class Mistake:
+    """A mistake in a manifest: the line, and what is wrong with which field of which object."""
+
+    line: int
+    text: str
+
+
+def problems(text: str) -> Iterator[Mistake]:
+    """Yield the mistakes in the documents of a YAML or JSON file, in their order."""
+    try:
+        documents = list(yaml.load_documents(text))
+    except YAMLError as error:
+        yield Mistake(error.line, f"invalid YAML: {error.problem}")
+        return
+    for document in documents:
+        for start, obj in _objects(document.value):
+            if not isinstance(obj, dict) or not isinstance(obj.get("metadata", {}), dict):
+                yield Mistake(document.line(*start), "expected an object with apiVersion, kind and metadata")
+                continue
+            what = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}".strip()
+            mistakes = {(document.line(*start, *_split(path, obj)), f"{path}: {said}") for path, said in _problems(obj)}
+            yield from (Mistake(line, f"{what}: {redact(said)}") for line, said in sorted(mistakes))
+
+
+def _objects(document: Any) -> list[tuple[yaml.FieldPath, Any]]:
+    """The objects of a document, with their paths. A `List`, which `kubectl get` prints, has several."""
+    if isinstance(document, dict) and document.get("kind") == "List" and isinstance(document.get("items"), list):
+        return [(("items", index), item) for index, item in enumerate(document["items"])]
+    return [((), document)]
+
+
+def _split(path: str, value: Any) -> yaml.FieldPath:
+    """The keys and indexes of a path such as `spec.containers[0].image`, as far as they exist in `value`."""
+    path = path.removeprefix(".")
+    if isinstance(value, list) and (item := re.match(r"\[(\d+)\]", path)) and (index := int(item[1])) < len(value):
+        return index, *_split(path[item.end() :], value[index])
+    if isinstance(value, dict) and (names := [key for key in value if re.match(rf"{re.escape(key)}([.\[]|$)", path)]):
+        name = max(names, key=len)  # a name may contain a dot
+        return name, *_split(path[len(name) :], value[name])
+    return ()
+
+
+def _problems(obj: Json) -> Found:
+    api_version, kind = obj.get("apiVersion"), obj.get("kind")
+    if not api_version or not kind:
+        yield "apiVersion" if not api_version else "kind", "Required value"
+        return
+    if api_version == API_VERSION and kind in KINDS:
+        yield from _sedna_problems(obj)
+    elif api_version == API_VERSION:
+        yield "kind", f'Unsupported value: "{kind}": supported values: {", ".join(KINDS)}'
+    elif str(api_version).partition("/")[0] == API_VERSION.partition("/")[0]:
+        yield "apiVersion", f'Unsupported value: "{api_version}": supported values: {API_VERSION}'
+    else:
+        yield from _server_problems(obj)
+
+
+def _sedna_problems(obj: Json) -> Found:
+    schema = _schemas()[obj["kind"]]
+    _, unknown = schema.prune(obj)
+    found = [(path, "unknown field") for path in unknown]
+    for problem in schema.problems(schema.default(obj)):
+        if problem != UNCHECKED:
+            found.append((problem.field, problem.message.replace(f"{problem.field} in body ", "")))
+    found += _server_problems(obj)
+    ill_formed = [path for path, _ in found]
+    for path, template in _templates(obj.get("spec"), "spec"):
+        if not any(field.startswith(path) for field in ill_formed):
+            found += [(path + field, said) for field, said in _of_pod(template)]
+    yield from found
+    if not found and obj["kind"] in JOB_KINDS:
+        yield from _job_problems(obj)
+
+
+def _job_problems(obj: Json) -> Found:
+    """What the controller would report as soon as the job exists."""
+    kind = JOB_KINDS[obj["kind"]]
+    job = read_job(Object.from_dict(obj), kind.spec)
+    if isinstance(job, Problem):
+        yield "spec", job.message
+        return
+    workloads = workloads_of(job, kind.workers(job, JobOptions()), kind.lifecycle.workload_kind)
+    problem = kind.check(job) or check(job, workloads)
+    if problem is not None:
+        path, _, said = problem.message.partition(": ")
+        yield (path, said) if path.startswith("metadata.") else ("spec", problem.message)
+
+
+def _templates(value: Any, path: str) -> Iterator[tuple[str, Json]]:
+    """The pod templates in a spec, with their paths."""
+    if isinstance(value, dict):
+        for name, member in value.items():
+            if name == "template" and isinstance(member, dict):
+                yield f"{path}.{name}.", member
+            else:
+                yield from _templates(member, f"{path}.{name}")
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from _templates(item, f"{path}[{index}]")
+
+
+def _of_pod(template: Json) -> Found:
+    metadata = {**(template.get("metadata") or {}), "name": "pod"}
+    return _server_problems({**template, "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
+
+
+def _server_problems(obj: Json) -> Found:
+    """What the API server says about a built-in object, or about the metadata of another."""
+    resource = _server().resource(obj["apiVersion"], obj["kind"])
+    metadata = obj.get("metadata") or {}
+    try:
+        namespaced = resource.info().namespaced
+    except KindNotFoundError:
+        if "." not in obj["apiVersion"]:
+            yield "kind", f"Kubernetes has no {obj['kind']} in {obj['apiVersion']}"
+        return
+    if namespaced:
+        metadata = {"namespace": "default", **metadata}
+    try:
+        resource.create({**obj, "metadata": metadata}, field_validation="Strict", dry_run=True)
+    except ApiError as error:
+        causes = error.details.get("causes") or ()
+        unknown = re.findall(r'unknown field "([^"]+)"', error.message)
+        yield from ((cause["field"], cause["message"]) for cause in causes)
+        yield from ((path, "unknown field") for path in unknown)
+        if not causes and not unknown:
+            field = re.search(r"Go struct field \w+\.(\S+)", error.message)
+            yield (
+                field[1] if field else "metadata",
+                error.message.partition("cannot be handled as a ")[2] or error.message,
+            )
+
+
+@cache
+def _server() -> FakeClient:
+    return FakeClient(kinds=crds())
+
+
+@cache
+def _schemas() -> Mapping[str, Schema]:
+    return {
+        one["spec"]["names"]["kind"]: Schema(one["spec"]["versions"][0]["schema"]["openAPIV3Schema"]) for one in crds()
+    }
