@@ -16,11 +16,11 @@ import script
 from tables import Figures, Run, Table
 
 from informers import ObjectKey
-from pysedna.localcluster.admission.calls import Caller
-from pysedna.localcluster.api.backend import Backend, WriteOptions
-from pysedna.localcluster.api.kinds import built_in
-from pysedna.localcluster.api.patches import MERGE
-from pysedna.localcluster.api.writes import Writes
+from pysedna.apiserver.registry.backend import Backend, WriteOptions
+from pysedna.apiserver.registry.kinds import built_in
+from pysedna.apiserver.registry.patches import MERGE
+from pysedna.apiserver.registry.writes import Writes
+from pysedna.localcluster.http.webhook_calls import Caller
 
 TIME = "CPU us per write"
 GOAL = 150

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent.parent
-PACKAGES = "workqueue informers leaderelection qrm pysedna pysedna.sedna.api pysedna.controller pysedna.sedna.jobs pysedna.testing"
+PACKAGES = "workqueue informers leaderelection qrm pysedna.controller pysedna.sedna.jobs pysedna.testing"
 
 
 @pytest.mark.slow

@@ -29,14 +29,13 @@ from click.testing import CliRunner
 
 from informers import ApiError, Client, InformersError, Object, ObjectKey
 from informers.rest.decoder import ObjectDecoder
-from informers.testing import FakeClient
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, deny
 from pysedna.cli import cli
 from pysedna.controller import Context, Manager, set_condition
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import API_VERSION, crds
 from pysedna.sedna.edge.identity import Credentials
-from pysedna.testing import Cluster, self_signed
+from pysedna.testing import Cluster, FakeClient, self_signed
 
 MARKER = "c4nary-v4lue"
 ENCODED = base64.b64encode(MARKER.encode()).decode()

@@ -11,8 +11,8 @@ import pytest
 
 from informers.private_files import trusted_path, write_private
 from pysedna.localcluster import FolderError, StateFileError
-from pysedna.localcluster.api.state_file import StateFile
 from pysedna.localcluster.processes.nodes import private_folder
+from pysedna.localcluster.state_file import StateFile
 from qrm.plugin.state_file import StateFile as AgentStateFile
 
 NOBODY = 65534

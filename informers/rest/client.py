@@ -1,7 +1,7 @@
 """`Client`: access to one API server.
 
 It works on any `Backend`, so the same client, resources and argument checks are used over HTTP and over the in-memory
-store of `informers.testing.FakeClient`.
+store of `pysedna.testing.FakeClient`.
 """
 
 from __future__ import annotations

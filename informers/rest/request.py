@@ -1,6 +1,6 @@
 """`Request`: one API call as plain data, and the `Backend` protocol that executes it.
 
-`Resource` builds requests. `HttpBackend` sends them to a server, and `informers.testing.FakeClient` answers them from a
+`Resource` builds requests. `HttpBackend` sends them to a server, and `pysedna.testing.FakeClient` answers them from a
 store in memory. This module also builds the URL paths of the API and checks the arguments that requests are made of.
 """
 

@@ -1,8 +1,7 @@
-"""Test helpers for code that uses informers: `FakeClient`, `FakeListWatch`, faults and a history checker."""
+"""Test helpers for code that uses informers: `FakeListWatch`, faults and a history checker."""
 
-from informers.testing.fake_client import Action, FakeClient
 from informers.testing.fake_list_watch import FakeListWatch, Request
 from informers.testing.faults import Fault
 from informers.testing.history_checker import HistoryChecker, assert_cache_matches
 
-__all__ = ["Action", "FakeClient", "FakeListWatch", "Fault", "HistoryChecker", "Request", "assert_cache_matches"]
+__all__ = ["FakeListWatch", "Fault", "HistoryChecker", "Request", "assert_cache_matches"]

@@ -18,8 +18,8 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
 from informers.rest.client import Client
-from informers.store.naming import metadata_problems
-from pysedna.localcluster.api.kinds import built_in
+from pysedna.apiserver.registry.kinds import built_in
+from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.localcluster.errors import NotRunningError, StartError
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.server import ApiServer

@@ -6,7 +6,7 @@ import secrets
 from contextlib import ExitStack
 from dataclasses import replace
 
-from informers.store.builtin.addresses import PODS, SERVICES
+from pysedna.apiserver.builtin.addresses import PODS, SERVICES
 from pysedna.localcluster.http.kubelet import serve_kubelet_api
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.processes.nodes import ProcessNodes

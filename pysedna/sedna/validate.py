@@ -16,15 +16,15 @@ from typing import Any
 from informers import Object, YAMLError, yaml
 from informers.errors import ApiError, KindNotFoundError
 from informers.redaction import redact
-from informers.testing import FakeClient
-from pysedna.localcluster.api.rules import UNCHECKED
-from pysedna.localcluster.api.schema import Schema
+from pysedna.apiserver.registry.rules import UNCHECKED
+from pysedna.apiserver.registry.schema import Schema
 from pysedna.sedna.api import API_VERSION, KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
+from pysedna.testing import FakeClient
 
 Json = dict[str, Any]
 Found = Iterator[tuple[str, str]]

@@ -1,5 +1,6 @@
 """The addresses that servers listen on."""
 
+import ipaddress
 import socket
 
 from workqueue.fork import after_fork, disown_socket
@@ -32,3 +33,13 @@ def listen(host: str, port: int) -> socket.socket:
     listener.setblocking(False)
     after_fork(listener, disown_socket)  # a forked child must not keep the port open
     return listener
+
+
+def is_loopback(host: str) -> bool:
+    """Whether only this machine can connect to a server that listens on `host`."""
+    if host == "localhost":
+        return True
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False

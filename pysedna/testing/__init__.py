@@ -19,14 +19,17 @@ from pysedna.testing.errors import (
     SettingError,
     StartError,
 )
+from pysedna.testing.fake_client import Action, FakeClient
 from pysedna.testing.fake_recorder import FakeRecorder, RecordedEvent
 
 __all__ = [
+    "Action",
     "BinariesMissingError",
     "InstallError",
     "Cluster",
     "ControlPlane",
     "ControlPlaneError",
+    "FakeClient",
     "FakeRecorder",
     "NotOursError",
     "NotRunningError",

@@ -15,10 +15,10 @@ from pathlib import Path
 
 import pytest
 
-from informers.testing import FakeClient
 from leaderelection import Config
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
 from pysedna.controller import LeaderElection, Manager
+from pysedna.testing import FakeClient
 
 PATH = "/validate"
 Issue = Callable[[str], tuple[Path, Path]]

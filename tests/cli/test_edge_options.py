@@ -7,13 +7,13 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from informers.testing import FakeClient
 from pysedna.cli import cli
 from pysedna.cli.common import Failure
 from pysedna.cli.edge_options import EdgeOptions
 from pysedna.controller import Manager
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import HostPaths
+from pysedna.testing import FakeClient
 
 
 @pytest.mark.parametrize(

@@ -9,9 +9,9 @@ import pytest
 
 from informers import LabelSelector, Object
 from informers.errors import ConflictError
-from informers.testing import FakeClient
 from pysedna.controller import ControllerRefManager, owner_reference
 from pysedna.controller.adoption import Claim, judge
+from pysedna.testing import FakeClient
 
 Json = dict[str, Any]
 SELECTOR, DELETED = {"matchLabels": {"app": "web"}}, {"deletionTimestamp": "2027-01-15T08:00:00Z"}

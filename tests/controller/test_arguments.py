@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 
 from informers import Object
-from informers.testing import FakeClient
 from pysedna.controller import (
     LeaderElection,
     Manager,
@@ -26,6 +25,7 @@ from pysedna.controller import (
     remove_finalizer,
     set_condition,
 )
+from pysedna.testing import FakeClient
 
 POD = ("v1", "Pod")
 PAIR = 'a pair (api_version, kind) such as ("apps/v1", "Deployment")'

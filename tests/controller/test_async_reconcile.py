@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from informers import ObjectKey
-from informers.testing import FakeClient
 from pysedna.controller import Context, Controller, Manager, NotLeading, Result, RunnableFailed, ShutdownTimeout
 from pysedna.controller.event_loop import EventLoop
+from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = ("v1", "ConfigMap")

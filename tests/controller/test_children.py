@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from informers import AlreadyExistsError, NotFoundError, Object, Resource
-from informers.testing import FakeClient
 from pysedna.controller import (
     OwnershipConflict,
     apply_child,
@@ -15,7 +14,7 @@ from pysedna.controller import (
     owner_reference,
     set_controller_reference,
 )
-from pysedna.testing import Cluster
+from pysedna.testing import Cluster, FakeClient
 
 
 def named(name: str = "child", namespace: str = "ns", **metadata: Any) -> dict[str, Any]:

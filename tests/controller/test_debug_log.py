@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from informers import ObjectKey
-from informers.testing import FakeClient
 from pysedna.controller import Context, Manager, Result
+from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}}

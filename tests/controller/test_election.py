@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from informers import ConnectionRefused, ObjectKey
-from informers.testing import FakeClient
 from leaderelection import FENCING_ANNOTATION, Config, ConfigError, fenced_update
 from pysedna.controller import Context, EventRecorder, LeaderElection, LeadershipLost, Manager, NotLeading
 from pysedna.controller.election import Campaign, new_identity
+from pysedna.testing import FakeClient
 
 CONFIG_MAP = ("v1", "ConfigMap")
 LEASE = ("coordination.k8s.io/v1", "Lease")

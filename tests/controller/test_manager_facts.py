@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from informers.errors import ForbiddenError
-from informers.testing import FakeClient
 from leaderelection import Config
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.health import Answer, HealthServer
 from pysedna.controller.metrics import CollectorRegistry
 from pysedna.controller.recorder import MESSAGE_LIMIT, RECENT
+from pysedna.testing import FakeClient
 
 CONFIG_MAP = ("v1", "ConfigMap")
 

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from informers import Indexer, InformerStopped, Object, ObjectKey, Timeout
-from informers.testing import FakeClient
 from pysedna.controller import Cancelled, Context, Manager, Result, owner_reference
 from pysedna.controller.own_writes import OwnWrites
+from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
 KEY, POD, WAIT = ObjectKey("ns", "owner"), ("v1", "Pod"), 20.0

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from informers import Object, ObjectKey
-from informers.testing import FakeClient
 from pysedna.controller import create_or_update, owner_reference, owners, rfc3339, set_condition
+from pysedna.testing import FakeClient
 
 
 def reference(api_version: str = "apps/v1", kind: str = "Deployment", name: str = "web", **more: Any) -> dict[str, Any]:

@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import ObjectKey
-from informers.testing import FakeClient
 from pysedna.controller import Context, Manager
 from pysedna.controller.pace import Pace
+from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = ("v1", "ConfigMap")

@@ -9,9 +9,8 @@ import pytest
 
 from informers import Object
 from informers.errors import ForbiddenError, InternalError
-from informers.testing import FakeClient
 from pysedna.controller import PodControl, rank_for_deletion
-from pysedna.testing import FakeRecorder
+from pysedna.testing import FakeClient, FakeRecorder
 
 Json = dict[str, Any]
 NOW = 1_800_000_000.0

@@ -11,11 +11,10 @@ import pytest
 
 from informers import Client, Object
 from informers.errors import ForbiddenError
-from informers.testing import FakeClient
 from pysedna.controller import Manager
 from pysedna.controller.metrics import CollectorRegistry, EventMetrics
 from pysedna.controller.recorder import EventBroadcaster, EventRecorder
-from pysedna.testing import FakeRecorder
+from pysedna.testing import FakeClient, FakeRecorder
 
 WAIT = 20.0
 

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from informers import ObjectKey
-from informers.testing import FakeClient
 from pysedna.controller import Context, Manager
 from pysedna.controller.tracebacks import TracebackLog
+from pysedna.testing import FakeClient
 
 
 def test_retries_that_fail_in_the_same_way_log_one_traceback(

@@ -6,8 +6,8 @@ import threading
 from typing import Any
 
 from informers import ObjectKey
-from informers.testing import FakeClient
 from pysedna.controller import Context, Manager, Result, create_or_update, owner_reference
+from pysedna.testing import FakeClient
 
 WAIT = 20.0
 CONFIG_MAP, SECRET = ("v1", "ConfigMap"), ("v1", "Secret")

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from informers.testing import FakeClient
 from pysedna.sedna.demo.replicas import Replicas
+from pysedna.testing import FakeClient
 from pysedna.testing.control_plane.process import Server
 
 

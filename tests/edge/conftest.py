@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
-from informers.testing import FakeClient
 from pysedna.sedna.edge import Claims, Report
 from pysedna.sedna.edge.identity import AnyClient, Identity
 from pysedna.sedna.edge.ledger import Ledger
 from pysedna.sedna.edge.server import EdgeServer
 from pysedna.sedna.testing.local_controller import LocalController
+from pysedna.testing import FakeClient
 
 
 class Edge:

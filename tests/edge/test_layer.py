@@ -14,7 +14,6 @@ import pytest
 
 from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
-from informers.testing import FakeClient
 from pysedna.controller import Manager
 from pysedna.controller.metrics import exposition
 from pysedna.sedna.api import crds
@@ -24,6 +23,7 @@ from pysedna.sedna.edge.layer import EdgeLayer
 from pysedna.sedna.edge.server import EdgeServer
 from pysedna.sedna.edge.service import own_address, point_service
 from pysedna.sedna.testing.local_controller import LocalController
+from pysedna.testing import FakeClient
 
 API = "sedna.io/v1alpha1"
 NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")

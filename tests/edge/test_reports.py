@@ -9,13 +9,13 @@ from unittest.mock import Mock
 import pytest
 
 from informers import ObjectKey
-from informers.testing import FakeClient
 from pysedna.controller import Manager
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import Key, Report
 from pysedna.sedna.edge.report_writer import ReportWriter
 from pysedna.sedna.edge.reports import apply_report, status_change
 from pysedna.sedna.edge.stages import put
+from pysedna.testing import FakeClient
 
 NOW = "2026-01-02T03:04:05Z"
 RUNNING = {"type": "Training", "status": "True", "reason": "WorkersRunning"}

@@ -13,11 +13,11 @@ from aiohttp import ClientSession, WSMsgType
 
 from informers import Object
 from informers.errors import ServiceUnavailableError
-from informers.testing import FakeClient
 from pysedna.sedna.edge import Key, edge_dataset, edge_object
 from pysedna.sedna.edge.connection import FULL
 from pysedna.sedna.edge.frames import MAX_FRAME, Report
 from pysedna.sedna.edge.identity import NodeTokens
+from pysedna.testing import FakeClient
 
 JOB = Key("federatedlearningjob", "default", "job")
 DATA = Key("dataset", "default", "data")

@@ -16,11 +16,11 @@ from urllib.request import urlopen
 
 import pytest
 
-from informers.testing import FakeClient, FakeListWatch
+from informers.testing import FakeListWatch
 from pysedna.admission import Certificate
 from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import BinariesMissingError
+from pysedna.testing import BinariesMissingError, FakeClient
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]

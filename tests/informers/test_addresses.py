@@ -6,7 +6,7 @@ import ipaddress
 
 import pytest
 
-from informers.store.builtin.addresses import NODES, PODS, SERVICES, loopback_address
+from pysedna.apiserver.builtin.addresses import NODES, PODS, SERVICES, loopback_address
 
 
 @pytest.mark.parametrize("block", [SERVICES, PODS, NODES])

@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from informers.apply import managers, ownership
-from informers.apply.fields import Fields, Path, ShapeError, difference, paths, text, union
-from informers.apply.ownership import ConflictsError, Writer
-from informers.apply.schema import FREE, Shape, custom_shape
+from pysedna.apiserver.apply import managers, ownership
+from pysedna.apiserver.apply.fields import Fields, Path, ShapeError, difference, paths, text, union
+from pysedna.apiserver.apply.ownership import ConflictsError, Writer
+from pysedna.apiserver.apply.schema import FREE, Shape, custom_shape
 
 Json = dict[str, Any]
 

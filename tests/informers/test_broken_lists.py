@@ -7,7 +7,7 @@ import pytest
 from informers import MalformedResponseError, ProtocolConfig, Resource
 from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch, Verdict, Wait
 from informers.rest.decoder import ObjectDecoder
-from informers.testing import FakeClient
+from pysedna.testing import FakeClient
 
 
 def test_a_page_that_leads_to_itself_is_given_up_for_the_list_in_one_piece():

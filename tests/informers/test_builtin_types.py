@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from informers.store.builtin.types import Field, fields, is_atomic, type_of
+from pysedna.apiserver.builtin.types import Field, fields, is_atomic, type_of
 
 
 @pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from informers.objects import codec
 from informers.objects import object as object_module
 from informers.objects.compression import Compression
 from informers.objects.source import ObjectSource
-from informers.testing import FakeClient
+from pysedna.testing import FakeClient
 
 
 class Spec(msgspec.Struct):

@@ -8,7 +8,7 @@ import pytest
 
 from informers import ConflictError
 from informers.errors import InternalError
-from informers.testing import FakeClient
+from pysedna.testing import FakeClient
 
 LABELS = {"app": "web"}
 

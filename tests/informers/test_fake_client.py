@@ -21,8 +21,8 @@ from informers import (
     SharedInformerFactory,
     UnsupportedMediaTypeError,
 )
-from informers.store import ResourceType
-from informers.testing import FakeClient
+from pysedna.apiserver.store import ResourceType
+from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
 SPEC = {"containers": [{"name": "main", "image": "busybox:1"}]}

@@ -8,7 +8,8 @@ import threading
 import pytest
 
 from informers import BackoffConfig, ProtocolConfig, SharedInformer, SharedInformerFactory
-from informers.testing import FakeClient, FakeListWatch
+from informers.testing import FakeListWatch
+from pysedna.testing import FakeClient
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 

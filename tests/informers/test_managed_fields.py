@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from informers.apply import ownership
-from informers.store.builtin.kinds import BUILT_IN
-from informers.store.managed_fields import Writer, tracked
+from pysedna.apiserver.apply import ownership
+from pysedna.apiserver.builtin.kinds import BUILT_IN
+from pysedna.apiserver.registry.managed_fields import Writer, tracked
 
 MAPS = BUILT_IN["v1", "ConfigMap"].resource
 WRITER = Writer("me", "", "2026-01-01T00:00:00Z")

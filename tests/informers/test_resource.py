@@ -23,7 +23,7 @@ from informers import (
     retry_on_conflict,
 )
 from informers.errors import ConnectionReset, ScopeError
-from informers.testing import FakeClient
+from pysedna.testing import FakeClient
 
 
 def config_map(name="a", namespace="ns", **data):

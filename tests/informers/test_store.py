@@ -17,8 +17,8 @@ from informers.errors import (
     NotFoundError,
     ServerTimeoutError,
 )
-from informers.store import DeleteOptions, Hooks, Json, ResourceType, Store, invalid
-from informers.store.failures import FieldProblem
+from pysedna.apiserver.store import DeleteOptions, Hooks, Json, ResourceType, Store, invalid
+from pysedna.apiserver.store.failures import FieldProblem
 
 NOW = 1_000_000_000.0
 CONFIG_MAPS = ResourceType("", "v1", "ConfigMap", "configmaps")

@@ -7,7 +7,7 @@ import pytest
 
 from informers import ObjectKey
 from informers.errors import ExpiredError, InvalidError
-from informers.store import Event, Json, ResourceType, Store
+from pysedna.apiserver.store import Event, Json, ResourceType, Store
 
 CONFIG_MAPS = ResourceType("", "v1", "ConfigMap", "configmaps")
 NODES = ResourceType("", "v1", "Node", "nodes", namespaced=False)

@@ -9,7 +9,7 @@ from hypothesis.stateful import Bundle, RuleBasedStateMachine, initialize, invar
 
 from informers import ObjectKey
 from informers.errors import ConflictError, ExpiredError
-from informers.store import DeleteOptions, Json, ResourceType, Store, Watch
+from pysedna.apiserver.store import DeleteOptions, Json, ResourceType, Store, Watch
 
 THINGS = ResourceType("", "v1", "Thing", "things")
 OTHERS = ResourceType("", "v1", "Other", "others")

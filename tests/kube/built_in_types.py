@@ -1,4 +1,4 @@
-"""Generates `informers/store/builtin/types.json` with the Go program in the folder `clientgo/types`.
+"""Generates `pysedna/apiserver/builtin/types.json` with the Go program in the folder `clientgo/types`.
 
 Run `python tests/kube/built_in_types.py` after a change of the program, the list of kinds or the Kubernetes version.
 """
@@ -10,8 +10,8 @@ from pathlib import Path
 
 from go_programs import go
 
-from informers.store.builtin import kinds
-from informers.store.builtin.kinds import BUILT_IN
+from pysedna.apiserver.builtin import kinds
+from pysedna.apiserver.builtin.kinds import BUILT_IN
 
 FILE = Path(kinds.__file__).with_name("types.json")
 REQUESTS = [

@@ -8,7 +8,7 @@ from typing import Any
 import built_in_types
 import pytest
 
-from informers.store.builtin.kinds import BUILT_IN
+from pysedna.apiserver.builtin.kinds import BUILT_IN
 from pysedna.testing import Cluster
 
 pytestmark = pytest.mark.kube

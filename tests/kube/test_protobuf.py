@@ -8,7 +8,7 @@ import json
 import pytest
 from go_programs import go
 
-from pysedna.localcluster.api.protobuf import decode
+from pysedna.apiserver.registry.protobuf import decode
 
 pytestmark = [pytest.mark.kube, pytest.mark.timeout(900)]  # the first build compiles the types of Kubernetes
 EACH = 50

@@ -22,8 +22,8 @@ import pytest
 
 import leaderelection.elector
 from informers.errors import ConflictError, RequestTimeout
-from informers.testing import FakeClient
 from leaderelection import Config, LeaderElector, LeaseLock, LockError, MemoryLock, Record
+from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
 TESTS = Path(__file__).parent.parent

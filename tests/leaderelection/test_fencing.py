@@ -9,10 +9,9 @@ import pytest
 
 from informers import ObjectKey
 from informers.errors import ForbiddenError, KindNotFoundError
-from informers.testing import FakeClient
 from leaderelection import FENCING_ANNOTATION, Config, Leadership, NotLeading, Superseded, fenced_update
 from leaderelection.core import ElectorCore, Record, Version
-from pysedna.testing import Cluster
+from pysedna.testing import Cluster, FakeClient
 from workqueue.testing import FakeClock
 
 MAP = ("v1", "ConfigMap")

@@ -27,9 +27,8 @@ from informers.errors import (
     TooManyRequestsError,
     UnauthorizedError,
 )
-from informers.testing import FakeClient
 from leaderelection import Config, LeaderElector, Leadership, LeaseLock, LockConflict, LockError, Record, Version
-from pysedna.testing import Cluster
+from pysedna.testing import Cluster, FakeClient
 
 API, KIND = "coordination.k8s.io/v1", "Lease"
 KEY = ObjectKey("default", "election")

@@ -11,9 +11,8 @@ import pytest
 
 from informers import Client, ObjectKey
 from informers.errors import ForbiddenError, ServiceUnavailableError, TooManyRequestsError
-from informers.testing import FakeClient
 from leaderelection import Changes, Config, LeaderElector, LeaseLock, MemoryLock, Record, Version
-from pysedna.testing import Cluster, ControlPlane
+from pysedna.testing import Cluster, ControlPlane, FakeClient
 
 LEASE = ("coordination.k8s.io/v1", "Lease")
 KEY = ObjectKey("default", "election")

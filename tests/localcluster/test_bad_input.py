@@ -13,11 +13,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from informers.errors import ApiError
-from pysedna.localcluster.admission.calls import Caller
-from pysedna.localcluster.api import tables
-from pysedna.localcluster.api.backend import Backend, WriteOptions
-from pysedna.localcluster.api.patches import MERGE, STRATEGIC
-from pysedna.localcluster.api.writes import Writes
+from pysedna.apiserver.registry import tables
+from pysedna.apiserver.registry.backend import Backend, WriteOptions
+from pysedna.apiserver.registry.patches import MERGE, STRATEGIC
+from pysedna.apiserver.registry.writes import Writes
+from pysedna.localcluster.http.webhook_calls import Caller
 
 Json = dict[str, Any]
 

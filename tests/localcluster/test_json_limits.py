@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from informers.objects.documents import MAX_DEPTH
-from pysedna.localcluster.api.patches import APPLY, JSON, MERGE
+from pysedna.apiserver.documents import MAX_DEPTH
+from pysedna.apiserver.registry.patches import APPLY, JSON, MERGE
 
 WIDGETS = "/apis/ex.io/v1/namespaces/default/widgets"
 WIDGET = f"{WIDGETS}/w?fieldManager=test"

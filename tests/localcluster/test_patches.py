@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
-from informers.apply.schema import FREE, Shape, custom_shape
 from informers.errors import BadRequestError, InvalidError
-from informers.store.merge_patch import merge_patch
-from informers.store.strategic_merge import strategic_merge
-from pysedna.localcluster.api.patches import json_patched
+from pysedna.apiserver.apply.schema import FREE, Shape, custom_shape
+from pysedna.apiserver.registry.merge_patch import merge_patch
+from pysedna.apiserver.registry.patches import json_patched
+from pysedna.apiserver.registry.strategic_merge import strategic_merge
 
 
 @pytest.mark.parametrize(

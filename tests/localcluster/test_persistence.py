@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import urllib3
 
-from pysedna.localcluster.api.backend import Backend
-from pysedna.localcluster.api.state_file import StateFile
+from pysedna.apiserver.registry.backend import Backend
 from pysedna.localcluster.errors import StateFileError
+from pysedna.localcluster.state_file import StateFile
 
 if TYPE_CHECKING:
     Json = dict[str, Any]

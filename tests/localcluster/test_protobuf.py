@@ -16,7 +16,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pysedna.localcluster.api.protobuf import MEDIA_TYPE, ProtobufError, decode
+from pysedna.apiserver.registry.protobuf import MEDIA_TYPE, ProtobufError, decode
 
 if TYPE_CHECKING:
     Api = Any

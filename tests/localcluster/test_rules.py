@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from pysedna.localcluster.api.rules import RULES, UNCHECKED, definition_problems
-from pysedna.localcluster.api.schema import Schema
+from pysedna.apiserver.registry.rules import RULES, UNCHECKED, definition_problems
+from pysedna.apiserver.registry.schema import Schema
 
 Json = dict[str, Any]
 LIMITS = {

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pysedna.localcluster.api.schema import Schema
+from pysedna.apiserver.registry.schema import Schema
 
 Json = dict[str, Any]
 

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from pysedna.localcluster.api import tables
-from pysedna.localcluster.api.jsonpath import JSONPath
-from pysedna.localcluster.api.kinds import built_in, version_priority
+from pysedna.apiserver.registry import tables
+from pysedna.apiserver.registry.jsonpath import JSONPath
+from pysedna.apiserver.registry.kinds import built_in, version_priority
 
 NOW = 1_600_000_100.0
 STAMP = "2020-09-13T12:26:40Z"  # 100 s before

@@ -14,9 +14,9 @@ from click.testing import CliRunner
 from informers import yaml
 from informers.errors import ApiError, InternalError
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
+from pysedna.apiserver.registry.admission.answers import CallError, read
+from pysedna.apiserver.registry.admission.webhooks import patched
 from pysedna.cli.webhook import command, handler
-from pysedna.localcluster.admission.answers import CallError, read
-from pysedna.localcluster.admission.webhooks import patched
 from pysedna.testing import self_signed
 from qrm.qos import ENHANCEMENT_KEY
 from qrm.webhook import PATH, Rules

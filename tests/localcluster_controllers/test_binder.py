@@ -9,9 +9,9 @@ import pytest
 
 from informers import Indexer, Lister, Object, ObjectKey
 from informers.errors import ForbiddenError
-from informers.testing import FakeClient
 from pysedna.controller import Context, EventRecorder
 from pysedna.localcluster.nodes.scheduler import Binder
+from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
 KEY = ObjectKey("ns", "p")

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from informers import ConnectionRefused, Object
-from informers.testing import FakeClient
 from pysedna.controller import owner_reference
 from pysedna.localcluster.controllers.garbage_collector import GarbageCollector
+from pysedna.testing import FakeClient
 
 MAP = "ConfigMap"
 

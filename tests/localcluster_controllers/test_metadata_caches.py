@@ -9,9 +9,9 @@ from contextlib import contextmanager
 from typing import Any
 
 from informers import Event, EventType, Object, Reason, ResourceInfo
-from informers.testing import FakeClient
 from pysedna.localcluster.controllers.garbage_collector import GarbageCollector
 from pysedna.localcluster.controllers.metadata_caches import CRD, KindCaches
+from pysedna.testing import FakeClient
 
 VERBS = ("delete", "list", "watch")
 CONFIG_MAPS = ResourceInfo("v1", "ConfigMap", "configmaps", verbs=VERBS)

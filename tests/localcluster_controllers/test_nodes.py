@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from informers import Object
-from informers.testing import FakeClient
 from pysedna.controller import Manager
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels, node_status
+from pysedna.testing import FakeClient
 
 
 def phase(wanted: str) -> Any:

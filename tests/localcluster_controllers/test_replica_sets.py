@@ -9,10 +9,9 @@ import pytest
 
 from informers import Indexer, Lister, ObjectKey
 from informers.errors import ForbiddenError
-from informers.testing import FakeClient
 from pysedna.controller import Context
 from pysedna.localcluster.controllers.replicasets import CONTROLLER_INDEX, ReplicaSets, controller_uid
-from pysedna.testing import FakeRecorder
+from pysedna.testing import FakeClient, FakeRecorder
 from workqueue.testing import FakeClock
 
 KEY = ObjectKey("ns", "rs")

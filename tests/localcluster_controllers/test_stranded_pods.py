@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from informers import Indexer, Lister, ObjectKey
-from informers.testing import FakeClient
 from pysedna.controller import Context, EventRecorder
 from pysedna.localcluster.nodes.stranded_pods import StrandedPods
+from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
 KEY = ObjectKey("ns", "p")

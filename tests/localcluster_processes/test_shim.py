@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from informers.store.builtin.addresses import PODS, loopback_address
+from pysedna.apiserver.builtin.addresses import PODS, loopback_address
 from pysedna.localcluster.processes.nodes import can_mount
 from pysedna.localcluster.processes.process import SHIM, Process
 from pysedna.localcluster.processes.shim.addresses import replacement

@@ -18,8 +18,8 @@ import pytest
 from click.testing import CliRunner
 
 from informers import yaml
-from informers.testing import FakeClient
 from pysedna.cli import cli
+from pysedna.testing import FakeClient
 from qrm import Pod, QrmError
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from informers.errors import ConnectionRefused
-from informers.testing import FakeClient
+from pysedna.testing import FakeClient
 from qrm import QrmError
 from qrm.pod_sources import ApiPods
 from qrm.qos import ENHANCEMENT_KEY

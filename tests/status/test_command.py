@@ -10,12 +10,12 @@ from click.testing import CliRunner
 from status_scenes import IL, NOW, ago, condition, job, node
 
 from informers.errors import ForbiddenError
-from informers.testing import FakeClient
 from pysedna.cli import cli, status
 from pysedna.sedna.api import crds
 from pysedna.sedna.status import cluster_view
 from pysedna.sedna.status.cluster_view import read_cluster
 from pysedna.sedna.status.snapshot import Snapshot
+from pysedna.testing import FakeClient
 
 STALE = {"holderIdentity": "gone", "renewTime": "2020-01-01T00:00:00.000000Z", "leaseDurationSeconds": 15}
 

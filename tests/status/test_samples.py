@@ -8,13 +8,13 @@ from typing import Any
 
 from informers.errors import ForbiddenError
 from informers.objects.timestamps import rfc3339
-from informers.testing import FakeClient
 from pysedna.controller import ControllerStatus
 from pysedna.controller.event_correlator import Occurrence
 from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.status.manager_view import events_of, server_of
 from pysedna.sedna.status.node_cache import NodeCache
 from pysedna.sedna.status.samples import KEPT, Samples
+from pysedna.testing import FakeClient
 from workqueue import WorkQueue
 
 

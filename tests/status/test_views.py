@@ -13,7 +13,6 @@ import pytest
 from click.testing import CliRunner
 
 from informers import Client
-from informers.testing import FakeClient
 from pysedna.cli import cli
 from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
@@ -22,6 +21,7 @@ from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.jobs import federated_learning
 from pysedna.sedna.status import manager_view, web
 from pysedna.sedna.status.manager_view import ManagerView, add_status_page
+from pysedna.testing import FakeClient
 
 PATIENCE = 60.0
 LACKING = "Model net does not exist in default"

@@ -8,16 +8,16 @@ from aiohttp import web
 
 from informers.errors import ApiError, BadRequestError, MethodNotAllowedError, UnsupportedMediaTypeError
 from informers.key import ObjectKey
-from informers.store import DeleteOptions, FieldProblem, Json, Stored, Watch, invalid
-from informers.store.failures import invalid_options, no_such_resource
-from pysedna.localcluster.admission.calls import Caller
-from pysedna.localcluster.api import patches, protobuf, reviews, scale, unsupported
-from pysedna.localcluster.api.backend import Backend, WriteOptions, read_json, readable
-from pysedna.localcluster.api.kinds import Kind
-from pysedna.localcluster.api.writes import Writes
+from pysedna.apiserver.registry import patches, protobuf, reviews, scale, unsupported
+from pysedna.apiserver.registry.backend import Backend, WriteOptions, read_json, readable
+from pysedna.apiserver.registry.kinds import Kind
+from pysedna.apiserver.registry.writes import Writes
+from pysedna.apiserver.store import DeleteOptions, FieldProblem, Json, Stored, Watch, invalid
+from pysedna.apiserver.store.failures import invalid_options, no_such_resource
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.representations import View, negotiate
 from pysedna.localcluster.http.watch_responses import Hub, stream
+from pysedna.localcluster.http.webhook_calls import Caller
 from pysedna.serving.json_size import check_decoded_size
 
 _MAX_DECODED = 64 << 20

@@ -6,7 +6,6 @@ help, because kubectl does not send them over HTTP. But the kernel knows who own
 
 from __future__ import annotations
 
-import ipaddress
 import os
 import socket
 from weakref import WeakSet
@@ -35,16 +34,6 @@ class PeerCheck:
             text = f"this cluster runs pods as processes of user {os.getuid()}, and only accepts requests of this user"
             raise ForbiddenError(f"{text}, not of {who}")
         self._accepted.add(transport)
-
-
-def is_loopback(host: str) -> bool:
-    """Whether only this machine can connect to a server that listens on `host`."""
-    if host == "localhost":
-        return True
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return False
 
 
 def owner(table: str, local: str, remote: str) -> int | None:

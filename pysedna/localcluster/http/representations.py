@@ -9,9 +9,9 @@ from typing import Literal
 import msgspec
 
 from informers.errors import BadRequestError, NotAcceptableError
-from informers.store import Json, Listing, Stored
-from pysedna.localcluster.api import tables
-from pysedna.localcluster.api.kinds import Kind
+from pysedna.apiserver.registry import tables
+from pysedna.apiserver.registry.kinds import Kind
+from pysedna.apiserver.store import Json, Listing, Stored
 
 Form = Literal["object", "metadata", "table"]
 _AS: dict[str, Form] = {"Table": "table", "PartialObjectMetadata": "metadata", "PartialObjectMetadataList": "metadata"}

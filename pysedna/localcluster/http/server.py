@@ -11,14 +11,15 @@ import msgspec
 from aiohttp import web
 
 from informers.errors import ApiError, ForbiddenError, InternalError
-from pysedna.localcluster.api.backend import Backend
-from pysedna.localcluster.api.state_file import StateFile
+from pysedna.apiserver.registry.backend import Backend
 from pysedna.localcluster.errors import NotRunningError, StartError
 from pysedna.localcluster.http import discovery, openapi
 from pysedna.localcluster.http.handlers import MAX_BODY, Handlers
-from pysedna.localcluster.http.peers import PeerCheck, is_loopback
+from pysedna.localcluster.http.peers import PeerCheck
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.watch_responses import Hub
+from pysedna.localcluster.state_file import StateFile
+from pysedna.serving.addresses import is_loopback
 from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate
 

@@ -11,7 +11,7 @@ from contextlib import contextmanager, nullcontext
 from aiohttp import web
 
 from informers.errors import ApiError
-from informers.store import Event, Watch
+from pysedna.apiserver.store import Event, Watch
 from pysedna.localcluster.http.representations import View, error_line
 
 _BATCH = 100

@@ -13,10 +13,9 @@ from pathlib import Path
 
 from informers import ObjectKey
 from informers.private_files import make_trusted_folder
-from informers.store.builtin.addresses import NODES, loopback_address
+from pysedna.apiserver.builtin.addresses import NODES, loopback_address
 from pysedna.controller import Manager
 from pysedna.localcluster.errors import FolderError
-from pysedna.localcluster.http.peers import is_loopback
 from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels
 from pysedna.localcluster.processes.files import make_folder
 from pysedna.localcluster.processes.launching import Launcher
@@ -26,6 +25,7 @@ from pysedna.localcluster.processes.prober import Prober
 from pysedna.localcluster.processes.process import SHIM
 from pysedna.localcluster.processes.relay import setup_relay
 from pysedna.localcluster.processes.runner import POD, ProcessRunner
+from pysedna.serving.addresses import is_loopback
 
 _PROBES_AT_ONCE = 4
 _MOUNT_SECONDS = 30.0

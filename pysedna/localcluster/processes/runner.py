@@ -11,7 +11,7 @@ from typing import Any
 
 from informers import Event, Lister, Object, ObjectKey
 from informers.errors import ConflictError, NotFoundError
-from informers.store.builtin.addresses import PODS, loopback_address
+from pysedna.apiserver.builtin.addresses import PODS, loopback_address
 from pysedna.controller import Context, EventRecorder, Result
 from pysedna.localcluster.nodes.pod_writer import write
 from pysedna.localcluster.processes.launching import Launcher

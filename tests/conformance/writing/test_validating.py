@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from informers import ApiError, Client, Object
-from informers.testing import FakeClient
+from pysedna.testing import FakeClient
 
 if TYPE_CHECKING:
     Json = dict[str, Any]

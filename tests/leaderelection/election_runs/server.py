@@ -11,9 +11,9 @@ from unittest import mock
 
 from election_runs.log import Log
 from informers import AlreadyExistsError
-from informers.store import Event
+from pysedna.apiserver.store import Event
 from pysedna.localcluster import LocalCluster
-from pysedna.localcluster.api.state_file import StateFile
+from pysedna.localcluster.state_file import StateFile
 
 PORT = 8080
 LEASE = "default/election"

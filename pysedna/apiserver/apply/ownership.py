@@ -1,0 +1,167 @@
+"""Who owns which fields after a write, and what an object becomes when a manager applies a configuration.
+
+These are the rules of the API server, except for one fault of it: scaling a workload to its current size does not take
+`replicas` from its owner.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import reduce
+from typing import NamedTuple
+
+import msgspec
+
+from pysedna.apiserver.apply import client_side
+from pysedna.apiserver.apply.fields import (
+    FIELD,
+    Fields,
+    Path,
+    applied_fields,
+    compare,
+    difference,
+    paths,
+    text,
+    union,
+    with_declared_parents,
+)
+from pysedna.apiserver.apply.managers import Entry, Identity, Managers, limited
+from pysedna.apiserver.apply.merging import merged, without
+from pysedna.apiserver.apply.schema import Json, Shape
+
+_NEVER_OWNED = "name namespace creationTimestamp selfLink uid clusterName generation managedFields resourceVersion"
+_UNOWNED: Fields = {
+    "f:apiVersion": FIELD,
+    "f:kind": FIELD,
+    "f:metadata": {".": FIELD} | {f"f:{name}": FIELD for name in _NEVER_OWNED.split()},
+}
+BEFORE_FIRST_APPLY = "before-first-apply"
+
+
+class Writer(NamedTuple):
+    """The manager that writes, the subresource that it writes to, and the time."""
+
+    manager: str
+    subresource: str
+    now: str
+
+
+class Conflict(NamedTuple):
+    """A field that an apply would change, and its owner."""
+
+    owner: Identity
+    path: Path
+
+    @property
+    def message(self) -> str:
+        """Name the owner, as the API server does."""
+        owner = self.owner
+        subresource = f' with subresource "{owner.subresource}"' if owner.subresource else ""
+        version = f" using {owner.version}" if owner.operation == "Update" else ""
+        return f"conflict with {msgspec.json.encode(owner.manager).decode()}{subresource}{version}"
+
+
+class ConflictsError(Exception):
+    """An apply would change fields that other managers own. `causes` are those of the `Status` in the response."""
+
+    def __init__(self, conflicts: Iterable[Conflict]) -> None:
+        found = [(each.message, text(each.path)) for each in sorted(conflicts)]
+        self.causes = [
+            {"reason": "FieldManagerConflict", "message": message, "field": field} for message, field in found
+        ]
+        if len(found) == 1:
+            super().__init__("Apply failed with 1 conflict: " + ": ".join(found[0]))
+            return
+        lines: list[str] = []
+        for message in dict.fromkeys(message for message, _ in found):
+            lines.append(message.replace("conflict", "conflicts", 1) + ":")
+            lines += [f"- {field}" for owner, field in found if owner == message]
+        super().__init__(f"Apply failed with {len(found)} conflicts: " + "\n".join(lines))
+
+
+def updated(shape: Shape, live: Json | None, new: Json, managers: Managers, writer: Writer) -> Managers:
+    """Return the managers after a create (`live` is None), replace or patch.
+
+    The writer takes the fields that it changes from all others.
+    """
+    changed, removed = compare(shape, _empty(shape, new) if live is None else live, new)
+    if not changed and not removed:
+        return managers
+    mine = difference(changed, _UNOWNED)
+    scaled = writer.subresource == "scale"
+    if scaled and all(difference(entry.fields, changed) is entry.fields for entry in managers.values()):
+        mine = {}  # scaling does not make an owner for a field that had none
+    result = _released(managers, changed, removed)
+    if mine:
+        version = new["apiVersion"]
+        identity = Identity(writer.manager, "Update", writer.subresource, version)
+        before = result.get(identity)
+        fields = mine if before is None else union(before.fields, mine)
+        result[identity] = Entry(fields, version, None if scaled else writer.now)
+    return limited(result)
+
+
+def _empty(shape: Shape, obj: Json) -> Json:
+    return {**shape.empty, "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
+
+
+def _released(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, Entry]:
+    """Return the managers without these fields; those that own nothing else are dropped."""
+    result = {}
+    for identity, entry in managers.items():
+        kept = difference(difference(entry.fields, changed), removed)
+        if kept:
+            result[identity] = entry if kept is entry.fields else entry._replace(fields=kept)
+    return result
+
+
+def applied(
+    shape: Shape, live: Json | None, config: Json, managers: Managers, writer: Writer, *, force: bool
+) -> tuple[Json, Managers]:
+    """Return what `live` becomes when the writer applies `config`, and its managers.
+
+    The writer owns exactly the fields in `config`. A field that it applied before, does not apply now, and that nobody
+    else owns, is removed. Raises `ConflictsError` unless `force` is set, and `ShapeError`.
+    """
+    if live is not None and not managers:
+        managers = updated(shape, None, live, {}, writer._replace(manager=BEFORE_FIRST_APPLY))
+    identity = Identity(writer.manager, "Apply", writer.subresource, "")
+    before = managers.get(identity)
+    mine = applied_fields(shape, config)
+    others = {each: entry for each, entry in managers.items() if each != identity}
+    old = _empty(shape, config) if live is None else live
+    new: Json = merged(shape, old, config)
+    if before is not None:
+        owned = reduce(union, (entry.fields for entry in others.values()), mine)
+        new = _pruned(shape, new, before.fields, owned)
+    changed, removed = compare(shape, old, new)
+    if not force:
+        _check_conflicts(shape, live, others, changed, writer)
+    result = _released(others, changed, removed)
+    mine = difference(mine, _UNOWNED)
+    if mine:
+        time = writer.now if old != new else before.time if before is not None else None
+        result[identity] = Entry(mine, config["apiVersion"], time)
+    return new, result
+
+
+def _pruned(shape: Shape, new: Json, before: Fields, owned: Fields) -> Json:
+    """Return `new` without the fields that are in `before` but no longer owned."""
+    if not difference(before, owned):
+        return new
+    gone = difference(with_declared_parents(shape, before), with_declared_parents(shape, owned))
+    result: Json = without(shape, new, gone)
+    return result
+
+
+def _check_conflicts(shape: Shape, live: Json | None, others: Managers, changed: Fields, writer: Writer) -> None:
+    conflicts = [
+        Conflict(each, path)
+        for each, entry in others.items()
+        for path in paths(difference(entry.fields, difference(entry.fields, changed)))
+    ]
+    if conflicts and live is not None and writer.manager == client_side.KUBECTL:
+        migrated = set(paths(client_side.unchanged_fields(shape, live)))
+        conflicts = [each for each in conflicts if each.path not in migrated]
+    if conflicts:
+        raise ConflictsError(conflicts)

@@ -1,0 +1,28 @@
+"""Binds a pod to a node, like the subresource `pods/binding`."""
+
+from informers.errors import BadRequestError
+from informers.objects.timestamps import rfc3339
+from pysedna.apiserver.store.failures import FieldProblem, conflict, invalid
+from pysedna.apiserver.store.types import Json, ResourceType, Stored
+
+__all__ = ["bound"]
+
+
+def bound(resource: ResourceType, pod: Stored, binding: Json, now: float) -> Json:
+    """Return the pod with the node from a Binding. Raises ConflictError if it already has one or is being deleted."""
+    obj, name = pod.object, pod.key.name
+    if binding["metadata"].get("name") != name:
+        raise BadRequestError("name in URL does not match name in Binding object")
+    node = (binding.get("target") or {}).get("name")
+    if not node:
+        raise invalid("", "Binding", name, [FieldProblem.required("target.name")])
+    current = obj["spec"].get("nodeName")
+    if current:
+        raise conflict(resource, name, f'pod {name} is already assigned to node "{current}"', word="pods/binding")
+    if "deletionTimestamp" in obj["metadata"]:
+        raise conflict(resource, name, f"pod {name} is being deleted", word="pods/binding")
+    condition = {"type": "PodScheduled", "status": "True", "lastTransitionTime": rfc3339(now)}
+    status = obj.get("status") or {}
+    others = [each for each in status.get("conditions") or [] if each.get("type") != "PodScheduled"]
+    spec = {**obj["spec"], "nodeName": node}
+    return {**obj, "spec": spec, "status": {**status, "conditions": [*others, condition]}}

@@ -1,0 +1,211 @@
+"""Default values for the built-in kinds, as far as kubectl and controllers use them.
+
+`defaulted` adds those that belong to the writer of an object, `completed` those that the API server adds when it stores
+the object, and that nobody owns.
+"""
+
+import base64
+from collections.abc import Callable
+from typing import Any
+
+from pysedna.apiserver.builtin.reading import empty
+from pysedna.apiserver.builtin.types import type_of
+from pysedna.apiserver.store.types import Json, ResourceType
+
+_ROLLING = {"maxUnavailable": "25%", "maxSurge": "25%"}
+_POD_SPEC = {
+    "restartPolicy": "Always",
+    "terminationGracePeriodSeconds": 30,
+    "dnsPolicy": "ClusterFirst",
+    "securityContext": {},
+    "schedulerName": "default-scheduler",
+}
+_PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
+_FILES = ("configMap", "downwardAPI", "projected", "secret")
+"""Volumes whose files have a mode."""
+
+
+def defaulted(resource: ResourceType, obj: Json) -> Json:
+    """Return an object with the default values of its kind. Existing values are kept."""
+    default = _DEFAULTS.get(resource.qualified)
+    return obj if default is None else default(obj)
+
+
+def completed(resource: ResourceType, obj: Json) -> Json:
+    """Return an object that has its defaults with the values that admission and storage add."""
+    name = type_of(resource.api_version, resource.kind)
+    if name is not None:
+        obj = {**empty(name), **obj}  # the status of a new object was dropped
+    complete = _COMPLETIONS.get(resource.qualified)
+    return obj if complete is None else complete(obj)
+
+
+def _with(obj: Any, **members: Any) -> Json:
+    return {**members, **(obj or {})}
+
+
+def _pod(obj: Json) -> Json:
+    return {**obj, "spec": _with(pod_spec(obj.get("spec") or {}), enableServiceLinks=True)}
+
+
+def _complete_pod(obj: Json) -> Json:
+    spec = _with(obj["spec"], preemptionPolicy="PreemptLowerPriority", priority=0)
+    return {**obj, "spec": spec, "status": _with(obj["status"], phase="Pending")}
+
+
+def pod_spec(spec: Json) -> Json:
+    """Return a pod spec with its default values. Also used for pod templates."""
+    spec = {**_POD_SPEC, **spec}
+    for field in ("containers", "initContainers"):
+        if field in spec:
+            spec[field] = [_container(each) for each in spec[field]]
+    if spec.get("volumes"):
+        spec["volumes"] = [_volume(each) for each in spec["volumes"]]
+    return spec
+
+
+def _volume(volume: Json) -> Json:
+    files = {name: _with(volume[name], defaultMode=0o644) for name in _FILES if volume.get(name) is not None}
+    return {**volume, **files}
+
+
+def _container(container: Json) -> Json:
+    image = str(container.get("image") or "")
+    tag = image.rpartition("/")[2].partition(":")[2]
+    container = _with(
+        container,
+        resources={},
+        terminationMessagePath="/dev/termination-log",
+        terminationMessagePolicy="File",
+        imagePullPolicy="Always" if tag in ("", "latest") and "@" not in image else "IfNotPresent",
+    )
+    if container.get("ports"):
+        container["ports"] = [_with(port, protocol="TCP") for port in container["ports"]]
+    for name in _PROBES:
+        if container.get(name):
+            container[name] = _probe(container[name])
+    return container
+
+
+def _probe(probe: Json) -> Json:
+    probe = _with(probe, timeoutSeconds=1, periodSeconds=10, successThreshold=1, failureThreshold=3)
+    if probe.get("httpGet"):
+        probe["httpGet"] = _with(probe["httpGet"], path="/", scheme="HTTP")
+    return probe
+
+
+def _template(spec: Json) -> Json:
+    template = spec.get("template") or {}
+    return {**spec, "template": {**template, "spec": pod_spec(template.get("spec") or {})}}
+
+
+def _deployment(obj: Json) -> Json:
+    spec = _with(obj.get("spec"), replicas=1, revisionHistoryLimit=10, progressDeadlineSeconds=600)
+    strategy = _with(spec.get("strategy"), type="RollingUpdate")
+    if strategy["type"] == "RollingUpdate":
+        strategy["rollingUpdate"] = {**_ROLLING, **(strategy.get("rollingUpdate") or {})}
+    return {**obj, "spec": {**_template(spec), "strategy": strategy}}
+
+
+def _replica_set(obj: Json) -> Json:
+    return {**obj, "spec": _template(_with(obj.get("spec"), replicas=1))}
+
+
+def _job(obj: Json) -> Json:
+    spec = _with(obj.get("spec"), backoffLimit=6, completionMode="NonIndexed", suspend=False, manualSelector=False)
+    if "completions" not in spec and "parallelism" not in spec:
+        spec["completions"] = 1
+    policy = "Failed" if "podFailurePolicy" in spec else "TerminatingOrFailed"
+    spec = _template(_with(spec, parallelism=1, podReplacementPolicy=policy))
+    labels = (spec["template"].get("metadata") or {}).get("labels")
+    metadata = {"labels": labels, **obj["metadata"]} if labels else obj["metadata"]
+    return {**obj, "metadata": metadata, "spec": spec}
+
+
+def selecting_job(job: Json) -> Json:
+    """Return a new Job with the labels and the selector that identify its pods, unless it brings its own ones."""
+    metadata, spec = job["metadata"], job["spec"]
+    if spec["manualSelector"]:
+        return job
+    identity = {"batch.kubernetes.io/controller-uid": metadata["uid"]}
+    names = {"batch.kubernetes.io/job-name": metadata["name"], "job-name": metadata["name"]}
+    template = spec["template"]
+    given = template.get("metadata") or {}
+    labels = {**(given.get("labels") or {}), **identity, "controller-uid": metadata["uid"], **names}
+    template = {**template, "metadata": {**given, "labels": labels}}
+    return {**job, "spec": {**spec, "selector": {"matchLabels": identity}, "template": template}}
+
+
+def _autoscaler(obj: Json) -> Json:
+    cpu = {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}}
+    spec = _with(obj.get("spec"), minReplicas=1, metrics=[{"type": "Resource", "resource": cpu}])
+    return {**obj, "spec": spec}
+
+
+def _service(obj: Json) -> Json:
+    spec = _with(obj.get("spec"), type="ClusterIP", sessionAffinity="None")
+    ports = spec.get("ports")
+    if isinstance(ports, list):
+        spec["ports"] = [
+            {"protocol": "TCP", **port, "targetPort": port.get("targetPort") or port.get("port")} for port in ports
+        ]
+    if spec["type"] != "ExternalName":
+        spec = _with(spec, internalTrafficPolicy="Cluster")
+    if spec.get("externalIPs") or spec["type"] in ("LoadBalancer", "NodePort"):
+        spec = _with(spec, externalTrafficPolicy="Cluster")
+    if spec["sessionAffinity"] == "ClientIP":
+        spec = _with(spec, sessionAffinityConfig={"clientIP": {"timeoutSeconds": 10800}})
+    else:
+        spec.pop("sessionAffinityConfig", None)
+    return {**obj, "spec": spec}
+
+
+def _complete_service(obj: Json) -> Json:
+    spec = dict(obj["spec"])
+    if spec.get("clusterIP") == "None":
+        spec["clusterIPs"] = ["None"]
+    if spec["type"] != "ExternalName":
+        spec = _with(spec, ipFamilies=["IPv4"], ipFamilyPolicy="SingleStack")
+    if spec["type"] not in ("LoadBalancer", "NodePort") and not spec.get("externalIPs"):
+        spec.pop("externalTrafficPolicy", None)
+    return {**obj, "spec": spec}
+
+
+def _secret(obj: Json) -> Json:
+    obj = _with(obj, type="Opaque")
+    plain = obj.pop("stringData", None)
+    if plain:
+        encoded = {name: base64.b64encode(str(value).encode()).decode() for name, value in plain.items()}
+        obj["data"] = {**(obj.get("data") or {}), **encoded}
+    return obj
+
+
+def _namespace(obj: Json) -> Json:
+    metadata = obj["metadata"]
+    if not metadata.get("name"):  # it will be generated
+        return obj
+    labels = {**(metadata.get("labels") or {}), "kubernetes.io/metadata.name": metadata["name"]}
+    return {**obj, "metadata": {**metadata, "labels": labels}}
+
+
+def _complete_namespace(obj: Json) -> Json:
+    obj = _namespace(obj)
+    spec = _with(obj["spec"], finalizers=["kubernetes"])
+    return {**obj, "spec": spec, "status": _with(obj["status"], phase="Active")}
+
+
+_DEFAULTS: dict[str, Callable[[Json], Json]] = {
+    "deployments.apps": _deployment,
+    "horizontalpodautoscalers.autoscaling": _autoscaler,
+    "jobs.batch": _job,
+    "namespaces": _namespace,
+    "pods": _pod,
+    "replicasets.apps": _replica_set,
+    "secrets": _secret,
+    "services": _service,
+}
+_COMPLETIONS: dict[str, Callable[[Json], Json]] = {
+    "namespaces": _complete_namespace,
+    "pods": _complete_pod,
+    "services": _complete_service,
+}

@@ -1,0 +1,89 @@
+"""Reads the answers of webhooks, with the errors of a real API server."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+import msgspec
+
+from informers.errors import ApiError, InternalError
+from pysedna.apiserver.store import Json
+
+_REVIEW = "admission.k8s.io/v1, Kind=AdmissionReview"
+
+
+class CallError(Exception):
+    """A webhook could not be asked, or its answer is invalid. The failure policy decides what happens."""
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """What a webhook said. `error` is set if it denied the request."""
+
+    error: ApiError | None = None
+    patch: list[Json] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+
+class _Status(msgspec.Struct):
+    code: int | None = None
+    reason: str | None = None
+    message: str | None = None
+    details: Json | None = None
+
+
+class _Response(msgspec.Struct, rename="camel"):
+    uid: str = ""
+    allowed: bool = False
+    status: _Status | None = None
+    warnings: list[str] | None = None
+    patch: bytes | None = None
+    patch_type: str | None = None
+
+
+class _Review(msgspec.Struct, rename="camel"):
+    api_version: str = ""
+    kind: str = ""
+    response: _Response | None = None
+
+
+def read(name: str, uid: str, body: bytes, *, mutating: bool) -> Answer:
+    """Read the answer of the webhook `name` to the review `uid`. Raises CallError."""
+    try:
+        return _answer(name, uid, msgspec.json.decode(body, type=_Review), mutating=mutating)
+    except (ValueError, RecursionError) as error:
+        raise CallError(f"received invalid webhook response: {error}") from error
+
+
+def _answer(name: str, uid: str, review: _Review, *, mutating: bool) -> Answer:
+    response = review.response
+    if response is None:
+        raise ValueError("webhook response was absent")
+    if response.uid != uid:
+        raise ValueError(f'expected response.uid="{uid}", got "{response.uid}"')
+    group, _, version = review.api_version.rpartition("/")
+    if (found := f"{group}/{version}, Kind={review.kind}") != _REVIEW:
+        raise ValueError(f"expected webhook response of {_REVIEW}, got {found}")
+    patch, patch_type = response.patch, response.patch_type
+    if not mutating and (patch or patch_type):
+        raise ValueError(f"validating webhook may not return response.{'patch' if patch else 'patchType'}")
+    if bool(patch) != bool(patch_type):
+        present, absent = ("patch", "patchType") if patch else ("patchType", "patch")
+        raise ValueError(f"webhook returned response.{present} but not response.{absent}")
+    warnings = response.warnings or []
+    if not response.allowed:
+        return Answer(error=_denied(name, response.status or _Status()), warnings=warnings)
+    return Answer(patch=msgspec.json.decode(patch, type=list[Json]) if patch else [], warnings=warnings)
+
+
+def _denied(name: str, status: _Status) -> ApiError:
+    said = f'admission webhook "{name}" denied the request'
+    reason = status.message or status.reason
+    said = f"{said}: {reason}" if reason else f"{said} without explanation"
+    code = max(status.code or 0, 400)
+    return ApiError.from_status({**msgspec.to_builtins(status), "message": said, "code": code}, http_status=400)
+
+
+def internal(problem: object) -> InternalError:
+    """The 500 with which an API server reports an unexpected error."""
+    return InternalError(f"Internal error occurred: {problem}", details={"causes": [{"message": str(problem)}]})

@@ -1,0 +1,166 @@
+"""Asks webhooks about a write: first those that may change the object, one after the other, then the validating ones.
+
+Other writes happen in the meantime. `pysedna.apiserver.registry.writes` checks afterwards whether the object has
+changed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import uuid
+from collections.abc import Awaitable, Callable, Iterator
+
+import msgspec
+
+from informers.errors import ApiError, ForbiddenError
+from informers.key import ObjectKey
+from pysedna.admission import Request
+from pysedna.apiserver.registry.admission.answers import Answer, CallError, internal, read
+from pysedna.apiserver.registry.admission.conditions import are_met
+from pysedna.apiserver.registry.admission.configurations import GROUP
+from pysedna.apiserver.registry.admission.matching import wanted_version
+from pysedna.apiserver.registry.kinds import built_in
+from pysedna.apiserver.registry.patches import json_patched
+from pysedna.apiserver.store import Json, ResourceType, Store
+from pysedna.apiserver.store.metadata import same
+
+Call = Callable[[Json, bytes], Awaitable[bytes]]
+Complete = Callable[[Json], Json]
+_MUTATING, _VALIDATING = (built_in(f"{type}WebhookConfiguration").resource for type in ("Mutating", "Validating"))
+_log = logging.getLogger(__name__)
+
+
+def may_ask(store: Store, resource: ResourceType) -> bool:
+    """Whether webhooks may have to be asked about a resource. Their own configurations are exempt."""
+    return resource.group != GROUP and bool(store.count(_MUTATING) or store.count(_VALIDATING))
+
+
+class Review:
+    """The webhooks' part in one request.
+
+    `request` describes it without its objects. `versions`: all served versions of the resource. What webhooks warn of
+    is added to `warnings`.
+    """
+
+    def __init__(self, store: Store, call: Call, request: Request, versions: list[str], warnings: list[str]) -> None:
+        self._store = store
+        self._call = call
+        self._request = request
+        self._versions = versions
+        self._warnings = warnings
+
+    async def mutate(self, new: Json, old: Json | None, complete: Complete) -> Json:
+        """Return the object as the mutating webhooks want it. `complete` checks a patched object and adds defaults.
+
+        If one changes the object, earlier ones with the reinvocation policy IfNeeded are asked once more.
+        """
+        again: set[str] = set()
+        asked: set[str] = set()
+        for round in (1, 2):
+            changed = False
+            for name, webhook in self._configured(_MUTATING):
+                if round == 2 and name not in again:
+                    continue
+                answer = await self._ask(webhook, new, old, mutating=True)
+                if answer is None:
+                    continue
+                wanted = patched(new, answer.patch, complete) if answer.patch else new
+                if not same(new, wanted):
+                    new, changed = wanted, True
+                    again, asked = again | asked, set()
+                if webhook["reinvocationPolicy"] == "IfNeeded":
+                    asked.add(name)
+            if not changed:
+                break
+        return new
+
+    async def validate_deletion(self, old: Json) -> None:
+        """Ask all webhooks about a deletion, which none of them can change."""
+        for _, webhook in self._configured(_MUTATING):
+            answer = await self._ask(webhook, None, old, mutating=True)
+            if answer is not None and answer.patch:
+                name = f'admission webhook "{webhook["name"]}"'
+                raise internal(f"{name} attempted to modify the object, which is not supported for this operation")
+        await self.validate(None, old)
+
+    async def validate(self, new: Json | None, old: Json | None) -> None:
+        """Ask all validating webhooks at once. Raises the error of the first one that denies the request."""
+        questions = [self._ask(webhook, new, old, mutating=False) for _, webhook in self._configured(_VALIDATING)]
+        for outcome in await asyncio.gather(*questions, return_exceptions=True):
+            if isinstance(outcome, BaseException):
+                raise outcome
+
+    def _configured(self, kind: ResourceType) -> Iterator[tuple[str, Json]]:
+        """All webhooks with a unique name, in the order of their configurations' names."""
+        for configuration in self._store.list(kind).items:
+            for webhook in configuration.object.get("webhooks") or ():
+                yield f"{configuration.key.name}/{webhook['name']}", webhook
+
+    async def _ask(self, webhook: Json, new: Json | None, old: Json | None, *, mutating: bool) -> Answer | None:
+        """Return the answer of a webhook, or None if it is not asked or its failure is ignored. Raises ApiError."""
+        uid, name = str(uuid.uuid4()), webhook["name"]
+        request = msgspec.structs.replace(self._request, uid=uid, object=new, old_object=old)
+        if not request.name and new is not None:  # generated since the request came
+            request = msgspec.structs.replace(request, name=new["metadata"].get("name", ""))
+        version = wanted_version(webhook, request, self._versions, self._namespace_labels(request))
+        if version is None:
+            return None
+        body = _body(request, version)
+        if webhook.get("matchConditions") and not _conditions_met(webhook, msgspec.json.decode(body)["request"]):
+            return None
+        try:
+            answer = read(name, uid, await self._call(webhook, body), mutating=mutating)
+        except CallError as error:
+            problem = f'failed calling webhook "{name}": {error}'
+            if webhook["failurePolicy"] == "Ignore":
+                _log.warning("%s; it is ignored", problem)
+                return None
+            raise internal(problem) from error
+        self._warnings += answer.warnings
+        if answer.error is not None:
+            raise answer.error
+        return answer
+
+    def _namespace_labels(self, request: Request) -> dict[str, str]:
+        obj = request.object
+        if request.resource.resource != "namespaces" or request.subresource or obj is None:
+            found = self._store.find(built_in("Namespace").resource, ObjectKey("", request.namespace))
+            obj = found.object if found is not None else None
+        return (obj["metadata"].get("labels") if obj is not None else None) or {}
+
+
+def patched(obj: Json, patch: list[Json], complete: Complete) -> Json:
+    """Return a changed copy of an object. Raises InternalError if the patch cannot be applied."""
+    try:
+        return complete(json_patched(patch, obj))
+    except ApiError as error:
+        raise internal(error.message) from error
+
+
+def _conditions_met(webhook: Json, request: Json) -> bool:
+    """Whether the match conditions let a webhook be asked. Raises ForbiddenError if they cannot be evaluated."""
+    try:
+        return are_met(webhook["matchConditions"], request)
+    except ValueError as error:
+        if webhook["failurePolicy"] == "Ignore":
+            return False
+        resource = f"{request['resource']['resource']}.{request['resource']['group']}".rstrip(".")
+        raise ForbiddenError(f'{resource} "{request["name"]}" is forbidden: {error}') from error
+
+
+def _body(request: Request, version: str) -> bytes:
+    """The AdmissionReview, with the objects in the version that the webhook wants."""
+    body = msgspec.to_builtins(request)
+    body |= {
+        "requestKind": body["kind"],
+        "requestResource": body["resource"],
+        "requestSubResource": request.subresource,
+    }
+    body["resource"] = {**body["resource"], "version": version}
+    if version != request.resource.version and request.kind.group == request.resource.group:  # not a Scale
+        body["kind"] = {**body["kind"], "version": version}
+        for member in ("object", "oldObject"):
+            if body[member] is not None:
+                body[member]["apiVersion"] = f"{request.kind.group}/{version}"
+    return msgspec.json.encode({"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1", "request": body})

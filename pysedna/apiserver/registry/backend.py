@@ -1,0 +1,326 @@
+"""The API without HTTP: defaults, validation, admission and subresources on top of the store.
+
+Not thread-safe: the server calls it on its event loop. Reads use `store` directly, writes go through `Writes`.
+"""
+
+import secrets
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from typing import NoReturn, Protocol
+
+from informers.errors import BadRequestError, ForbiddenError
+from informers.key import ObjectKey
+from informers.objects.timestamps import rfc3339
+from pysedna.apiserver import documents
+from pysedna.apiserver.builtin.defaults import defaulted
+from pysedna.apiserver.builtin.reading import read
+from pysedna.apiserver.builtin.rules import hooks
+from pysedna.apiserver.registry import crd, unsupported
+from pysedna.apiserver.registry.admission import configurations
+from pysedna.apiserver.registry.kinds import SERVED, Kind, Kinds, built_in
+from pysedna.apiserver.registry.managed_fields import Writer, applied, tracked
+from pysedna.apiserver.store import (
+    Event,
+    FieldProblem,
+    Hooks,
+    Json,
+    Store,
+    Stored,
+    invalid,
+)
+from pysedna.apiserver.store.failures import unknown_fields
+from pysedna.apiserver.store.naming import metadata_problems
+
+_SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+_NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
+
+
+@dataclass(frozen=True, slots=True)
+class WriteOptions:
+    """Options of a write. Unknown fields cause a warning, with `strict` an error, and with `quiet` neither.
+
+    `manager` owns the fields that the write changes; with `force`, an apply takes them from other managers.
+    """
+
+    dry_run: bool = False
+    strict: bool = False
+    quiet: bool = False
+    manager: str = "unknown"
+    force: bool = False
+    warnings: list[str] = field(default_factory=list)
+    """Collects what the client is told in addition to the response."""
+
+
+class SavedState(Protocol):
+    """Keeps the objects of a backend between its runs."""
+
+    version: int
+    """The newest resource version of the last run."""
+
+    def objects(self) -> Iterator[tuple[str, Json]]:
+        """Yield all objects, each with its qualified resource."""
+
+    def append(self, event: Event) -> None:
+        """Save one write before it is acknowledged."""
+
+    def reject(self, problem: str) -> NoReturn:
+        """Raise the error that says why the objects cannot be restored."""
+
+
+class Backend:
+    """The state of the cluster and the rules for changing it. `committed` is called after each write."""
+
+    def __init__(
+        self,
+        *,
+        state: SavedState | None,
+        committed: Callable[[Event], None],
+        history_limit: int = 10_000,
+        first_version: int = 1,
+    ) -> None:
+        self.kinds = Kinds()
+        self._committed = committed
+        self._deleting_definitions: set[ObjectKey] = set()
+        self._namespaces = built_in("Namespace")
+        self._definitions = built_in("CustomResourceDefinition")
+        self.store = Store(
+            now=time.time,
+            new_uid=_new_uid,
+            new_suffix=lambda: "".join(secrets.choice(_SUFFIX_ALPHABET) for _ in range(5)),
+            version=state.version if state is not None else first_version,
+            history_limit=history_limit,
+            journal=state.append if state is not None else None,
+            committed=self._after,
+        )
+        for kind in SERVED:
+            self.store.register(kind.resource, self._built_in_hooks(kind))
+        if state is not None:
+            self._restore(state)
+        for name in _NAMESPACES:
+            if self.store.find(self._namespaces.resource, ObjectKey("", name)) is None:
+                self.store.create(self._namespaces.resource, {"metadata": {"name": name}})
+
+    def as_served(self, kind: Kind, stored: Stored) -> Json:
+        """The object in the API version of `kind`. Versions of a custom resource differ in nothing else."""
+        if stored.object["apiVersion"] == kind.api_version:
+            return stored.object
+        return {**stored.object, "apiVersion": kind.api_version}
+
+    # What a body must be
+
+    def decode(self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions) -> Json:
+        """Check the kind of an object, and return it with its defaults and without its unknown fields.
+
+        `old` is the object that the write changes, if it exists.
+        """
+        name, api_version = kind.resource.kind, kind.api_version
+        if kind.custom is not None and not body.get("kind"):
+            raise BadRequestError(
+                f"the object provided is unrecognized (must be of type {name}): Object 'Kind' is missing"
+            )
+        default = api_version if kind.custom is None else ""
+        found = (str(body.get("apiVersion") or default), str(body.get("kind") or name))
+        if found != (api_version, name):
+            if kind.custom is not None and found[0] == api_version:
+                problem = FieldProblem.invalid("kind", found[1], f"must be {name}")
+                raise invalid(kind.resource.group, found[1], str(metadata_of(body).get("name", "")), [problem])
+            version = found[0].rpartition("/")[2]
+            if kind.custom is not None and found[1] == name:
+                text = f"the API version in the data ({found[0]}) does not match the expected API version"
+                raise BadRequestError(f"{text} ({api_version})")
+            text = f'{found[1]} in version "{version}" cannot be handled as a {name}: it is {found[0]}, {found[1]}'
+            raise BadRequestError(text)
+        obj = {**body, "apiVersion": api_version, "kind": name}
+        obj, dropped = read(kind.resource, obj, old)
+        if kind.custom is not None:
+            obj, unknown = kind.custom.schema.prune(obj)
+            dropped += unknown
+        elif name == "Job":
+            unsupported.check_job(obj)
+        if dropped and options.strict:
+            raise unknown_fields(kind.resource, sorted(dropped))
+        if not options.quiet:
+            options.warnings.extend(f'unknown field "{path}"' for path in sorted(dropped))
+        if kind.custom is not None:
+            return kind.custom.schema.default(obj)
+        if subresource == "status":
+            return obj
+        return defaulted(kind.resource, obj)
+
+    def check_namespace(self, kind: Kind, namespace: str, obj: Json) -> None:
+        """Raise an error if the namespace does not exist or is terminating."""
+        given = obj["metadata"].get("namespace")
+        if given and given != namespace:
+            return  # the store raises the error for this
+        found = self.store.get(self._namespaces.resource, ObjectKey("", namespace))
+        if "deletionTimestamp" in found.object["metadata"]:
+            name = obj["metadata"].get("name", "")
+            text = f"unable to create new content in namespace {namespace} because it is being terminated"
+            cause = {
+                "reason": "NamespaceTerminating",
+                "message": f"namespace {namespace} is being terminated",
+                "field": "metadata.namespace",
+            }
+            details = {"name": name, "kind": kind.resource.plural, "causes": [cause]}
+            details |= {"group": kind.resource.group} if kind.resource.group else {}
+            raise ForbiddenError(f'{kind.resource.qualified} "{name}" is forbidden: {text}', details=details)
+
+    # Who owns a field
+
+    def tracked(self, kind: Kind, old: Json | None, obj: Json, subresource: str | None, options: WriteOptions) -> Json:
+        """Return a decoded object with the managers of its fields after this write."""
+        return tracked(kind.resource, old, obj, _writer(subresource, options))
+
+    def applied(
+        self, kind: Kind, old: Json | None, config: Json, subresource: str | None, options: WriteOptions
+    ) -> Json:
+        """Return what an object becomes by server-side apply. Raises `ConflictError` for fields of other managers."""
+        resource = replace(kind.resource, version=kind.version)
+        with readable(kind.resource.kind):
+            obj = applied(resource, old, config, _writer(subresource, options), force=options.force)
+        problems = kind.custom.schema.null_problems(obj) if kind.custom is not None else []
+        if problems:
+            raise invalid(kind.resource.group, kind.resource.kind, obj["metadata"].get("name", ""), problems)
+        return self.decode(kind, old, obj, subresource, options)
+
+    # Hooks of the store
+
+    def _built_in_hooks(self, kind: Kind) -> Hooks:
+        if kind.resource.group == configurations.GROUP:
+            return Hooks(configurations.preparer(kind.resource))
+        if kind != self._definitions:
+            return hooks(kind.resource, self.store)
+
+        def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
+            if subresource is None:
+                with readable(kind.resource.kind):
+                    obj = crd.prepare(obj, old, now=rfc3339(time.time()))
+                    crd.kinds(obj)  # raises an error for what could not be served
+            return obj
+
+        return Hooks(prepare)
+
+    def _custom_hooks(self, kinds: list[Kind]) -> Hooks:
+        by_version = {kind.api_version: kind for kind in kinds}
+        storage = kinds[0].resource
+
+        def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
+            kind = by_version.get(obj["apiVersion"]) or kinds[0]
+            assert kind.custom is not None
+            obj = kind.custom.schema.default(obj)
+            problems = list(metadata_problems(storage, obj["metadata"]))
+            problems += kind.custom.schema.problems(obj, old)
+            if problems:
+                raise invalid(storage.group, storage.kind, obj["metadata"]["name"], problems)
+            return {**obj, "apiVersion": storage.api_version}
+
+        return Hooks(prepare)
+
+    # Definitions
+
+    def _after(self, event: Event) -> None:
+        if event.resource.kind == self._definitions.resource.kind:
+            if event.type == "DELETED":
+                self._deleting_definitions.discard(event.stored.key)
+                self._withdraw(event.stored.object)
+            else:
+                self._serve(event.stored.object, (event.previous.object if event.previous else {}).get("spec"))
+                if "deletionTimestamp" in event.stored.object["metadata"]:
+                    self._deleting_definitions.add(event.stored.key)
+        self._committed(event)
+
+    def _serve(self, definition: Json, before: Json | None = None) -> None:
+        if definition["spec"] == before:
+            return
+        served = crd.kinds(definition)
+        self.kinds.remove(definition["metadata"]["name"])
+        for kind in served:
+            self.kinds.add(kind)
+        if served:
+            resource = served[0].resource
+            self.store.register(resource, self._custom_hooks(served))
+            self.store.restore(resource, _reread(served, [each.object for each in self.store.list(resource).items]))
+
+    def _withdraw(self, definition: Json) -> None:
+        served = self.kinds.named(definition["metadata"]["name"])
+        self.kinds.remove(definition["metadata"]["name"])
+        if served:
+            self.store.unregister(served[0].resource)
+
+    def settle(self) -> None:
+        """Delete the objects of terminating definitions, then the definitions."""
+        for key in list(self._deleting_definitions):
+            definition = self.store.get(self._definitions.resource, key)
+            served = self.kinds.named(key.name)
+            if served:
+                self.store.delete_collection(served[0].resource)
+                if self.store.count(served[0].resource):
+                    continue
+            metadata = definition.object["metadata"]
+            finalizers = [each for each in metadata.get("finalizers") or [] if each != crd.CLEANUP_FINALIZER]
+            if finalizers != metadata.get("finalizers"):
+                changed = {**definition.object, "metadata": {**metadata, "finalizers": finalizers}}
+                self.store.update(self._definitions.resource, key, changed)
+
+    def _restore(self, state: SavedState) -> None:
+        found: dict[str, list[Json]] = {}
+        for resource, obj in state.objects():
+            found.setdefault(resource, []).append(obj)
+        definitions = found.pop(self._definitions.resource.qualified, [])
+        self.store.restore(self._definitions.resource, definitions)
+        for definition in definitions:
+            self._serve(definition)
+            if "deletionTimestamp" in definition["metadata"]:
+                self._deleting_definitions.add(ObjectKey("", definition["metadata"]["name"]))
+        for resource, objects in found.items():
+            served = self.kinds.named(resource)
+            if not served:
+                state.reject(f"contains {resource}, but not their CustomResourceDefinition")
+            self.store.restore(served[0].resource, _reread(served, objects))
+
+
+def _reread(served: list[Kind], objects: Iterable[Json]) -> Iterator[Json]:
+    """Prune and default stored custom objects by the current schema of their version."""
+    schemas = {kind.api_version: kind.custom.schema for kind in served if kind.custom is not None}
+    for obj in objects:
+        schema = schemas.get(obj["apiVersion"])
+        yield schema.default(schema.prune(obj)[0]) if schema is not None else obj
+
+
+def _new_uid() -> str:
+    """Return a random UUID (version 4). The module `uuid` takes five times as long."""
+    digits = secrets.token_hex(16)
+    return f"{digits[:8]}-{digits[8:12]}-4{digits[13:16]}-a{digits[17:20]}-{digits[20:]}"
+
+
+@contextmanager
+def readable(kind: str) -> Iterator[None]:
+    """Turn exceptions caused by values of a wrong type into a 400, as a typed decoder would."""
+    try:
+        yield
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        text = f'{kind} in version "v1" cannot be handled as a {kind}: {type(error).__name__}: {error}'
+        raise BadRequestError(text) from error
+
+
+def _writer(subresource: str | None, options: WriteOptions) -> Writer:
+    return Writer(options.manager, subresource or "", rfc3339(time.time()))
+
+
+def metadata_of(body: Json) -> Json:
+    metadata = body.get("metadata")
+    return metadata if isinstance(metadata, dict) else {}
+
+
+def read_json(body: bytes, kind: str) -> Json:
+    """Parse a request body that must be a JSON object. Raises 400."""
+    try:
+        decoded = documents.read(body)
+    except ValueError as error:
+        text = f"the object provided is unrecognized (must be of type {kind}): json parse error: {error}"
+        raise BadRequestError(text) from error
+    if not isinstance(decoded, dict):
+        raise BadRequestError(f"the object provided is unrecognized (must be of type {kind}): it is not an object")
+    return decoded

@@ -1,0 +1,144 @@
+"""CEL rules of custom resources (`x-kubernetes-validations`): compiled with their definition, evaluated at each write.
+
+In a rule, `self` is the value whose schema has the rule, and `oldSelf` what the value was before an update. Rules are
+compiled without the types of the fields. So a misspelled field is an error when an object is written, whereas a real
+API server refuses the definition.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from typing import Any, TypeAlias
+
+from pysedna.apiserver.registry.expressions import BOOL, STRING, UNKNOWN, Expressions
+from pysedna.apiserver.store import FieldProblem, Json
+
+RULES = "x-kubernetes-validations"
+UNCHECKED = FieldProblem.invalid(
+    "<nil>",
+    None,
+    "some validation rules were not checked because the object was invalid; "
+    "correct the existing errors to complete validation",
+)
+"""Reported instead of evaluating rules if an object violates its schema in a way that rules do not expect."""
+
+_SUPPORTED = frozenset({"rule", "message", "messageExpression"})
+_EACH = None  # a step to all items of a list, or to all members of a map
+_Steps: TypeAlias = tuple[str | None, ...]
+_ROOT = {name: {"type": "string"} for name in ("apiVersion", "kind")} | {
+    "metadata": {"properties": {name: {"type": "string"} for name in ("name", "generateName")}}
+}
+_RESERVED = re.compile(
+    "as|break|const|continue|else|false|for|function|if|import|in|let|loop|namespace|null|package|return|true"
+)
+_ESCAPES = {"__": "__underscores__", ".": "__dot__", "-": "__dash__", "/": "__slash__"}
+_EXPRESSIONS = Expressions("self", "oldSelf")
+
+
+def definition_problems(schema: Json, path: str) -> Iterator[FieldProblem]:
+    """What is wrong with the rules of one part of a schema, which is at `path` in the definition."""
+    for index, rule in enumerate(schema.get(RULES) or ()):
+        where = f"{path}.{RULES}[{index}]"
+        for word in sorted(rule.keys() - _SUPPORTED):
+            yield FieldProblem.forbidden(f"{where}.{word}", "not supported by the embedded cluster")
+        if not rule.get("rule"):
+            yield FieldProblem.required(f"{where}.rule", "rule is not specified")
+        elif _is_transition(rule) and ".items" in path:
+            text = "oldSelf is not supported in lists by the embedded cluster"
+            yield FieldProblem.invalid(f"{where}.rule", rule["rule"], text)
+        for word, type_ in (("rule", BOOL), ("messageExpression", STRING)):
+            text = _EXPRESSIONS.mistake(rule[word], type_, UNKNOWN) if rule.get(word) else ""
+            if text:
+                yield FieldProblem.invalid(f"{where}.{word}", rule[word], text)
+
+
+class Rules:
+    """All rules of the schema of a custom resource. False if there are none."""
+
+    def __init__(self, schema: Json) -> None:
+        root = {**schema, "properties": {**(schema.get("properties") or {}), **_ROOT}}
+        self._places = tuple(_places(root, ()))
+
+    def __bool__(self) -> bool:
+        return bool(self._places)
+
+    def problems(self, obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+        """Yield the rules that an object breaks. Like a real API server, it accepts what an update does not change."""
+        for steps, schema in self._places:
+            for path, value, before in _values(obj, old, steps, ""):
+                rules = [rule for rule in schema[RULES] if _applies(rule, value, before)]
+                variables = {"self": _seen(value, schema), "oldSelf": _seen(before, schema)} if rules else {}
+                for text in filter(None, (_broken(rule, variables) for rule in rules)):
+                    if isinstance(value, dict | list):
+                        yield FieldProblem(path or "<nil>", f"Invalid value: {text}")
+                    else:
+                        yield FieldProblem.invalid(path, value, text)
+
+
+def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
+    """The parts of a schema that have rules, with the steps from the object to their values."""
+    if schema.get(RULES):
+        yield steps, schema
+    for name, member in (schema.get("properties") or {}).items():
+        yield from _places(member, (*steps, name))
+    for word in ("items", "additionalProperties"):
+        if isinstance(schema.get(word), dict):
+            yield from _places(schema[word], (*steps, _EACH))
+
+
+def _values(value: Any, old: Any, steps: _Steps, path: str) -> Iterator[tuple[str, Any, Any]]:
+    """The values that are not null at the end of the steps, with their paths and their old values."""
+    if value is None:
+        return
+    if not steps:
+        yield path, value, old
+        return
+    step, rest = steps[0], steps[1:]
+    before = old if isinstance(old, dict) else {}
+    if isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from _values(item, None, rest, f"{path}[{index}]")
+    elif step is _EACH:
+        for name, member in value.items():
+            yield from _values(member, before.get(name), rest, f"{path}[{name}]")
+    elif step in value:
+        yield from _values(value[step], before.get(step), rest, f"{path}.{step}" if path else str(step))
+
+
+def _seen(value: Any, schema: Mapping[str, Any]) -> Any:
+    """The value as rules see it: the fields that the schema lists, under names that CEL allows."""
+    if isinstance(value, list):
+        return [_seen(item, schema.get("items") or {}) for item in value]
+    if isinstance(value, dict):
+        if properties := schema.get("properties"):
+            return {_escaped(name): _seen(value[name], properties[name]) for name in value if name in properties}
+        members = schema.get("additionalProperties")
+        return {name: _seen(member, members if isinstance(members, dict) else {}) for name, member in value.items()}
+    return float(value) if schema.get("type") == "number" and value is not None else value
+
+
+def _escaped(name: str) -> str:
+    if _RESERVED.fullmatch(name):
+        return f"__{name}__"
+    return re.sub(r"__|[./-]", lambda found: _ESCAPES[found[0]], name)
+
+
+def _broken(rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
+    """What to say about the value, or nothing if it keeps the rule."""
+    try:
+        if _EXPRESSIONS.evaluate(rule["rule"], variables) is True:
+            return ""
+    except RuntimeError as error:
+        return f"{error} evaluating rule: {rule['rule']}"
+    message = ""
+    with suppress(RuntimeError):
+        message = str(_EXPRESSIONS.evaluate(rule.get("messageExpression") or "''", variables)).strip()
+    return message or rule.get("message") or f"failed rule: {rule['rule'].strip()}"
+
+
+def _applies(rule: Mapping[str, str], value: object, before: object) -> bool:
+    return before is not None if _is_transition(rule) else value != before
+
+
+def _is_transition(rule: Mapping[str, str]) -> bool:
+    return re.search(r"\boldSelf\b", rule["rule"]) is not None

@@ -1,0 +1,244 @@
+"""Writes to the embedded cluster: what the API does between a request and the store.
+
+Admission webhooks are asked in between, so writes are coroutines; without any webhooks they finish in one step. Nothing
+is locked while webhooks answer. If the object changes in the meantime, the write starts again from the new state.
+"""
+
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import Any, Literal
+
+from informers.errors import BadRequestError, ForbiddenError, NotFoundError
+from informers.key import ObjectKey
+from pysedna.admission.review import Kind as RequestKind
+from pysedna.admission.review import Request, Resource
+from pysedna.apiserver.builtin.binding import bound
+from pysedna.apiserver.builtin.reading import read
+from pysedna.apiserver.builtin.shapes import shape_of
+from pysedna.apiserver.registry import patches, scale
+from pysedna.apiserver.registry.admission.webhooks import Call, Review, may_ask
+from pysedna.apiserver.registry.backend import Backend, WriteOptions, metadata_of, readable
+from pysedna.apiserver.registry.kinds import Kind
+from pysedna.apiserver.registry.reviews import USER
+from pysedna.apiserver.store import DeleteOptions, Deletion, FieldProblem, Json, Listing, ResourceType, Stored, invalid
+from pysedna.apiserver.store.failures import modified, unreadable_patch
+
+_ATTEMPTS = 5
+"""How often a write starts again because its object changed while webhooks were asked."""
+_BODIES = {"binding": RequestKind("", "v1", "Binding"), "scale": RequestKind("autoscaling", "v1", "Scale")}
+_BINDING = ResourceType("", "v1", "Binding", "bindings")
+_SCALE = ResourceType("autoscaling", "v1", "Scale", "scales")
+Operation = Literal["CREATE", "UPDATE", "DELETE"]
+
+
+class Writes:
+    """Creates, changes and deletes the objects of a backend.
+
+    :param call_webhook: sends a review to a webhook, and returns the body of its response or raises `CallError`.
+    """
+
+    def __init__(self, backend: Backend, call_webhook: Call) -> None:
+        self._backend = backend
+        self._store = backend.store
+        self._call_webhook = call_webhook
+
+    async def create(self, kind: Kind, namespace: str, body: Json, options: WriteOptions) -> Stored:
+        return await self._create(kind, namespace, self._decoded(kind, None, body, None, options), options)
+
+    async def _create(self, kind: Kind, namespace: str, obj: Json, options: WriteOptions) -> Stored:
+        if kind.resource.namespaced:
+            self._backend.check_namespace(kind, namespace, obj)
+        name = obj["metadata"].get("name", "")
+        review = self._review("CREATE", kind, kind.resource.key(namespace, name), None, options)
+        if review is None:
+            stored = self._store.create(kind.resource, obj, namespace=namespace, dry_run=options.dry_run)
+            self._backend.settle()
+            return stored
+        if kind.resource.namespaced:
+            obj["metadata"].setdefault("namespace", namespace)
+        obj = await self._mutated(review, kind, obj, None)
+        draft = self._store.create(kind.resource, obj, namespace=namespace, dry_run=True)
+        await review.validate(self._backend.as_served(kind, draft), None)
+        if options.dry_run:
+            return draft
+        if kind.resource.namespaced:  # which may have been deleted in the meantime
+            self._backend.check_namespace(kind, namespace, obj)
+        stored = self._store.store_draft(kind.resource, draft)
+        self._backend.settle()
+        return stored
+
+    async def replace(
+        self, kind: Kind, key: ObjectKey, body: Json, subresource: str | None, options: WriteOptions
+    ) -> Stored:
+        def replaced(old: Json) -> Json:
+            return body if subresource == "scale" else self._decoded(kind, old, body, subresource, options)
+
+        return await self._update(kind, key, subresource, options, replaced)
+
+    async def patch(
+        self, kind: Kind, key: ObjectKey, media_type: str, patch: Any, subresource: str | None, options: WriteOptions
+    ) -> Stored:
+        def patched(old: Json) -> Json:
+            with readable(kind.resource.kind):
+                new = patches.apply(media_type, patch, old, shape_of(kind.resource))
+            uid = metadata_of(new).get("uid")
+            if uid and uid != old["metadata"]["uid"]:
+                problem = FieldProblem.invalid("metadata.uid", uid, "field is immutable")
+                raise invalid(kind.resource.group, kind.resource.kind, key.name, [problem])
+            try:
+                return new if subresource == "scale" else self._decoded(kind, old, new, subresource, options)
+            except BadRequestError as error:
+                raise unreadable_patch(new, error) from error
+
+        return await self._update(kind, key, subresource, options, patched)
+
+    async def apply(
+        self, kind: Kind, key: ObjectKey, config: Json, subresource: str | None, options: WriteOptions
+    ) -> tuple[Stored, bool]:
+        """Server-side apply. The result also tells whether it created the object."""
+
+        def applied(old: Json | None) -> Json:
+            return self._backend.applied(kind, old, config, subresource, options)
+
+        if subresource is not None or self._store.find(kind.resource, key) is not None:
+            return await self._update(kind, key, subresource, options, applied), False
+        obj = applied(None)
+        obj["metadata"].pop("resourceVersion", None)  # a precondition only if the object exists
+        if obj["metadata"].setdefault("name", key.name) != key.name:
+            text = f"the name of the object ({obj['metadata']['name']}) does not match the name on the URL ({key.name})"
+            raise BadRequestError(text)
+        return await self._create(kind, key.namespace, obj, options), True
+
+    async def delete(self, kind: Kind, key: ObjectKey, deletion: DeleteOptions, options: WriteOptions) -> Deletion:
+        if kind.resource.kind == "Namespace" and key.name in ("default", "kube-public", "kube-system"):
+            raise ForbiddenError(
+                f'namespaces "{key.name}" is forbidden: this namespace may not be deleted',
+                details={"name": key.name, "kind": "namespaces"},
+            )
+        return await self._delete(kind, key, deletion, options, self._review("DELETE", kind, key, None, options))
+
+    async def _delete(
+        self, kind: Kind, key: ObjectKey, deletion: DeleteOptions, options: WriteOptions, review: Review | None
+    ) -> Deletion:
+        for _ in range(_ATTEMPTS):
+            current = self._store.get(kind.resource, key)
+            if review is not None:
+                await review.validate_deletion(self._backend.as_served(kind, current))
+            if self._store.find(kind.resource, key) is current:
+                deleted = self._store.delete(kind.resource, key, deletion, dry_run=options.dry_run)
+                self._backend.settle()
+                return deleted
+        raise modified(kind.resource, key.name)
+
+    async def delete_collection(
+        self, kind: Kind, deletion: DeleteOptions, options: WriteOptions, **selection: Any
+    ) -> Listing:
+        """Delete all matching objects, and return them as they were before."""
+        chosen = self._store.list(kind.resource, **selection)
+        for stored in chosen.items:
+            # As in Kubernetes, webhooks get the name of an object only as part of it.
+            review = self._review("DELETE", kind, ObjectKey(stored.key.namespace, ""), None, options)
+            with suppress(NotFoundError):  # deleted in the meantime
+                await self._delete(kind, stored.key, deletion, options, review)
+        return chosen
+
+    async def bind(self, kind: Kind, key: ObjectKey, binding: Json, options: WriteOptions) -> None:
+        """Bind a pod to a node. Raises `ConflictError` if it is already bound."""
+        review = self._review("CREATE", kind, key, "binding", options)
+        if review is not None:
+            binding = {"apiVersion": "v1", "kind": "Binding", **binding}
+            binding["metadata"] = {**metadata_of(binding), "name": key.name, "namespace": key.namespace}
+            binding = await review.mutate(_binding(binding), None, _binding)
+            await review.validate(binding, None)
+        with readable("Binding"):
+            pod = bound(kind.resource, self._store.get(kind.resource, key), binding, time.time())
+        self._store.update(kind.resource, key, pod, subresource="binding", dry_run=options.dry_run)
+
+    async def _update(
+        self,
+        kind: Kind,
+        key: ObjectKey,
+        subresource: str | None,
+        options: WriteOptions,
+        change: Callable[[Json], Json],
+    ) -> Stored:
+        """Store what `change` makes of an object, or of its Scale.
+
+        Other writes happen while webhooks are asked. If one has changed the object, this starts again.
+        """
+        scaled = subresource == "scale"
+        review = self._review("UPDATE", kind, key, subresource, options)
+
+        def seen(stored: Stored) -> Json:
+            return scale.of(kind, stored.object) if scaled else self._backend.as_served(kind, stored)
+
+        for _ in range(_ATTEMPTS):
+            current = self._store.get(kind.resource, key)
+            old = seen(current)
+            new = _scale(change(old)) if scaled else change(old)
+            if review is not None:
+                new = await (review.mutate(new, old, _scale) if scaled else self._mutated(review, kind, new, old))
+                if self._store.find(kind.resource, key) is not current:
+                    continue
+            if scaled:
+                with readable("Scale"):
+                    new = scale.applied(kind, current.object, new)
+                new = self._decoded(kind, self._backend.as_served(kind, current), new, subresource, options)
+            store = partial(self._store.update, kind.resource, key, new, subresource=None if scaled else subresource)
+            if review is not None:
+                await review.validate(seen(store(dry_run=True)), old)
+                if self._store.find(kind.resource, key) is not current:
+                    continue
+            stored = store(dry_run=options.dry_run)
+            self._backend.settle()
+            return stored
+        raise modified(kind.resource, key.name)
+
+    def _decoded(
+        self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions
+    ) -> Json:
+        """Return the object in a body with its defaults and the managers of its fields."""
+        obj = self._backend.decode(kind, old, body, subresource, options)
+        return self._backend.tracked(kind, old, obj, subresource, options)
+
+    # Webhooks
+
+    async def _mutated(self, review: Review, kind: Kind, new: Json, old: Json | None) -> Json:
+        """Return an object as the mutating webhooks want it. It may still be invalid."""
+
+        def complete(patched: Json) -> Json:
+            return self._backend.decode(kind, old, patched, None, WriteOptions(quiet=True))
+
+        return await review.mutate(new, old, complete)
+
+    def _review(
+        self, operation: Operation, kind: Kind, key: ObjectKey, subresource: str | None, options: WriteOptions
+    ) -> Review | None:
+        """Return what asks the webhooks about a write, or None if there are none."""
+        if not may_ask(self._store, kind.resource):
+            return None
+        name = f"{operation.capitalize()}Options"
+        request = Request(
+            uid="",
+            operation=operation,
+            kind=_BODIES.get(subresource or "") or RequestKind(kind.resource.group, kind.version, kind.resource.kind),
+            resource=Resource(kind.resource.group, kind.version, kind.resource.plural),
+            subresource=subresource or "",
+            name=key.name,
+            namespace=key.name if kind.resource.qualified == "namespaces" else key.namespace,
+            user=USER,
+            dry_run=options.dry_run,
+            options={"kind": name, "apiVersion": "meta.k8s.io/v1", **({"dryRun": ["All"]} if options.dry_run else {})},
+        )
+        versions = [each.version for each in self._backend.kinds.named(kind.resource.qualified)]
+        return Review(self._store, self._call_webhook, request, versions, options.warnings)
+
+
+def _scale(body: Json) -> Json:
+    return read(_SCALE, body)[0]
+
+
+def _binding(body: Json) -> Json:
+    return read(_BINDING, body)[0]

@@ -1,1 +1,0 @@
-"""Admission webhooks: their configurations, which of them are asked about a write, and the calls."""

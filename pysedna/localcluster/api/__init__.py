@@ -1,1 +1,0 @@
-"""The API behind the HTTP server: kinds and their schemas, patches, subresources, tables, the state file."""
