@@ -23,7 +23,7 @@ from informers import Client, yaml
 from informers.metrics import RequestMetrics
 from pysedna.cli.manager import load_controllers
 from pysedna.controller import LeaderElection, Manager
-from pysedna.controller.metrics import new_registry
+from pysedna.controller.reconcile.metrics import new_registry
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.identity import AnyClient

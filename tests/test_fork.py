@@ -18,7 +18,7 @@ import pytest
 from informers import Client, ConnectionReset, InformerInherited, SharedInformerFactory, SyncError
 from leaderelection import LeaderElector, LeaseLock, NotLeading
 from pysedna.controller import Manager, errors
-from pysedna.controller.signals import on_signals
+from pysedna.controller.manager.signals import on_signals
 from pysedna.localcluster import LocalCluster
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")

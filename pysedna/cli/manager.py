@@ -232,7 +232,7 @@ def command(
     from informers import ObjectKey
     from informers.metrics import RequestMetrics
     from pysedna.controller import LeaderElection, LeadershipLost, Manager, ShutdownTimeout
-    from pysedna.controller.metrics import new_registry
+    from pysedna.controller.reconcile.metrics import new_registry
     from pysedna.sedna.edge import Claims
     from pysedna.sedna.jobs import JobOptions
     from pysedna.sedna.status.manager_view import add_status_page

@@ -148,9 +148,10 @@ def command(
         click_context.exit(_run_demo())
     set_up_logging(log_level)
 
-    from pysedna.controller.health import Check, HealthServer
-    from pysedna.controller.metrics import CollectorRegistry, EventMetrics
-    from pysedna.controller.recorder import EventBroadcaster, EventRecorder
+    from pysedna.controller.events.metrics import EventMetrics
+    from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
+    from pysedna.controller.manager.health import Check, HealthServer
+    from pysedna.controller.reconcile.metrics import CollectorRegistry
     from qrm.metrics import AgentMetrics
     from qrm.node import Node, NodeConfig
     from qrm.pod_sources import ApiPods, FilePods, PodSource

@@ -142,7 +142,7 @@ def _restart_on_change(arguments: Sequence[str], folder: Path) -> None:
         from watchfiles import PythonFilter, watch
     except ModuleNotFoundError as error:
         raise Failure(f"--reload needs {error.name}; install it with: pip install 'pysedna[localcluster]'") from error
-    from pysedna.controller.signals import on_signals
+    from pysedna.controller.manager.signals import on_signals
 
     logging.getLogger("watchfiles").setLevel(logging.WARNING)  # it counts the changes that are reported below
     stop = threading.Event()

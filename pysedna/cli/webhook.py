@@ -85,8 +85,8 @@ def command(
         from pysedna.admission import AdmissionServer, Certificate
     except ModuleNotFoundError as error:
         raise Failure(str(error)) from error
-    from pysedna.controller.health import HealthServer
-    from pysedna.controller.metrics import CollectorRegistry
+    from pysedna.controller.manager.health import HealthServer
+    from pysedna.controller.reconcile.metrics import CollectorRegistry
     from qrm.webhook import PATH, Rules, manifests
     from qrm.webhook.manifests import NAME
 

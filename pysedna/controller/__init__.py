@@ -6,12 +6,6 @@ replica act at a time.
 """
 
 from informers.objects.timestamps import rfc3339
-from pysedna.controller.adoption import ControllerRefManager
-from pysedna.controller.bound_client import AsyncClient, AsyncResource, BoundClient, BoundResource
-from pysedna.controller.conditions import set_condition
-from pysedna.controller.context import Context
-from pysedna.controller.controller import Controller, ControllerStatus
-from pysedna.controller.election import LeaderElection
 from pysedna.controller.errors import (
     AddressUnavailable,
     Cancelled,
@@ -26,19 +20,14 @@ from pysedna.controller.errors import (
     TemporaryError,
     TerminalError,
 )
-from pysedna.controller.expectations import Expectations, UIDExpectations
-from pysedna.controller.manager import Manager
-from pysedna.controller.ownership import (
-    apply_child,
-    create_or_update,
-    ensure_finalizer,
-    owner_reference,
-    owners,
-    remove_finalizer,
-    set_controller_reference,
-)
-from pysedna.controller.pods import PodControl, is_pod_active, rank_for_deletion
-from pysedna.controller.predicates import (
+from pysedna.controller.events.recorder import EventRecorder
+from pysedna.controller.manager.election import LeaderElection
+from pysedna.controller.manager.manager import Manager
+from pysedna.controller.manager.runnables import Runnable
+from pysedna.controller.reconcile.bound_client import AsyncClient, AsyncResource, BoundClient, BoundResource
+from pysedna.controller.reconcile.context import Context
+from pysedna.controller.reconcile.controller import Controller, ControllerStatus
+from pysedna.controller.reconcile.predicates import (
     Predicate,
     all_of,
     annotation_changed,
@@ -50,14 +39,25 @@ from pysedna.controller.predicates import (
     label_selector,
     negate,
     owned_by,
+    owners,
     resource_version_changed,
 )
-from pysedna.controller.reconcile import Reconcile, Reconciler
-from pysedna.controller.recorder import EventRecorder
-from pysedna.controller.result import Result
-from pysedna.controller.runnables import Runnable
-from pysedna.controller.slow_start import slow_start_batch
-from pysedna.controller.watches import LOW_PRIORITY, Watch
+from pysedna.controller.reconcile.reconcile import Reconcile, Reconciler
+from pysedna.controller.reconcile.result import Result
+from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch
+from pysedna.controller.util.adoption import ControllerRefManager
+from pysedna.controller.util.conditions import set_condition
+from pysedna.controller.util.expectations import Expectations, UIDExpectations
+from pysedna.controller.util.ownership import (
+    apply_child,
+    create_or_update,
+    ensure_finalizer,
+    owner_reference,
+    remove_finalizer,
+    set_controller_reference,
+)
+from pysedna.controller.util.pods import PodControl, is_pod_active, rank_for_deletion
+from pysedna.controller.util.slow_start import slow_start_batch
 from pysedna.crd import crd, rule
 
 __all__ = [

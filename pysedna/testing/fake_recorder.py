@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from informers import ObjectKey
 from pysedna.controller import EventRecorder
-from pysedna.controller.event_correlator import Occurrence
+from pysedna.controller.events.event_correlator import Occurrence
 
 
 @dataclass(frozen=True, slots=True)

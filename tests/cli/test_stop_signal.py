@@ -19,7 +19,7 @@ with stop_signal() as wait:
 """
 MANAGER = """
 import signal
-from pysedna.controller.signals import on_signals
+from pysedna.controller.manager.signals import on_signals
 
 with on_signals(lambda name: None):
     signal.raise_signal(signal.SIGTERM)

@@ -10,7 +10,7 @@ import pytest
 from informers import LabelSelector, Object
 from informers.errors import ConflictError
 from pysedna.controller import ControllerRefManager, owner_reference
-from pysedna.controller.adoption import Claim, judge
+from pysedna.controller.util.adoption import Claim, judge
 from pysedna.testing import FakeClient
 
 Json = dict[str, Any]

@@ -11,7 +11,7 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.controller import Context, Controller, Manager, NotLeading, Result, RunnableFailed, ShutdownTimeout
-from pysedna.controller.event_loop import EventLoop
+from pysedna.controller.reconcile.event_loop import EventLoop
 from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 

@@ -13,7 +13,7 @@ import pytest
 from informers import ConnectionRefused, ObjectKey
 from leaderelection import FENCING_ANNOTATION, Config, ConfigError, fenced_update
 from pysedna.controller import Context, EventRecorder, LeaderElection, LeadershipLost, Manager, NotLeading
-from pysedna.controller.election import Campaign, new_identity
+from pysedna.controller.manager.election import Campaign, new_identity
 from pysedna.testing import FakeClient
 
 CONFIG_MAP = ("v1", "ConfigMap")

@@ -6,7 +6,14 @@ from dataclasses import replace
 
 import pytest
 
-from pysedna.controller.event_correlator import COMBINED, Correlator, Occurrence, Write, event_name, involved_object
+from pysedna.controller.events.event_correlator import (
+    COMBINED,
+    Correlator,
+    Occurrence,
+    Write,
+    event_name,
+    involved_object,
+)
 
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web-0", "namespace": "shop", "uid": "u1"}}
 

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 import pytest
 
 from pysedna.controller.errors import AddressUnavailable
-from pysedna.controller.health import Check, HealthServer, answer
-from pysedna.controller.metrics import CollectorRegistry, ControllerMetrics
+from pysedna.controller.manager.health import Check, HealthServer, answer
+from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.serving.addresses import family_of, parse_address
 from pysedna.serving.connections import MAX_HEADER_BYTES, Limits
 
@@ -177,7 +177,7 @@ def connect(server: HealthServer) -> socket.socket:
 
 def restart(server: HealthServer, monkeypatch: pytest.MonkeyPatch, limits: Limits) -> None:
     server.stop()
-    monkeypatch.setattr("pysedna.controller.health._LIMITS", limits)
+    monkeypatch.setattr("pysedna.controller.manager.health._LIMITS", limits)
     server.start()
 
 

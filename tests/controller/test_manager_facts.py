@@ -11,9 +11,9 @@ import pytest
 from informers.errors import ForbiddenError
 from leaderelection import Config
 from pysedna.controller import LeaderElection, Manager
-from pysedna.controller.health import Answer, HealthServer
-from pysedna.controller.metrics import CollectorRegistry
-from pysedna.controller.recorder import MESSAGE_LIMIT, RECENT
+from pysedna.controller.events.recorder import MESSAGE_LIMIT, RECENT
+from pysedna.controller.manager.health import Answer, HealthServer
+from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import FakeClient
 
 CONFIG_MAP = ("v1", "ConfigMap")

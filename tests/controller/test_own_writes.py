@@ -9,7 +9,7 @@ import pytest
 
 from informers import Indexer, InformerStopped, Object, ObjectKey, Timeout
 from pysedna.controller import Cancelled, Context, Manager, Result, owner_reference
-from pysedna.controller.own_writes import OwnWrites
+from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from informers import ObjectKey
 from pysedna.controller import Context, Manager
-from pysedna.controller.pace import Pace
+from pysedna.controller.reconcile.pace import Pace
 from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 

@@ -12,8 +12,9 @@ import pytest
 from informers import Client, Object
 from informers.errors import ForbiddenError
 from pysedna.controller import Manager
-from pysedna.controller.metrics import CollectorRegistry, EventMetrics
-from pysedna.controller.recorder import EventBroadcaster, EventRecorder
+from pysedna.controller.events.metrics import EventMetrics
+from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
+from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import FakeClient, FakeRecorder
 
 WAIT = 20.0
@@ -69,7 +70,7 @@ def test_what_was_recorded_is_written_before_the_manager_has_stopped(
 def test_the_log_tells_each_event_once_at_a_level_that_fits_its_type(
     cluster: Any, namespace: str, run: Any, subject: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
-    caplog.set_level(logging.DEBUG, "pysedna.controller.recorder")
+    caplog.set_level(logging.DEBUG, "pysedna.controller.events.recorder")
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")
     running = run(manager)

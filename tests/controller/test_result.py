@@ -6,7 +6,7 @@ import pytest
 
 from informers.errors import ConflictError
 from pysedna.controller import Cancelled, NotLeading, Result, TerminalError
-from pysedna.controller.result import Decision, Requeue, Verdict, decide
+from pysedna.controller.reconcile.result import Decision, Requeue, Verdict, decide
 
 MATRIX = [
     ("nothing to do: failures forgotten, not back", None, Decision(Verdict.SUCCESS, forget=True)),

@@ -7,7 +7,7 @@ import threading
 import pytest
 
 from pysedna.controller import Cancelled, ManagerStopped
-from pysedna.controller.runnables import START, STOP, RunnableGroup, Stage
+from pysedna.controller.manager.runnables import START, STOP, RunnableGroup, Stage
 
 WAIT = 10.0
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from informers import ObjectKey, Reason
 from pysedna.controller import LOW_PRIORITY, Watch, generation_changed
-from pysedna.controller.watches import event_handler, own_key, priority
+from pysedna.controller.reconcile.watches import event_handler, own_key, priority
 
 KIND = ("v1", "ConfigMap")
 

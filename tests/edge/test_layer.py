@@ -15,7 +15,7 @@ import pytest
 from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from pysedna.controller import Manager
-from pysedna.controller.metrics import exposition
+from pysedna.controller.reconcile.metrics import exposition
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import Key, disconnections, edge_object
 from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, Identity

@@ -14,8 +14,8 @@ from typing import Any
 from informers import Event, EventType, Indexer, Lister, Object, ObjectKey
 from informers.cache.event import Reason
 from informers.errors import ExpiredError, InformersError, KindNotFoundError
-from pysedna.controller.ownership import owners
-from pysedna.controller.watches import Watch, event_handler, own_key
+from pysedna.controller.reconcile.predicates import owners
+from pysedna.controller.reconcile.watches import Watch, event_handler, own_key
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing import FakeClient

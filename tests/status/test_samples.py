@@ -9,7 +9,7 @@ from typing import Any
 from informers.errors import ForbiddenError
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import ControllerStatus
-from pysedna.controller.event_correlator import Occurrence
+from pysedna.controller.events.event_correlator import Occurrence
 from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.status.manager_view import events_of, server_of
 from pysedna.sedna.status.node_cache import NodeCache

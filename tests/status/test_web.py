@@ -12,7 +12,7 @@ from email.message import Message
 import made_up
 import pytest
 
-from pysedna.controller.health import Answer
+from pysedna.controller.manager.health import Answer
 from pysedna.sedna.status import web
 from pysedna.sedna.status.web import StatusPage
 

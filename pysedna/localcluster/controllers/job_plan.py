@@ -13,7 +13,7 @@ from typing import Any
 
 from informers.objects.timestamps import unix_time
 from pysedna.controller import is_pod_active, rank_for_deletion, rfc3339, set_condition
-from pysedna.controller.pods import ready_since
+from pysedna.controller.util.pods import ready_since
 from pysedna.localcluster.controllers.completion_indexes import index_of, parse_indexes, render_indexes
 
 Json = Mapping[str, Any]

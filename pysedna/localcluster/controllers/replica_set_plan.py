@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pysedna.controller import is_pod_active, rank_for_deletion, rfc3339, set_condition
-from pysedna.controller.pods import ready_since
+from pysedna.controller.util.pods import ready_since
 
 Json = Mapping[str, Any]
 REPLICA_FAILURE = "ReplicaFailure"

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from informers import InformerStatus
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import Manager
-from pysedna.controller.event_correlator import Occurrence
+from pysedna.controller.events.event_correlator import Occurrence
 from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.jobs import cached_jobs
 from pysedna.sedna.jobs.children.kinds import DATASET

@@ -19,7 +19,7 @@ from importlib.resources import files
 from string import Template
 from urllib.parse import urlsplit
 
-from pysedna.controller.health import Answer
+from pysedna.controller.manager.health import Answer
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.snapshot import Snapshot, to_json
 

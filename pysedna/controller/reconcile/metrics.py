@@ -1,4 +1,4 @@
-"""Prometheus metrics of controllers, managers and events, under the names that controller-runtime uses.
+"""Prometheus metrics of controllers and managers, under the names that controller-runtime uses.
 
 Every metric is registered in the registry that is passed in, never in the global one, so several managers can run in
 one process.
@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from prometheus_client import CollectorRegistry, Counter, Gauge, ProcessCollector
 from prometheus_client.exposition import choose_encoder
 
-from pysedna.controller.result import Decision, Verdict
+from pysedna.controller.reconcile.result import Decision, Verdict
 from workqueue.metrics import Histogram
 
-__all__ = ["CollectorRegistry", "ControllerMetrics", "EventMetrics", "RunMetrics", "exposition", "new_registry"]
+__all__ = ["CollectorRegistry", "ControllerMetrics", "RunMetrics", "exposition", "new_registry"]
 
 _SECONDS = (
     *(0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.6, 0.7, 0.8, 0.9, 1.0),
@@ -107,22 +107,6 @@ class RunMetrics:
             self.terminal.inc()
         if decision.panic:
             self.panics.inc()
-
-
-class EventMetrics:
-    """Metrics of the event recorder."""
-
-    def __init__(self, registry: CollectorRegistry) -> None:
-        self._total = Counter(
-            "pysedna_events",
-            "Total number of events by result; held_back: rate limited, dropped: the queue was full",
-            ["result"],
-            registry=registry,
-        )
-
-    def count(self, result: str) -> None:
-        """Count one event with that result."""
-        self._total.labels(result).inc()
 
 
 def new_registry() -> CollectorRegistry:

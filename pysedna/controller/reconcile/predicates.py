@@ -7,12 +7,11 @@ additions and deletions pass, and the start of a deletion that waits for finaliz
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from informers import Event, FieldSelector, LabelSelector, Object
-from pysedna.controller.arguments import expect, is_collection
-from pysedna.controller.ownership import owners
+from informers import Event, FieldSelector, LabelSelector, Object, ObjectKey
+from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 
 Predicate = Callable[[Event], bool]
 
@@ -118,3 +117,32 @@ def negate(predicate: Predicate) -> Predicate:
     """Pass events that the predicate drops."""
     expect(callable(predicate), "predicate", "a function", predicate)
     return lambda event: not predicate(event)
+
+
+def owners(
+    kind: tuple[str, str], *, cluster_scoped: bool = False, controller_only: bool = True
+) -> Callable[[Object], Iterable[ObjectKey]]:
+    """Return a mapping for `Watch`: from an object to the keys of its owners of that (api_version, kind).
+
+    Compares group and kind, not the version. `cluster_scoped`: the owner has no namespace. `controller_only`: return
+    only the controlling owner.
+    """
+    expect(is_kind(kind), "kind", KIND, kind)
+    group, wanted = api_group(kind[0]), kind[1]
+
+    def map_to_owners(obj: Object) -> list[ObjectKey]:
+        namespace = "" if cluster_scoped else obj.namespace
+        return [
+            ObjectKey(namespace, reference.name)
+            for reference in obj.owner_references
+            if reference.kind == wanted
+            and api_group(reference.api_version) == group
+            and (reference.controller or not controller_only)
+        ]
+
+    return map_to_owners
+
+
+def api_group(api_version: str) -> str:
+    """Return the group of an API version: "apps" for "apps/v1", "" for "v1"."""
+    return api_version.rpartition("/")[0]

@@ -21,20 +21,20 @@ from informers import Event, InformersError, InformerStopped, ObjectKey, Registr
 from informers.errors import describe_exception
 from informers.redaction import redact_record
 from pysedna.controller.arguments import expect
-from pysedna.controller.context import Context, Gate, RunLog
 from pysedna.controller.errors import Cancelled, NotLeading, TemporaryError, TerminalError
-from pysedna.controller.metrics import ControllerMetrics
-from pysedna.controller.own_writes import OwnWrites
-from pysedna.controller.pace import Pace
-from pysedna.controller.reconcile import Reconcile, reconcile_function
-from pysedna.controller.result import Decision, Requeue, Result, Verdict, decide
-from pysedna.controller.tracebacks import TracebackLog
-from pysedna.controller.watches import Watch, describe, event_handler, priority
+from pysedna.controller.reconcile.context import Context, Gate, RunLog
+from pysedna.controller.reconcile.metrics import ControllerMetrics
+from pysedna.controller.reconcile.own_writes import OwnWrites
+from pysedna.controller.reconcile.pace import Pace
+from pysedna.controller.reconcile.reconcile import Reconcile, reconcile_function
+from pysedna.controller.reconcile.result import Decision, Requeue, Result, Verdict, decide
+from pysedna.controller.reconcile.tracebacks import TracebackLog
+from pysedna.controller.reconcile.watches import Watch, describe, event_handler, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 
 if TYPE_CHECKING:
     from informers import Client
-    from pysedna.controller.event_loop import EventLoop
+    from pysedna.controller.reconcile.event_loop import EventLoop
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
@@ -271,7 +271,7 @@ class Controller:
         return TypeError(f"reconcile must return a Result or None, not {type(result).__name__}")
 
     def _wait_for(self, result: Awaitable[object], context: Context) -> object:
-        from pysedna.controller.event_loop import EventLoop  # here, because few controllers need asyncio
+        from pysedna.controller.reconcile.event_loop import EventLoop  # here, because few controllers need asyncio
 
         with self._lock:
             if self._event_loop is None:

@@ -19,8 +19,6 @@ from informers.cache.wait_for_sync import by_reason
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
-from pysedna.controller.controller import Controller
-from pysedna.controller.election import Campaign, LeaderElection
 from pysedna.controller.errors import (
     Cancelled,
     ControllerError,
@@ -31,16 +29,18 @@ from pysedna.controller.errors import (
     RunnableFailed,
     ShutdownTimeout,
 )
-from pysedna.controller.event_correlator import Occurrence
-from pysedna.controller.health import Check, HealthServer, Page
-from pysedna.controller.metrics import CollectorRegistry, ControllerMetrics, EventMetrics
-from pysedna.controller.ownership import owners
-from pysedna.controller.predicates import Predicate
-from pysedna.controller.reconcile import Reconcile
-from pysedna.controller.recorder import EventBroadcaster, EventRecorder
-from pysedna.controller.runnables import START, STOP, Runnable, RunnableGroup, Stage
-from pysedna.controller.signals import on_signals
-from pysedna.controller.watches import Watch, own_key
+from pysedna.controller.events.event_correlator import Occurrence
+from pysedna.controller.events.metrics import EventMetrics
+from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
+from pysedna.controller.manager.election import Campaign, LeaderElection
+from pysedna.controller.manager.health import Check, HealthServer, Page
+from pysedna.controller.manager.runnables import START, STOP, Runnable, RunnableGroup, Stage
+from pysedna.controller.manager.signals import on_signals
+from pysedna.controller.reconcile.controller import Controller
+from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
+from pysedna.controller.reconcile.predicates import Predicate, owners
+from pysedna.controller.reconcile.reconcile import Reconcile
+from pysedna.controller.reconcile.watches import Watch, own_key
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
 from workqueue.clock import Deadline
 from workqueue.fork import after_fork

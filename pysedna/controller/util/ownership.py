@@ -7,12 +7,13 @@ controller in place of another one.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Literal, Protocol
 
 from informers import NotFoundError, Object, ObjectKey, retry_on_conflict
-from pysedna.controller.arguments import KIND, expect, is_kind
+from pysedna.controller.arguments import expect
 from pysedna.controller.errors import OwnershipConflict
+from pysedna.controller.reconcile.predicates import api_group
 
 Outcome = Literal["created", "updated", "unchanged"]
 
@@ -29,11 +30,6 @@ class Writes(Protocol):
     def replace(self, obj: Any) -> Object: ...
     def patch(self, key: ObjectKey | str, patch: Any) -> Object: ...
     def apply(self, obj: Any, *, field_manager: str, force: bool = False) -> Object: ...
-
-
-def api_group(api_version: str) -> str:
-    """Return the group of an API version: "apps" for "apps/v1", "" for "v1"."""
-    return api_version.rpartition("/")[0]
 
 
 def owner_reference(owner: Object, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
@@ -105,30 +101,6 @@ def _describe(obj: Mapping[str, Any]) -> str:
     metadata = obj["metadata"]
     key = ObjectKey(metadata.get("namespace") or "", metadata.get("name") or metadata.get("generateName") or "")
     return f"{obj.get('kind') or 'the object'} {key}"
-
-
-def owners(
-    kind: tuple[str, str], *, cluster_scoped: bool = False, controller_only: bool = True
-) -> Callable[[Object], Iterable[ObjectKey]]:
-    """Return a mapping for `Watch`: from an object to the keys of its owners of that (api_version, kind).
-
-    Compares group and kind, not the version. `cluster_scoped`: the owner has no namespace. `controller_only`: return
-    only the controlling owner.
-    """
-    expect(is_kind(kind), "kind", KIND, kind)
-    group, wanted = api_group(kind[0]), kind[1]
-
-    def map_to_owners(obj: Object) -> list[ObjectKey]:
-        namespace = "" if cluster_scoped else obj.namespace
-        return [
-            ObjectKey(namespace, reference.name)
-            for reference in obj.owner_references
-            if reference.kind == wanted
-            and api_group(reference.api_version) == group
-            and (reference.controller or not controller_only)
-        ]
-
-    return map_to_owners
 
 
 def apply_child(

@@ -10,12 +10,12 @@ from informers import Object
 from informers.errors import ApiError, ConflictError, InformersError, NotFoundError
 from informers.objects.timestamps import unix_time
 from pysedna.controller.arguments import expect
-from pysedna.controller.ownership import owner_reference
-from pysedna.controller.recorder import EventRecorder
+from pysedna.controller.events.recorder import EventRecorder
+from pysedna.controller.util.ownership import owner_reference
 
 if TYPE_CHECKING:
     from informers import Client
-    from pysedna.controller.bound_client import BoundClient
+    from pysedna.controller.reconcile.bound_client import BoundClient
 
 Pod = TypeVar("Pod", bound=Mapping[str, Any])
 _DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"

@@ -21,8 +21,8 @@ from informers import ObjectKey
 from leaderelection.metrics import MetricsProvider
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import LeadershipLost, NotLeading
-from pysedna.controller.recorder import EventRecorder
-from pysedna.controller.runnables import RunnableGroup
+from pysedna.controller.events.recorder import EventRecorder
+from pysedna.controller.manager.runnables import RunnableGroup
 
 if TYPE_CHECKING:
     from informers import Client

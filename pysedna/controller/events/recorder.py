@@ -22,8 +22,8 @@ from informers.errors import AlreadyExistsError, ForbiddenError, InformersError,
 from informers.objects.timestamps import rfc3339
 from informers.redaction import redact
 from pysedna.controller.arguments import expect
-from pysedna.controller.event_correlator import MESSAGE_LIMIT, Correlator, Occurrence, Write, involved_object
-from pysedna.controller.metrics import EventMetrics
+from pysedna.controller.events.event_correlator import MESSAGE_LIMIT, Correlator, Occurrence, Write, involved_object
+from pysedna.controller.events.metrics import EventMetrics
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from informers import Event, EventType, Object, ObjectKey, Reason
 from pysedna.controller.arguments import KIND, expect, is_kind
-from pysedna.controller.predicates import Predicate, check_predicates
+from pysedna.controller.reconcile.predicates import Predicate, check_predicates
 
 LOW_PRIORITY = -100
 Map = Callable[[Object], Iterable[ObjectKey]]

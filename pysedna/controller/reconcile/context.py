@@ -13,8 +13,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from informers import ObjectKey
-from pysedna.controller.bound_client import AsyncClient, BoundClient, OnWrite, Writes
 from pysedna.controller.errors import Cancelled
+from pysedna.controller.reconcile.bound_client import AsyncClient, BoundClient, OnWrite, Writes
 from workqueue import Clock
 
 if TYPE_CHECKING:

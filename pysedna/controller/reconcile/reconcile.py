@@ -8,8 +8,8 @@ from typing import Any, Protocol, cast
 
 from informers import ObjectKey
 from pysedna.controller.arguments import expect
-from pysedna.controller.context import Context
-from pysedna.controller.result import Result
+from pysedna.controller.reconcile.context import Context
+from pysedna.controller.reconcile.result import Result
 
 Outcome = Result | None | Awaitable[Result | None]
 ReconcileFunction = Callable[[ObjectKey, Context], Outcome]

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 from informers import LabelSelector, NotFoundError, Object, retry_on_conflict
 from pysedna.controller.arguments import expect
-from pysedna.controller.ownership import owner_reference
-from pysedna.controller.predicates import parse_label_selector
+from pysedna.controller.reconcile.predicates import parse_label_selector
+from pysedna.controller.util.ownership import owner_reference
 
 if TYPE_CHECKING:
     from informers import Client
-    from pysedna.controller.bound_client import BoundClient
+    from pysedna.controller.reconcile.bound_client import BoundClient
 
 
 class Claim(enum.Enum):

@@ -1,0 +1,1 @@
+"""Kubernetes Events: recording, combining and sending them."""

@@ -1,0 +1,1 @@
+"""Helpers for reconcile functions: owners, finalizers, conditions and pods."""
