@@ -40,12 +40,14 @@ def imports(path: Path) -> tuple[tuple[str, tuple[str, ...]], ...]:
 
 
 def unit(module: str) -> str | None:
-    """The box of the picture that a module is in: a top-level package, or a subpackage of pysedna."""
+    """The box of the picture that a module is in: a top-level package, or a subpackage of pysedna or of Sedna."""
     if module == "pysedna.__main__":
         return "pysedna.cli"
     top, *rest = module.split(".")
     if top not in PACKAGES:
         return None
+    if rest[:1] == ["sedna"]:
+        return ".".join([top, *rest[:2]])
     return f"pysedna.{rest[0]}" if top == "pysedna" and rest else top
 
 
