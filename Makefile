@@ -36,7 +36,7 @@ test-all: $(INSTALLED)  ## run every test that needs no real control plane
 	JOBS_EXAMPLES=15 $(PYTEST) -m "not kube" $(PYTEST_ARGS)
 
 soak: $(INSTALLED)  ## elect leaders among processes under random faults, as root; SOAK_ARGS=1-1000 plays these seeds
-	@PYTHONPATH=tests/leaderelection $(BIN)/python -m election_runs $(SOAK_ARGS)
+	@$(BIN)/python -m tests.leaderelection.election_runs $(SOAK_ARGS)
 
 kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
 	@$(PIP) py-rattler

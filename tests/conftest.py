@@ -29,7 +29,7 @@ from pysedna.localcluster.controllers import setup_nodes
 from pysedna.testing import BinariesMissingError, Cluster, ControlPlane, Settings, self_signed
 from pysedna.testing.control_plane.binaries import cache_folder
 
-pytest_plugins = ["browser", "pysedna.pytest_plugin"]
+pytest_plugins = ["tests.support.browser", "pysedna.pytest_plugin"]
 
 NODES = ("node-1", "node-2")
 IN_OWN_PROCESS = "PYSEDNA_TEST_IN_OWN_PROCESS"

@@ -1,6 +1,6 @@
 """Generates `pysedna/apiserver/builtin/types.json` with the Go program in the folder `clientgo/types`.
 
-Run `python tests/kube/built_in_types.py` after a change of the program, the list of kinds or the Kubernetes version.
+Run `python -m tests.kube.built_in_types` after a change of the program, the list of kinds or the Kubernetes version.
 """
 
 from __future__ import annotations
@@ -8,10 +8,9 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from go_programs import go
-
 from pysedna.apiserver.builtin import kinds
 from pysedna.apiserver.builtin.kinds import BUILT_IN
+from tests.kube.go_programs import go
 
 FILE = Path(kinds.__file__).with_name("types.json")
 REQUESTS = [

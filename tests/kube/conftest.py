@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
 import pytest
-from go_programs import go
 
 from pysedna.testing import ControlPlane
+from tests.kube.go_programs import go
 from workqueue import (
     AsyncWorkQueue,
     BucketRateLimiter,

@@ -12,12 +12,12 @@ from random import Random
 from typing import Any
 
 import pytest
-from random_writes import KINDS, Kind, Write, definition, writes
 
 from informers import Client
 from informers.errors import ApiError, NotFoundError
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import BinariesMissingError, ControlPlane
+from tests.kube.random_writes import KINDS, Kind, Write, definition, writes
 
 pytestmark = [pytest.mark.kube, pytest.mark.timeout(600)]
 

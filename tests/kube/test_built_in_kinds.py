@@ -5,11 +5,11 @@ from __future__ import annotations
 import json
 from typing import Any
 
-import built_in_types
 import pytest
 
 from pysedna.apiserver.builtin.kinds import BUILT_IN
 from pysedna.testing import Cluster
+from tests.kube import built_in_types
 
 pytestmark = pytest.mark.kube
 
@@ -39,4 +39,4 @@ def test_discovery_shows_the_table_of_kinds(cluster: Cluster, server_version: tu
 
 def test_the_table_of_types_is_that_of_the_version_of_client_go() -> None:
     text = built_in_types.generated()
-    assert built_in_types.FILE.read_text() == text, f"run {built_in_types.__file__}"
+    assert built_in_types.FILE.read_text() == text, f"run python -m {built_in_types.__name__}"

@@ -33,7 +33,7 @@ Json = dict[str, Any]
 SEDNA = "sedna.io/v1alpha1"
 CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 CHILDREN = (("v1", "Pod"), ("v1", "Service"), ("apps/v1", "Deployment"), ("autoscaling/v2", "HorizontalPodAutoscaler"))
-SAMPLES = Path(__file__).parent.parent / "api" / "samples"
+SAMPLES = Path(__file__).parents[1] / "sedna" / "api" / "samples"
 HPA = {
     "minReplicas": 1,
     "maxReplicas": 3,

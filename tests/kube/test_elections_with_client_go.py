@@ -19,15 +19,15 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from election_runs.candidate import Options
-from election_runs.judge import judge
-from election_runs.log import PATIENCE, Log, Reader
-from election_runs.process import Process
 
 from informers import NotFoundError, ObjectKey
 from leaderelection import Config
 from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.users import User
+from tests.leaderelection.election_runs.candidate import Options
+from tests.leaderelection.election_runs.judge import judge
+from tests.leaderelection.election_runs.log import PATIENCE, Log, Reader
+from tests.leaderelection.election_runs.process import Process
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow, pytest.mark.timeout(900)]  # the first build compiles client-go
 

@@ -14,14 +14,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from informer_sessions import ours
-from informer_sessions.clientgo import ClientGo
-from informer_sessions.history import Played
-from informer_sessions.script import MARKER, Act, Script
-from informer_sessions.server import Server
-from informer_sessions.session import Session
 
 from informers import Client, SharedInformer, SharedInformerFactory
+from tests.kube.informer_sessions import ours
+from tests.kube.informer_sessions.clientgo import ClientGo
+from tests.kube.informer_sessions.history import Played
+from tests.kube.informer_sessions.script import MARKER, Act, Script
+from tests.kube.informer_sessions.server import Server
+from tests.kube.informer_sessions.session import Session
 
 pytestmark = [
     pytest.mark.kube,

@@ -2,7 +2,7 @@
 
 Each side gets its own run of the same script. When the faults are over both caches must hold what the server does, and
 each handler must have been shown a history that leads there. One session again, with all that was asked and shown:
-``python -m informer_sessions SEED``, in this folder.
+``python -m tests.kube.informer_sessions SEED``.
 """
 
 from __future__ import annotations
@@ -11,13 +11,21 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from informer_sessions import ours
-from informer_sessions.clientgo import ClientGo
-from informer_sessions.history import OTHER_ORDER, SAME_AGAIN, UID_CHANGED, UNKNOWN_DELETED, Shown, deviations
-from informer_sessions.play import judge_ours, play, play_seeds
-from informer_sessions.script import ENDS, EXTRAS, RARE, REFUSALS, SLOW_REFUSALS, Act, Script, generate
-from informer_sessions.server import Server
-from informer_sessions.session import Request, Session
+
+from tests.kube.informer_sessions import ours
+from tests.kube.informer_sessions.clientgo import ClientGo
+from tests.kube.informer_sessions.history import (
+    OTHER_ORDER,
+    SAME_AGAIN,
+    UID_CHANGED,
+    UNKNOWN_DELETED,
+    Shown,
+    deviations,
+)
+from tests.kube.informer_sessions.play import judge_ours, play, play_seeds
+from tests.kube.informer_sessions.script import ENDS, EXTRAS, RARE, REFUSALS, SLOW_REFUSALS, Act, Script, generate
+from tests.kube.informer_sessions.server import Server
+from tests.kube.informer_sessions.session import Request, Session
 
 SESSIONS = 200
 BLOCK = 25
@@ -41,7 +49,7 @@ def client_go(build_program: Callable[..., Path]) -> Iterator[ClientGo]:
 @pytest.mark.parametrize("first", range(0, SESSIONS, BLOCK))
 def test_both_end_equal_by_legal_histories(first: int, server: Server, client_go: ClientGo) -> None:
     for outcome in play_seeds(range(first, first + BLOCK), server, client_go):
-        assert not outcome.wrong, f"cd tests/kube; python -m informer_sessions {outcome.script.seed}\n{outcome}"
+        assert not outcome.wrong, f"python -m tests.kube.informer_sessions {outcome.script.seed}\n{outcome}"
 
 
 @pytest.mark.kube

@@ -6,9 +6,9 @@ import base64
 import json
 
 import pytest
-from go_programs import go
 
 from pysedna.apiserver.registry.protobuf import decode
+from tests.kube.go_programs import go
 
 pytestmark = [pytest.mark.kube, pytest.mark.timeout(900)]  # the first build compiles the types of Kubernetes
 EACH = 50

@@ -1,6 +1,6 @@
 """The manager under the rights of deploy/rbac.yaml: it is refused nothing, and has no right to spare.
 
-The demo also has an edge node, for which deploy/edge.yaml gives further rights. `tests/edge` compares these.
+The demo also has an edge node, for which deploy/edge.yaml gives further rights. `tests/sedna/edge` compares these.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import all_kinds
 import pytest
 
 from informers import Client, NotFoundError, Object, ObjectKey, yaml
@@ -31,6 +30,7 @@ from pysedna.sedna.status.manager_view import ManagerView
 from pysedna.testing import BinariesMissingError, ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.ports import free_ports
+from tests.kube import all_kinds
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 

@@ -29,7 +29,7 @@ from workqueue.testing import FakeClock
 TESTS = Path(__file__).parent.parent
 CORE, ELECTOR, LEASE, CONFIG, MANAGER = (
     *(f"leaderelection/test_{name}" for name in ("election_core", "elector", "lease_lock", "election_config")),
-    "controller/test_election",
+    "controller/manager/test_election",
 )
 LONG = 20.0
 OTHER = Record("other", 15, 1, 1, 7)
@@ -58,7 +58,7 @@ ELSEWHERE = {
     "kubernetes#70819: the elector hangs, and the process looks healthy":
         f"{ELECTOR}.test_check_complains_of_a_worker_that_outlives_its_lease",
     "kubernetes#107678: a dead connection is used again after an outage":
-        "informers/http/test_transport.test_a_connection_that_timed_out_is_not_used_again",
+        "informers/transport/test_transport.test_a_connection_that_timed_out_is_not_used_again",
     "kubernetes#109554, datadog-agent#32331: threads outlive the elector":
         "leaderelection/test_release_watcher.test_a_candidate_that_stops_leaves_no_thread",
     "client-go#1187: OnStoppedLeading is called without a term":

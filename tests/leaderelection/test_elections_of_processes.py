@@ -6,10 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from election_runs.judge import judge
-from election_runs.network import Network
-from election_runs.play import CONFIG, Run, play_seeds
-from election_runs.schedule import Fault, Kind
+
+from tests.leaderelection.election_runs.judge import judge
+from tests.leaderelection.election_runs.network import Network
+from tests.leaderelection.election_runs.play import CONFIG, Run, play_seeds
+from tests.leaderelection.election_runs.schedule import Fault, Kind
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 

@@ -14,6 +14,7 @@ import urllib3
 
 from pysedna.localcluster.cluster import kubeconfig
 from pysedna.localcluster.http.server import ApiServer
+from tests.support.widgets import widget_definition
 
 Json = dict[str, Any]
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
@@ -172,85 +173,9 @@ def deployment() -> Json:
     return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "d"}, "spec": spec}
 
 
-def widget_schema() -> Json:
-    return {
-        "type": "object",
-        "properties": {
-            "spec": {
-                "type": "object",
-                "required": ["size"],
-                "properties": {
-                    "size": {"type": "integer", "minimum": 1, "maximum": 10},
-                    "mode": {"type": "string", "enum": ["a", "b"], "default": "a"},
-                    "name": {"type": "string", "pattern": "^x", "maxLength": 4},
-                    "port": {"x-kubernetes-int-or-string": True},
-                    "nothing": {"type": "string", "nullable": True},
-                    "list": {
-                        "type": "array",
-                        "minItems": 1,
-                        "items": {
-                            "type": "object",
-                            "required": ["when"],
-                            "properties": {
-                                "when": {"type": "string", "format": "date-time"},
-                                "count": {"type": "integer", "default": 3},
-                            },
-                        },
-                    },
-                    "map": {"type": "object", "additionalProperties": {"type": "integer"}},
-                    "raw": {"type": "object", "x-kubernetes-preserve-unknown-fields": True},
-                },
-            },
-            "status": {"type": "object", "x-kubernetes-preserve-unknown-fields": True},
-        },
-    }
-
-
-@pytest.fixture
-def schema() -> Json:
-    return widget_schema()
-
-
-def widget_definition() -> Json:
-    version = {
-        "name": "v1",
-        "served": True,
-        "storage": True,
-        "subresources": {
-            "status": {},
-            "scale": {"specReplicasPath": ".spec.size", "statusReplicasPath": ".status.size"},
-        },
-        "schema": {"openAPIV3Schema": widget_schema()},
-        "additionalPrinterColumns": [
-            {"name": "Size", "type": "integer", "jsonPath": ".spec.size"},
-            {
-                "name": "Ready",
-                "type": "string",
-                "jsonPath": '.status.conditions[?(@.type=="Ready")].status',
-                "priority": 1,
-            },
-            {"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"},
-        ],
-        "selectableFields": [{"jsonPath": ".spec.mode"}],
-    }
-    names = {"plural": "widgets", "kind": "Widget", "shortNames": ["wd"]}
-    return {
-        "apiVersion": "apiextensions.k8s.io/v1",
-        "kind": "CustomResourceDefinition",
-        "metadata": {"name": "widgets.ex.io"},
-        "spec": {"group": "ex.io", "scope": "Namespaced", "names": names, "versions": [version]},
-    }
-
-
 @pytest.fixture
 def widgets() -> Json:
     """A definition of Widgets: the schema above, a status, a scale, printer columns, a selectable field."""
-    return widget_definition()
-
-
-@pytest.fixture(scope="session")
-def widgets_json() -> Json:
-    """The same for tests that only read it."""
     return widget_definition()
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
-from go_programs import go
 
 from pysedna.sedna.api import crds
+from tests.kube.go_programs import go
 
 if TYPE_CHECKING:
     from pysedna.testing import Cluster

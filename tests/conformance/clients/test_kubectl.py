@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 pytestmark = [
     pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH"),
-    pytest.mark.slow,  # tests/localcluster/test_kubectl.py has the commands that matter most
+    pytest.mark.slow,  # tests/localcluster/http/test_kubectl.py has the commands that matter most
 ]
 
 

@@ -1,4 +1,4 @@
-"""Plays sessions by their seeds: ``python -m informer_sessions 17`` or ``1000-2000``, in the folder tests/kube.
+"""Plays sessions by their seeds: ``python -m tests.kube.informer_sessions 17`` or ``1000-2000``.
 
 One seed is shown whole: the script, what both sides asked, and what both were shown; of many, those that went wrong.
 """
@@ -10,9 +10,9 @@ import tempfile
 import time
 from pathlib import Path
 
-from informer_sessions.clientgo import ClientGo, build
-from informer_sessions.play import play_seeds
-from informer_sessions.server import Server
+from tests.kube.informer_sessions.clientgo import ClientGo, build
+from tests.kube.informer_sessions.play import play_seeds
+from tests.kube.informer_sessions.server import Server
 
 
 def main(seeds: list[int]) -> int:

@@ -10,8 +10,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-from informer_sessions.history import Played, Shown
-from informer_sessions.script import MARKER
+from tests.kube.informer_sessions.history import Played, Shown
+from tests.kube.informer_sessions.script import MARKER
 
 _MODULE = Path(__file__).parent.parent / "clientgo"
 

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from informer_sessions.script import MARKER
-from informer_sessions.session import Session
+from tests.kube.informer_sessions.script import MARKER
+from tests.kube.informer_sessions.session import Session
 
 
 @dataclass(frozen=True)

@@ -6,13 +6,12 @@ import threading
 from collections.abc import Mapping
 from typing import Any
 
-from informer_sessions.history import Played, Shown
-from informer_sessions.script import MARKER, Script
-
 from informers import Client, Event, EventType, ProtocolConfig, SharedInformer
 from informers.cache.backoff import BackoffConfig
 from informers.cache.event import Reason
 from informers.testing import HistoryChecker
+from tests.kube.informer_sessions.history import Played, Shown
+from tests.kube.informer_sessions.script import MARKER, Script
 
 _NAMES = {EventType.ADD: "add", EventType.UPDATE: "update", EventType.DELETE: "delete"}
 HANDLERS = ("our handler", "our merging handler", "our late handler")

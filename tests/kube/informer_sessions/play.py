@@ -7,12 +7,12 @@ from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-from informer_sessions import ours
-from informer_sessions.clientgo import ClientGo
-from informer_sessions.history import CLIENT_GO_DOES, WE_DO, Played, deviations, final_cache
-from informer_sessions.script import Script, generate
-from informer_sessions.server import Server
-from informer_sessions.session import Session
+from tests.kube.informer_sessions import ours
+from tests.kube.informer_sessions.clientgo import ClientGo
+from tests.kube.informer_sessions.history import CLIENT_GO_DOES, WE_DO, Played, deviations, final_cache
+from tests.kube.informer_sessions.script import Script, generate
+from tests.kube.informer_sessions.server import Server
+from tests.kube.informer_sessions.session import Session
 
 _SECONDS = 60
 _number = itertools.count()

@@ -14,8 +14,8 @@ from types import TracebackType
 from typing import Self
 from urllib.parse import parse_qsl, urlsplit
 
-from informer_sessions.answers import Answer, Body, whole
-from informer_sessions.session import Request, Session
+from tests.kube.informer_sessions.answers import Answer, Body, whole
+from tests.kube.informer_sessions.session import Request, Session
 
 _RESOURCE: Body = {"name": "configmaps", "namespaced": True, "kind": "ConfigMap", "verbs": ["list", "watch"]}
 _DISCOVERY: Body = {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "v1"}

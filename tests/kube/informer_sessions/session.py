@@ -6,9 +6,9 @@ import random
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from informer_sessions.answers import JUNK, Answer, Body, encoded, error_event, event, failure, refusal
-from informer_sessions.script import MARKER, Act, Script
-from informer_sessions.world import Change, World
+from tests.kube.informer_sessions.answers import JUNK, Answer, Body, encoded, error_event, event, failure, refusal
+from tests.kube.informer_sessions.script import MARKER, Act, Script
+from tests.kube.informer_sessions.world import Change, World
 
 _PAUSE = 0.02
 _HOLD = 0.15

@@ -11,8 +11,8 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from election_runs.network import Network
-from election_runs.play import play_seeds
+from tests.leaderelection.election_runs.network import Network
+from tests.leaderelection.election_runs.play import play_seeds
 
 
 def main(seeds: Sequence[int]) -> int:

@@ -14,15 +14,15 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from election_runs.candidate import Options
-from election_runs.judge import judge
-from election_runs.log import Entry, Log, Reader
-from election_runs.network import Network
-from election_runs.process import Process
-from election_runs.schedule import Fault, Kind, generate
-from election_runs.server import LEASE, PORT
 from leaderelection import Config
 from pysedna.localcluster.cluster import kubeconfig
+from tests.leaderelection.election_runs.candidate import Options
+from tests.leaderelection.election_runs.judge import judge
+from tests.leaderelection.election_runs.log import Entry, Log, Reader
+from tests.leaderelection.election_runs.network import Network
+from tests.leaderelection.election_runs.process import Process
+from tests.leaderelection.election_runs.schedule import Fault, Kind, generate
+from tests.leaderelection.election_runs.server import LEASE, PORT
 
 CONFIG = Config(lease_duration=3, renew_deadline=2, retry_period=0.4)
 SEATS = ("a", "b", "c")
@@ -122,7 +122,13 @@ class Run:
     def _start_server(self) -> None:
         """Start the API server, and return without waiting until it serves: faults go on meanwhile."""
         self._server_seen = len(self.reader.entries())
-        command = [sys.executable, "-m", "election_runs.server", str(self._path), str(self._folder / "state")]
+        command = [
+            sys.executable,
+            "-m",
+            "tests.leaderelection.election_runs.server",
+            str(self._path),
+            str(self._folder / "state"),
+        ]
         self._server = Process("server", command, self._path, self._network.run_at_server)
 
 

@@ -9,11 +9,11 @@ import sys
 from contextlib import suppress
 from unittest import mock
 
-from election_runs.log import Log
 from informers import AlreadyExistsError
 from pysedna.apiserver.store import Event
 from pysedna.localcluster import LocalCluster
 from pysedna.localcluster.state_file import StateFile
+from tests.leaderelection.election_runs.log import Log
 
 PORT = 8080
 LEASE = "default/election"

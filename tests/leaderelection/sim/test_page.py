@@ -1,0 +1,168 @@
+"""The simulator's page in headless Chromium: it can be clicked and dragged, and agrees with the Python simulator."""
+
+import json
+import random
+import shlex
+from fractions import Fraction
+from pathlib import Path
+
+import pytest
+
+from leaderelection.sim import SimConfig, Simulation
+from leaderelection.sim.command import main
+from leaderelection.sim.scenario import Fault, Scenario
+from tests.support.browser import Browser
+
+CUT = Scenario(SimConfig(), (Fraction(1), Fraction(1)), (Fault("cut", "c1", 6, 32),))
+
+
+def show(browser: Browser, path: Path, html: str, *, width: int = 1280) -> None:
+    path.write_text(html, encoding="utf-8")
+    browser.open(path.as_uri(), width=width)
+
+
+def summaries(browser: Browser) -> list[str]:
+    summaries: list[str] = browser.run("[...document.querySelectorAll('.summary')].map(line => line.textContent)")
+    return summaries
+
+
+def drag_handle(browser: Browser, label: str, to: int, *, timeline: int = 0) -> None:
+    """Drag the handle of a fault to a time."""
+    handle = f"document.querySelectorAll('[aria-label=\"{label}\"]')[{timeline}]"
+    x, y, width, _ = browser.place(handle)
+    value, end = browser.run(f"[Number({handle}.value), end]")
+    at = [x + 12 + (width - 24) * time / end for time in (value, to)]
+    browser.drag((at[0], y + 12), (sum(at) / 2, y + 12), (at[1], y + 12))
+
+
+def scenarios(count: int) -> list[Scenario]:
+    draw, scenarios = random.Random(1), []
+    for _ in range(count):
+        candidates = draw.randint(1, 5)
+        rates = [Fraction(draw.randint(5, 20), 10) if draw.random() < 0.3 else Fraction(1) for _ in range(candidates)]
+        faults = []
+        for _ in range(draw.randint(0, 4)):
+            start = draw.randint(0, 40)
+            end = draw.choice([None, start + draw.randint(1, 40)])
+            faults.append(Fault(draw.choice(["cut", "paused"]), f"c{draw.randint(1, candidates)}", start, end))
+        config = SimConfig(draw.randint(1, 30), draw.randint(1, 40), draw.randint(1, 6))
+        scenarios.append(Scenario(config, tuple(rates), tuple(faults)))
+    return scenarios
+
+
+@pytest.mark.slow
+def test_the_page_simulates_and_draws_like_python(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    cases = scenarios(200)
+    results = browser.run(
+        f"{json.dumps([case.settings() for case in cases])}.map(settings => simulate(settings, duration(settings)))"
+        ".map(run => [run.log, summary(run), safety(run), svg(run)])"
+    )
+    for case, result in zip(cases, results, strict=True):
+        run = case.run().timeline()
+        assert result == [list(map(list, run.log)), run.summary(), run.safety(), run.svg()], case
+
+
+def test_the_timelines_differ_only_in_the_renew_deadline(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    assert summaries(browser) == [
+        "c1 stops at 16, c2 takes over at 22: no leader for 6 s, never more than one leader.",
+        "c2 takes over at 22, c1 stops at 26: more than one leader for 4 s, 4 actions by an old leader.",
+    ]
+
+
+def test_faults_can_be_dragged_in_both_timelines(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    drag_handle(browser, "c1 is cut off", 12, timeline=1)
+    assert summaries(browser)[0].startswith("c1 stops at 22, c2 takes over at 28: no leader for 6 s")
+    drag_handle(browser, "c1 is connected again", 14)
+    assert summaries(browser) == ["The leader does not change: never more than one leader."] * 2
+    drag_handle(browser, "c1 is cut off", 30)  # pushes the other handle
+    assert browser.run("state.faults") == [{"kind": "cut", "name": "c1", "start": 30, "end": 32}]
+    drag_handle(browser, "c1 is connected again", browser.run("end"))  # the end of the axis: never
+    assert browser.run("state.faults[0].end") is None
+
+
+def test_several_faults_can_be_added_changed_and_removed(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    browser.click("Add a fault")
+    assert summaries(browser)[0].startswith("c1 stops at 16, c2 takes over at 22, c2 stops at 34, c1 takes over at 48")
+    browser.click("Remove")
+    browser.click("Remove")
+    assert summaries(browser) == ["The leader does not change: never more than one leader."] * 2
+
+
+def test_an_example_warns_of_pauses_in_spite_of_the_order_of_the_durations(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    browser.click("Pause")
+    assert "more than one leader for 18 s, 1 action by an old leader" in summaries(browser)[0]
+    assert browser.run("document.querySelector('.safety').textContent") == (
+        "Unsafe although the renew deadline is below the lease duration: leaders can overlap for up to 28 s, "
+        "because a process pauses for 33 s."
+    )
+
+
+def test_the_page_works_with_the_keyboard(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    browser.run("document.querySelector('#durations input').focus()")
+    browser.press("ArrowRight")
+    assert browser.run("state.lease") == 16
+    browser.run("document.querySelector('.start').focus()")
+    browser.press("ArrowRight")
+    assert browser.run("document.activeElement.ariaValueText") == "at 7 s"
+
+
+def test_a_hidden_page_is_drawn_when_it_is_shown(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    drawings = "[...document.querySelectorAll('svg')].map(drawing => drawing.outerHTML)"
+    before = browser.run(drawings)
+    for hidden in ("true", "false"):
+        browser.run(f"document.body.hidden = {hidden}; dispatchEvent(new Event('resize'))")
+    assert browser.run(drawings) == before
+
+
+def test_sliders_show_values_that_only_the_command_line_accepts(browser: Browser, tmp_path: Path) -> None:
+    case = Scenario(SimConfig(300, 200, 20), (Fraction(1, 10), Fraction(10)), ())
+    show(browser, tmp_path / "page.html", case.html())
+    sliders = "[...document.querySelectorAll('#durations input, #clocks input')].map(slider => Number(slider.value))"
+    assert browser.run(sliders) == [300, 20, 2, 10, 1000]
+
+
+def test_play_moves_through_time_until_it_is_stopped(browser: Browser, tmp_path: Path) -> None:
+    show(browser, tmp_path / "page.html", CUT.html())
+    browser.run("end = 1e9")  # so that it still plays when Stop is clicked, however busy the machine is
+    browser.click("Play")
+    browser.run("new Promise(done => { (function wait() { now > 0 ? done() : requestAnimationFrame(wait); })(); })")
+    browser.click("Stop")
+    assert 0 < browser.run("now") <= browser.run("end")
+
+
+@pytest.mark.parametrize("width", [320, 400, 1000])
+def test_the_page_fits_its_window(browser: Browser, tmp_path: Path, width: int) -> None:
+    show(browser, tmp_path / "page.html", CUT.html(), width=width)
+    assert browser.run("document.documentElement.scrollWidth") <= width
+
+
+@pytest.mark.parametrize("case", scenarios(5))
+def test_the_page_shows_the_command_that_gives_the_same_run(
+    browser: Browser, tmp_path: Path, capsys: pytest.CaptureFixture[str], case: Scenario
+) -> None:
+    show(browser, tmp_path / "page.html", case.html())
+    renew = case.config.renew_deadline
+    command = browser.run(f"command(runs[state.deadlines.indexOf({renew})])")
+    main(shlex.split(command)[2:])
+    assert case.run().timeline().summary() in capsys.readouterr().out
+
+
+@pytest.mark.slow
+def test_the_page_of_a_recorded_run_shows_it_as_it_was(browser: Browser, tmp_path: Path) -> None:
+    simulation = Simulation(SimConfig(renew_deadline=20), "<b>&", "node-2", fencing=True)
+    simulation.tick(7)
+    simulation.partition("<b>&")
+    simulation.tick(33)
+    run = simulation.timeline()
+    show(browser, tmp_path / "page.html", run.html())
+    assert summaries(browser) == [run.summary()]
+    assert browser.run("document.querySelector('h2').textContent") == run.title
+    assert "rejected act" in browser.run("document.querySelector('table').textContent")
+    assert browser.run("document.querySelector('form').checkVisibility()") is False

@@ -1,0 +1,259 @@
+"""The whole layer in a manager, with a cluster in memory and simulated local controllers."""
+
+from __future__ import annotations
+
+import json
+import ssl
+import subprocess
+import threading
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from informers import ObjectKey, yaml
+from informers.errors import KindNotFoundError, ServiceUnavailableError
+from pysedna.controller import Manager
+from pysedna.controller.reconcile.metrics import exposition
+from pysedna.sedna.api import crds
+from pysedna.sedna.edge import Key, disconnections, edge_object
+from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, Identity
+from pysedna.sedna.edge.layer import EdgeLayer
+from pysedna.sedna.edge.server import EdgeServer
+from pysedna.sedna.edge.service import own_address, point_service
+from pysedna.sedna.testing.local_controller import LocalController
+from pysedna.testing import FakeClient
+
+API = "sedna.io/v1alpha1"
+NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
+CREATED_BY_THE_TEST = {("create", "Secret"), ("create", "Dataset")}
+DEPLOY = Path(__file__).parents[3] / "deploy"
+
+
+class Certificates:
+    """An authority, and certificates for a server on 127.0.0.1 and for nodes."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        usage = ("-addext", "keyUsage=critical,keyCertSign")
+        self._openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=ca", *usage, "-keyout", "ca.key", "-out", "ca.crt")
+
+    def context(self, name: str, purpose: ssl.Purpose) -> ssl.SSLContext:
+        """A context with a new certificate, for one side of a connection."""
+        # Python 3.13 and newer require the second extension.
+        (self._folder / "extensions").write_text("subjectAltName=IP:127.0.0.1\nauthorityKeyIdentifier=keyid\n")
+        self._openssl("req", *NEW_KEY, "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", "request")
+        signer = ("-CA", "ca.crt", "-CAkey", "ca.key", "-CAcreateserial", "-extfile", "extensions")
+        self._openssl("x509", "-req", "-in", "request", *signer, "-out", f"{name}.crt")
+        context = ssl.create_default_context(purpose, cafile=str(self._folder / "ca.crt"))
+        context.load_cert_chain(self._folder / f"{name}.crt", self._folder / f"{name}.key")
+        context.verify_mode = ssl.CERT_REQUIRED
+        return context
+
+    def _openssl(self, *arguments: str) -> None:
+        subprocess.run(["openssl", *arguments], cwd=self._folder, check=True, capture_output=True)
+
+
+class Site:
+    """A manager that serves the edge."""
+
+    def __init__(self, client: FakeClient, identity: Identity, tls: ssl.SSLContext | None) -> None:
+        self.client = client
+        self.manager = Manager(client, name="edge-test", http=None)
+        self.layer = EdgeLayer(self.manager, "127.0.0.1:0", identity=identity, tls=tls)
+        self._stop = threading.Event()
+        self._thread = threading.Thread(target=self.manager.run, args=(self._stop,), name="edge-test")
+        self._thread.start()
+        self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.layer.port(60)}"
+
+    def stop(self) -> None:
+        self._stop.set()
+        self._thread.join(60)
+        assert not self._thread.is_alive()
+
+    def create(self, kind: str, name: str, **spec: Any) -> Key:
+        metadata = {"name": name, "namespace": "default"}
+        return Key.of(self.client.resource(API, kind).create({"metadata": metadata, "spec": spec}))
+
+    def delete(self, kind: str, name: str) -> None:
+        self.client.resource(API, kind).delete(ObjectKey("default", name))
+
+    def status(self, kind: str, name: str) -> Any:
+        """The object's status, as soon as it has one."""
+        found = self.client.resource(API, kind).wait_until(
+            ObjectKey("default", name), lambda obj: obj is not None and "status" in obj, timeout=60
+        )
+        assert found is not None
+        return found.to_dict()["status"]
+
+
+@pytest.fixture
+def start_site() -> Iterator[Callable[..., Site]]:
+    """start_site(identity=AnyClient(), tls=None) -> a new manager for the cluster of this test."""
+    client = FakeClient(kinds=crds())
+    sites = []
+
+    def start(identity: Identity | None = None, tls: ssl.SSLContext | None = None) -> Site:
+        sites.append(Site(client, identity or AnyClient(), tls))
+        return sites[-1]
+
+    yield start
+    for site in sites:
+        site.stop()
+
+
+def dataset(site: Site, **more: Any) -> Key:
+    return site.create("Dataset", "data", url="/data.txt", format="txt", nodeName="edge-0", **more)
+
+
+def test_without_a_ledger_nodes_are_served_only_after_learning_jobs_have_claimed(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    kind = (API, "LifelongLearningJob")
+    client = FakeClient(kinds=[kind])
+    job = client.resource(*kind).create({"metadata": {"name": "a", "namespace": "default"}, "spec": {}})
+    client.resource(*kind).patch(job.key, {"status": {"conditions": []}}, subresource="status")
+    layer = EdgeLayer(Manager(client, name="edge-test", http=None), "127.0.0.1:0", identity=AnyClient())
+    stop, accepted = threading.Event(), []
+    monkeypatch.setattr(stop, "wait", lambda _: layer.claims.claim(Key.of(job), {"edge-0": [edge_object(job)]}))
+    monkeypatch.setattr(EdgeServer, "run", lambda *_: accepted.append(layer.claims.reported("edge-0", Key.of(job))))
+    layer.run(stop)
+    assert accepted == [True]
+
+
+def test_a_node_counts_its_dataset_and_forgets_it_when_it_is_deleted(start_site: Any) -> None:
+    site = start_site()
+    data = dataset(site)
+    with LocalController(site.url, "edge-0", samples={"/data.txt": 12}) as node:
+        assert site.status("Dataset", "data")["numberOfSamples"] == 12
+        assert node.state.objects.keys() == {data}
+        site.delete("Dataset", "data")
+        node.wait_for_objects()
+
+
+def test_a_node_forgets_a_dataset_whose_deletion_the_watch_has_missed(start_site: Any) -> None:
+    site = start_site()
+    missed = []
+    site.manager.informers.informer(API, "Dataset").add_event_handler(
+        on_delete=lambda dataset, final_state_unknown: missed.append(final_state_unknown)
+    )
+    data = dataset(site)
+    with LocalController(site.url, "edge-0") as node:
+        node.wait_for_objects(data)
+        with site.client._fake.changed:  # no new watch can begin meanwhile
+            site.client.drop_watches()
+            site.delete("Dataset", "data")
+            site.client.compact()
+        node.wait_for_objects()
+    assert missed == [True]
+
+
+@pytest.mark.parametrize("error", [ServiceUnavailableError("away"), KindNotFoundError("not served")])
+def test_a_report_is_written_when_the_api_server_is_back(start_site: Any, error: Exception) -> None:
+    site = start_site()
+    site.client.fail_next("patch", "Dataset", error, times=3)
+    dataset(site)
+    with LocalController(site.url, "edge-0", samples={"/data.txt": 12}):
+        assert site.status("Dataset", "data")["numberOfSamples"] == 12
+
+
+def test_a_node_forgets_what_was_deleted_while_no_manager_ran(start_site: Any) -> None:
+    first = start_site()
+    data = dataset(first)
+    with LocalController(first.url, "edge-0") as node:
+        node.wait_for_objects(data)
+        first.stop()
+    first.delete("Dataset", "data")
+    later = LocalController(start_site().url, "edge-0")
+    later.state = node.state
+    with later:
+        later.wait_for_objects()
+
+
+def with_credentials(site: Site) -> Key:
+    annotations = {"s3-endpoint": "store", "kubectl.kubernetes.io/last-applied-configuration": "{}"}
+    metadata = {"name": "keys", "namespace": "default", "annotations": annotations}
+    site.client.resource("v1", "Secret").create(
+        {"metadata": metadata, "data": {"ACCESS_KEY_ID": "aWQ=", "SECRET_ACCESS_KEY": "a2V5"}}
+    )
+    return dataset(site, credentialName="keys")
+
+
+def test_a_node_with_a_certificate_gets_credentials(start_site: Any, tmp_path: Path) -> None:
+    certificates = Certificates(tmp_path)
+    site = start_site(ClientCertificates(), certificates.context("server", ssl.Purpose.CLIENT_AUTH))
+    data = with_credentials(site)
+    tunnel = certificates.context("edge-0", ssl.Purpose.SERVER_AUTH)
+    with (
+        LocalController(site.url, "edge-0", tls=tunnel) as node,
+        LocalController(site.url, "edge-1", tls=tunnel) as other,
+    ):
+        node.wait_for_objects(data)
+        sent = node.state.objects[data]["metadata"]["annotations"]["sedna.io/credential"]
+        assert json.loads(sent) == {"ACCESS_KEY_ID": "id", "SECRET_ACCESS_KEY": "key", "s3-endpoint": "store"}
+        assert other.refused == 403
+
+
+def test_credentials_are_not_sent_without_encryption(start_site: Any) -> None:
+    site = start_site()
+    with_credentials(site)
+    events = site.client.resource("v1", "Event")
+    found = next(event for event in events.watch(namespace="default", timeout=60) if event.object.get("reason"))
+    assert found.object["reason"] == "InsecureConnection"
+    assert site.layer.claims.status() == {}
+
+
+def test_metrics_tell_which_nodes_are_behind(start_site: Any) -> None:
+    site = start_site()
+    key = site.create("FederatedLearningJob", "job")
+    found = edge_object(site.client.stored(API, "FederatedLearningJob")[0])
+    site.layer.claims.claim(key, {"edge-9": [found]})
+    text, _ = exposition(site.manager.registry, "")
+    assert b'pysedna_edge_connected{node="edge-9"} 0.0' in text
+    assert b'pysedna_edge_outstanding_objects{node="edge-9"} 1.0' in text
+
+
+def test_a_service_leads_to_the_leader(start_site: Any) -> None:
+    client = start_site().client
+    for address in (own_address("http://127.0.0.1:1"), "10.0.0.2"):  # the second replica has taken over
+        point_service(client, ObjectKey("default", "sedna-edge"), address, 9000)
+    (found,) = client.stored("discovery.k8s.io/v1", "EndpointSlice")
+    assert found.labels["kubernetes.io/service-name"] == "sedna-edge"
+    assert found.to_dict()["endpoints"] == [{"addresses": ["10.0.0.2"], "conditions": {"ready": True}}]
+    assert found.to_dict()["ports"] == [{"name": "", "port": 9000, "protocol": "TCP"}]
+
+
+def allowed(file: str) -> set[tuple[str, str]]:
+    """The verbs and resources of the roles in a manifest."""
+    documents = [document for document in yaml.load_all((DEPLOY / file).read_bytes()) if "rules" in document]
+    rules = [rule for document in documents for rule in document["rules"]]
+    return {(verb, resource) for rule in rules for verb in rule["verbs"] for resource in rule["resources"]}
+
+
+def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: Any) -> None:
+    site = start_site()
+    with_credentials(site)
+    data = site.create("Dataset", "more", url="/more.txt", format="txt", nodeName="edge-0")
+    with LocalController(site.url, "edge-0", samples={"/more.txt": 1}) as node:
+        assert site.status("Dataset", "more")["numberOfSamples"] == 1
+        node.wait_for_objects(data)
+    for address in ("10.0.0.1", "10.0.0.2"):
+        point_service(site.client, ObjectKey("default", "sedna-edge"), address, 9000)
+    ours = [action for action in site.client.actions if (action.verb, action.kind) not in CREATED_BY_THE_TEST]
+    used = {(one.verb, f"{one.kind.lower()}s{'/' if one.subresource else ''}{one.subresource}") for one in ours}
+    assert used - allowed("edge.yaml") - allowed("rbac.yaml") == set(), "requests that are not allowed"
+    assert allowed("edge.yaml") - used == {("create", "tokenreviews")}, "permissions that nothing needs"
+
+
+def test_a_node_is_listed_as_disconnected_until_it_connects_to_any_leader(start_site: Any, monkeypatch: Any) -> None:
+    monkeypatch.setattr(disconnections, "INTERVAL", 0.01)
+    monkeypatch.setattr(disconnections, "GRACE", 0.0)
+    site = start_site()
+    dataset(site)
+    assert [node["name"] for node in site.status("Dataset", "data")["disconnectedNodes"]] == ["edge-0"]
+    site.stop()
+    with LocalController(start_site().url, "edge-0"):
+        site.client.resource(API, "Dataset").wait_until(
+            "default/data", lambda obj: "disconnectedNodes" not in obj["status"], timeout=60
+        )

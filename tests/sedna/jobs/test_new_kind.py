@@ -1,0 +1,78 @@
+"""A kind of job that only lists its workers gets everything else from the shared code."""
+
+from __future__ import annotations
+
+import importlib
+import tomllib
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pysedna.controller import crd
+from pysedna.sedna.api import FederatedLearningJobSpec
+from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.reconcile.controller import add_job_controller
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind
+from pysedna.sedna.jobs.reconcile.lifecycle import KeepsRunning, Lifecycle, RunsToCompletion
+from pysedna.testing import FakeRecorder
+
+
+def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Worker]:
+    spec = job.spec.aggregation_worker
+    return [Worker("only", spec.template, {"JOB_NAME": job.name}, [Input("MODEL_URL", model=spec.model.name)])]
+
+
+@pytest.mark.parametrize(
+    ("lifecycle", "child", "status"),
+    [
+        (RunsToCompletion(), ("v1", "Pod", "defects-only-0"), {"phase": "Running", "active": 1}),
+        (KeepsRunning(), ("apps/v1", "Deployment", "defects-deployment-only"), {"active": 1, "failed": 0}),
+    ],
+)
+def test_a_kind_that_lists_one_worker_gets_its_child_and_its_status(
+    make: Any, world: Any, lifecycle: Lifecycle, child: tuple[str, str, str], status: dict[str, Any]
+) -> None:
+    kind = JobKind(name="FederatedLearningJob", spec=FederatedLearningJobSpec, lifecycle=lifecycle, workers=workers)
+
+    def setup(manager: Any, **more: Any) -> None:
+        add_job_controller(manager, kind, **more)
+
+    cluster = world.Cluster()
+    manager = world.HandManager(cluster, [setup], recorder=FakeRecorder())
+    cluster.create({**make.federated_manifest(), "metadata": {"name": "defects", "namespace": "ns"}})
+    world.settle(cluster, manager)
+    api_version, child_kind, name = child
+    assert cluster.find((api_version, child_kind), name) is None, "the Model is missing"
+    cluster.create(make.model("model"))
+    world.settle(cluster, manager)
+    assert cluster.find((api_version, child_kind), name) is not None
+    stored = cluster.find(world.FL, "defects")["status"]
+    assert {field: stored[field] for field in status} == status
+
+
+def test_an_installed_package_adds_a_kind_of_another_api_group(
+    make: Any, world: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder = Path(__file__).parents[3] / "examples" / "batch_inference"
+    project = tomllib.loads((folder / "pyproject.toml").read_text())["project"]
+    module, name = project["entry-points"]["pysedna.controllers"]["batchinferencejob"].split(":")
+    monkeypatch.syspath_prepend(folder)
+    example = importlib.import_module(module)
+    definition = crd(example.BatchInferenceJob, "example.com/v1")
+    assert definition["metadata"]["name"] == "batchinferencejobs.example.com"
+    cluster = world.Cluster(("example.com/v1", "BatchInferenceJob"))
+    manager = world.HandManager(cluster, [getattr(example, name)], recorder=FakeRecorder())
+    for manifest in (make.model("model"), make.dataset("data")):
+        cluster.create(manifest)
+    spec = {"model": {"name": "model"}, "dataset": {"name": "data"}, "template": make.template(), "parallelism": 2}
+    metadata = {"name": "a", "namespace": "ns"}
+    cluster.create({"apiVersion": "example.com/v1", "kind": "BatchInferenceJob", "metadata": metadata, "spec": spec})
+    world.settle(cluster, manager)
+    workers = ["a-inference-0", "a-inference-1"]
+    assert [pod["metadata"]["name"] for pod in cluster.all(world.POD)] == workers
+    cluster.delete(world.POD, "a-inference-1")
+    world.settle(cluster, manager)
+    assert [pod["metadata"]["name"] for pod in cluster.all(world.POD)] == workers

@@ -1,0 +1,142 @@
+"""The status page in headless Chromium, over made-up clusters."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+
+import pytest
+
+from pysedna.sedna.status import web
+from pysedna.sedna.status.snapshot import Snapshot
+from tests.sedna.status import made_up
+from tests.support.browser import Browser
+
+
+class Page:
+    """The open page. `snapshot` is what the manager tells."""
+
+    def __init__(self, browser: Browser) -> None:
+        self.browser, self.snapshot = browser, made_up.plant(10)
+        self.server = made_up.serve(lambda: self.snapshot)
+
+    def open(self, snapshot: Snapshot, *, width: int = 1280) -> None:
+        self.snapshot = snapshot
+        self.browser.open(f"http://{self.server.address}/", width=width)
+        self.refresh()
+
+    def refresh(self) -> None:
+        """Let the page ask the manager now."""
+        self.browser.run("poll()")
+
+    def texts(self, selector: str) -> list[str]:
+        """The visible text of the elements that match."""
+        found = f"[...document.querySelectorAll({json.dumps(selector)})]"
+        texts: list[str] = self.browser.run(f"{found}.filter(one => one.checkVisibility()).map(one => one.textContent)")
+        return texts
+
+    def title(self) -> str:
+        return self.texts("h1")[0]
+
+
+@pytest.fixture
+def page(browser: Browser, monkeypatch: pytest.MonkeyPatch) -> Iterator[Page]:
+    monkeypatch.setattr(web, "MAX_AGE", 0.0)
+    page = Page(browser)
+    yield page
+    browser.run("poll = () => {}; clearTimeout(timer); stop()")  # it stays for its screenshot, and asks no more
+    page.server.stop()
+
+
+def test_it_says_what_is_wrong_and_what_to_do(page: Page) -> None:
+    page.open(made_up.plant(10))
+    assert page.title() == "3 of 10 jobs need attention"
+    assert page.texts("#problems h3") == [
+        "Aggregator of bearing-noise-1 keeps crashing",
+        "Model bubble-net-v3 does not exist in assembly",
+        "Model bubble-net-v3 does not exist in body",
+    ]
+    assert "Raise its memory limit" in page.texts("#problems .advice")[0]
+    assert page.texts("#problems code")[1].strip() == "kubectl get model -n assembly"
+    assert len(page.texts("#list .job")) == 10
+    page.snapshot = made_up.plant(10, calm=True)
+    page.refresh()
+    assert page.title() == "All 10 jobs are healthy"
+    assert page.texts("#problems li") == []
+
+
+def test_hundreds_of_jobs_can_be_searched_and_the_address_keeps_the_search(page: Page) -> None:
+    page.open(made_up.plant(300))
+    assert len(page.texts("#list .job")) == 300
+    assert page.texts("#problems h3")[0] == "Node paint-03 is not ready"
+    assert page.texts("#problems .affects")[0].endswith("and 5 more")
+    page.browser.run("$('q').focus()")
+    page.browser.call("Input.insertText", text="yard gate")
+    found = page.texts("#list .name")
+    assert 0 < len(found) < 40
+    assert all(name.startswith("gate-plates") for name in found)
+    assert page.browser.run("location.hash") == "#q=yard+gate"
+    page.browser.press("Escape")
+    assert len(page.texts("#list .job")) == 300
+
+
+def test_a_job_can_be_opened_and_closed_with_the_keyboard(page: Page) -> None:
+    page.open(made_up.plant(10))
+    page.browser.run("document.querySelector('#list [role=option]').focus()")
+    page.browser.press("ArrowDown")
+    page.browser.press("Enter")
+    assert page.texts("#job h2") == ["bearing-noise-1"]
+    assert page.browser.run("document.activeElement.textContent") == "bearing-noise-1"
+    page.browser.press("Escape")
+    assert page.texts("#job h2") == []
+    assert page.browser.run("document.activeElement.dataset.job") == "FederatedLearningJob/body/bearing-noise-1"
+
+
+def test_an_address_with_an_unknown_job_says_so(page: Page) -> None:
+    page.open(made_up.plant(10))
+    page.browser.run("location.hash = 'job=x'")
+    page.browser.run("readAddress()")
+    assert "This job does not exist any more." in page.texts("#job p")
+
+
+def test_during_an_outage_it_shows_what_was_known_before(page: Page) -> None:
+    page.open(made_up.outage())
+    assert page.title() == "The API server does not respond"
+    assert len(page.texts("#list .job")) == 10
+    page.snapshot = made_up.restarted()  # a new manager, which knows nothing
+    page.refresh()
+    assert len(page.texts("#list .job")) == 10
+
+
+def test_it_says_when_the_manager_does_not_respond(page: Page) -> None:
+    page.open(made_up.plant(10))
+    page.server.stop()
+    page.refresh()
+    assert page.title() == "The manager does not respond"
+    assert len(page.texts("#list .job")) == 10
+    page.browser.problems.clear()  # the browser reports the failed request
+
+
+def test_text_from_the_cluster_never_becomes_markup(page: Page) -> None:
+    page.open(made_up.hostile())
+    assert page.browser.run("document.querySelectorAll('img, #page script, [onload], [onerror]').length") == 0
+    assert any(made_up.HOSTILE[0] in title for title in page.texts("#problems h3"))
+    copied = page.browser.run("[...document.querySelectorAll('[data-copy]')].map(one => one.dataset.copy)")
+    assert any("""'$(touch /tmp/owned)`id`;'\\''"'""" in line for line in copied)
+    assert not any(ord(letter) < 32 or letter == "\u202e" for line in copied for letter in line)
+
+
+@pytest.mark.parametrize("width", [320, 800])
+@pytest.mark.parametrize("scene", [lambda: made_up.plant(300), made_up.hostile], ids=["300", "hostile"])
+def test_it_fits_its_window(page: Page, scene: Callable[[], Snapshot], width: int) -> None:
+    page.open(scene(), width=width)
+    assert page.browser.run("document.documentElement.scrollWidth") <= width
+
+
+def test_what_has_not_changed_is_not_drawn_again(page: Page) -> None:
+    page.open(made_up.plant(10, calm=True))
+    page.browser.run(
+        "var seen = new MutationObserver(() => {}); seen.observe(document, {subtree: true, childList: true})"
+    )
+    page.browser.run("take(state), render()")
+    assert page.browser.run("seen.takeRecords().map(record => record.target.textContent)") == []

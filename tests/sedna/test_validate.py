@@ -1,0 +1,103 @@
+"""`pysedna validate` finds mistakes before they reach a cluster, and says where they are."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from pysedna.cli import cli
+from pysedna.sedna.validate import problems
+
+ROOT = Path(__file__).parents[2]
+JOB = """\
+apiVersion: sedna.io/v1alpha1
+kind: IncrementalLearningJob
+metadata: {name: helmets, labels: {example.com/team: vision}}
+spec:
+  initialModel: {name: m}
+  dataset: {name: d, trainProb: 0.8}
+  trainSpec:
+    template: &worker
+      spec:
+        containers:
+          - name: worker
+            image: worker:1
+            env: [{name: since, value: 2026-01-02}]
+    trigger:
+      timer: {start: 02:00, end: 24:00}
+      condition: {operator: ">", threshold: 500, metric: num_of_samples}
+  evalSpec: {template: {spec: {containers: [{name: eval, image: "eval:1"}]}}}
+  deploySpec:
+    model: {name: m}
+    trigger: {condition: {operator: ">", threshold: 0.1, metric: precision_delta}}
+    hardExampleMining: {name: IBT}
+    template: {spec: {containers: [{name: infer, image: "infer:1"}]}}
+  outputDir: /output
+---
+apiVersion: sedna.io/v1alpha1
+kind: ReidJob
+metadata: {name: a}
+spec: {kafkaSupport: &yes true, suspend: *yes, template: {spec: {containers: [{name: c, image: i}]}}}
+"""
+SERVICE = """\
+---
+apiVersion: sedna.io/v1alpha1
+kind: ReidJob
+metadata: {name: a}
+spec: {template: {spec: {restartPolicy: Always, containers: [{name: c, image: i}]}}}
+"""
+
+
+def found(text: str) -> list[tuple[int, str]]:
+    return [(mistake.line, mistake.text) for mistake in problems(text)]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "line", "says"),
+    [
+        ("end: 24:00", "end: 24:30", 15, 'spec.trainSpec.trigger.timer.end: Invalid value: "24:30": should match'),
+        ("end: 24:00", "end: 02:00", 15, "spec.trainSpec.trigger.timer: Invalid value: start and end must differ"),
+        ("outputDir: /", "outputDir: s3://", 4, "spec: Invalid value: credentialName is required if outputDir"),
+        ("num_of_samples", "accuracy", 16, 'Unsupported value: "accuracy": supported values: "num_of_samples"'),
+        ('operator: ">", threshold: 500', "operator: more, threshold: 5", 16, "operator: Unsupported value"),
+        ("trainProb: 0.8", "trainProb: 8", 6, "spec.dataset.trainProb: Invalid value: 8: should be less than"),
+        ("outputDir", "outputdir", 23, "spec.outputdir: unknown field"),
+        ("outputDir", "outputdir", 4, "spec.outputDir: Required value"),
+        ("image: worker:1", "imagePolicy: x", 12, "spec.trainSpec.template.spec.containers[0].imagePolicy: unknown"),
+        ("value: 2026-01-02", "value: 5", 13, "env[0].value: Invalid value"),
+        ("example.com/team: vision", "example.com/team: a b", 3, "metadata.labels: Invalid value"),
+        ("kind: Incr", "kind: Decr", 2, "kind: Unsupported value"),
+        ("v1alpha1\nkind: Incr", "v1\nkind: Incr", 1, 'apiVersion: Unsupported value: "sedna.io/v1"'),
+        ("metadata: {", "metadata: {{", 3, "invalid YAML"),
+        (JOB, SERVICE, 5, "restartPolicy of a-reid-0: must be OnFailure or Never"),
+        (JOB, "apiVersion: apps/v2\nkind: Deployment", 2, "Kubernetes has no Deployment in apps/v2"),
+        (JOB, "7", 1, "expected an object"),
+        (JOB, "a: \x07", 1, "invalid YAML"),
+        (JOB, "kind: List\napiVersion: v1\nitems:\n- kind: Pod", 4, "Pod: apiVersion: Required value"),
+    ],
+)
+def test_a_mistake_is_reported_with_its_line_field_and_rule(old: str, new: str, line: int, says: str) -> None:
+    assert old in JOB
+    mistakes = found(JOB.replace(old, new))
+    assert any(at == line and says in text for at, text in mistakes), mistakes
+
+
+def test_times_and_dates_without_quotes_are_text_and_aliases_keep_their_type() -> None:
+    assert found(JOB) == []
+
+
+@pytest.mark.slow
+def test_samples_examples_and_deployments_are_valid() -> None:
+    folders = ("tests/sedna/api/samples", "examples", "deploy")
+    files = [str(path) for folder in folders for path in (ROOT / folder).glob("*.yaml")]
+    result = CliRunner().invoke(cli, ["validate", *files])
+    assert (result.exit_code, result.stdout, result.stderr) == (0, "", "no mistakes found\n")
+
+
+def test_the_command_names_the_file_and_fails() -> None:
+    result = CliRunner().invoke(cli, ["validate", "-"], input=JOB.replace("24:00", "25:00"))
+    assert result.exit_code == 1
+    assert result.output.startswith("<stdin>:15: IncrementalLearningJob helmets: spec.trainSpec.trigger.timer.end: ")
+    assert "1 mistake found" in result.output
