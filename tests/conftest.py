@@ -28,6 +28,7 @@ from pysedna.localcluster import LocalCluster
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.testing import BinariesMissingError, Cluster, ControlPlane, Settings, self_signed
 from pysedna.testing.control_plane.binaries import cache_folder
+from tests.support.managers import RunningManager
 
 pytest_plugins = ["tests.support.browser", "pysedna.pytest_plugin"]
 
@@ -129,13 +130,8 @@ def nodes(cluster: Cluster) -> Iterator[tuple[str, ...]]:
     """The names of simulated nodes that bind and run the pods of the cluster, all of them, while the test runs."""
     manager = Manager(cluster.client, name="nodes", http=None)
     setup_nodes(manager, NODES)
-    stop = threading.Event()
-    thread = threading.Thread(target=manager.run, args=(stop,), name="simulated-nodes")
-    thread.start()
-    yield NODES
-    stop.set()
-    thread.join(30)
-    assert not thread.is_alive()
+    with RunningManager(manager):
+        yield NODES
 
 
 @pytest.fixture

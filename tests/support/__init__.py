@@ -1,0 +1,1 @@
+"""Helpers that tests of several folders share. Import them; only what needs a teardown is a fixture."""

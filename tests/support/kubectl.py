@@ -1,0 +1,48 @@
+"""Runs the real kubectl."""
+
+import json
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.support.waiting import TIMEOUT
+
+
+class Kubectl:
+    """kubectl for one cluster. Creating it skips the test if kubectl is not installed.
+
+    :param home: a folder for its caches, instead of the user's.
+    :param namespace: of the commands that name none.
+    """
+
+    def __init__(self, kubeconfig: str | Path, home: Path, namespace: str | None = None) -> None:
+        if shutil.which("kubectl") is None:
+            pytest.skip("kubectl is not installed; `make kube` installs it")
+        self.command = ["kubectl", *(["--namespace", namespace] if namespace else [])]
+        self.environment = {**os.environ, "KUBECONFIG": str(kubeconfig), "HOME": str(home)}
+
+    def __call__(self, *arguments: str, stdin: object = None, fails: bool = False, **variables: str) -> str:
+        """Run a command that must succeed, and return its output. With `fails` it must fail, and stderr is added."""
+        done = self.run(*arguments, stdin=stdin, **variables)
+        output = done.stdout + done.stderr
+        assert (done.returncode != 0) == fails, f"{done.args} exited with {done.returncode}:\n{output}"
+        return output if fails else done.stdout
+
+    def run(self, *arguments: str, stdin: object = None, **variables: str) -> subprocess.CompletedProcess[str]:
+        """Run a command, whatever its exit code.
+
+        :param stdin: text, or a value to send as JSON.
+        :param variables: further environment variables.
+        """
+        return subprocess.run(
+            [*self.command, *arguments],
+            input=stdin if isinstance(stdin, str | None) else json.dumps(stdin),
+            env=self.environment | variables,
+            capture_output=True,
+            text=True,
+            timeout=TIMEOUT,
+            check=False,
+        )

@@ -1,0 +1,54 @@
+"""Runs a manager beside a test."""
+
+import threading
+from typing import Self
+
+from pysedna.controller import Manager
+from tests.support.waiting import TIMEOUT
+
+
+class RunningManager:
+    """Starts a manager on a thread. The end of a ``with`` block stops it.
+
+    The manager's error is raised there, unless the test has already got it from `wait` or `stop`.
+    """
+
+    def __init__(self, manager: Manager) -> None:
+        self.manager = manager
+        self._stop = threading.Event()
+        self._error: BaseException | None = None
+        self._joined = False
+        self._thread = threading.Thread(target=self._run, name=f"test-{manager.name}", daemon=True)
+        self._thread.start()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exc_info: object) -> None:
+        if not self._joined and (error := self.stop()) is not None:
+            raise error
+
+    def is_running(self) -> bool:
+        return self._thread.is_alive()
+
+    def request_stop(self) -> None:
+        """Ask the manager to stop, without waiting."""
+        self._stop.set()
+
+    def wait(self, timeout: float = TIMEOUT) -> BaseException | None:
+        """Wait up to `timeout` seconds for the manager to end, and return its error, if any."""
+        self._thread.join(timeout)
+        assert not self.is_running(), f"manager {self.manager.name} still runs after {timeout:g} s"
+        self._joined = True
+        return self._error
+
+    def stop(self) -> BaseException | None:
+        """Stop the manager, wait for it, and return its error, if any."""
+        self.request_stop()
+        return self.wait()
+
+    def _run(self) -> None:
+        try:
+            self.manager.run(self._stop)
+        except BaseException as error:  # noqa: BLE001 - passed on to the test
+            self._error = error
