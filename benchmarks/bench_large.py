@@ -1,4 +1,4 @@
-"""What do informers and controllers cost at the size of large clusters? docs/sizing.md is based on these tables.
+"""What do informers and controllers cost at the size of large clusters? docs/howto/sizing.md is based on these tables.
 
     python benchmarks/bench_large.py             # every table
     python benchmarks/bench_large.py million     # one table; --help lists them

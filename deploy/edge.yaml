@@ -1,4 +1,4 @@
-# What `pysedna manager --edge` needs besides deploy/rbac.yaml (docs/deploying.md describes it).
+# What `pysedna manager --edge` needs besides deploy/rbac.yaml (docs/sedna/deploying.md describes it).
 # Apply with: kubectl apply -f deploy/edge.yaml
 #
 # Local controllers connect to this Service. It has no selector: the leading manager adds its own address to it.

@@ -1,4 +1,4 @@
-# The agent that makes the kernel of each node follow the priorities of pods (docs/oom-priority.md).
+# The agent that makes the kernel of each node follow the priorities of pods (docs/qrm/oom-priority.md).
 # Replace the image, then: kubectl apply -f deploy/oom-priority.yaml
 apiVersion: v1
 kind: ServiceAccount

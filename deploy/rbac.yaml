@@ -1,4 +1,4 @@
-# What the manager may do, and nothing more: each rule is a call that its controllers make (docs/deploying.md says why).
+# What the manager may do, and nothing more: each rule is a call that its controllers make (docs/sedna/deploying.md says why).
 # Apply with: kubectl apply -f deploy/rbac.yaml
 #
 # To act in some namespaces only (`--namespace`), bind the ClusterRole with a RoleBinding in each of them instead of the

@@ -1,5 +1,5 @@
 # The webhook that rejects pods with an invalid oom_priority. Its certificate and the ValidatingWebhookConfiguration
-# are printed by `pysedna webhook --print-config` (docs/oom-priority.md).
+# are printed by `pysedna webhook --print-config` (docs/qrm/oom-priority.md).
 apiVersion: apps/v1
 kind: Deployment
 metadata:

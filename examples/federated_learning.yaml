@@ -1,5 +1,5 @@
 # A federated learning job with its model and datasets: one aggregator in the cloud and two trainers at the edge.
-# It needs nodes named cloud, edge-1 and edge-2; docs/localcluster.md shows how to try it.
+# It needs nodes named cloud, edge-1 and edge-2; docs/howto/localcluster.md shows how to try it.
 apiVersion: sedna.io/v1alpha1
 kind: Model
 metadata: {name: surface-defects-model}

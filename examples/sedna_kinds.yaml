@@ -1,5 +1,5 @@
 # One job or service of each kind that examples/federated_learning.yaml does not show, with their models.
-# They need nodes named cloud and edge-1; docs/localcluster.md shows how to try them.
+# They need nodes named cloud and edge-1; docs/howto/localcluster.md shows how to try them.
 apiVersion: sedna.io/v1alpha1
 kind: Model
 metadata: {name: helmets-little}

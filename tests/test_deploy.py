@@ -52,7 +52,7 @@ def test_the_definitions_are_those_of_pysedna_crds() -> None:
 
 
 def test_the_kustomization_in_the_guide_sets_image_namespace_and_options(tmp_path: Path) -> None:
-    guide = (DEPLOY.parent / "docs/deploying.md").read_text()
+    guide = (DEPLOY.parent / "docs/sedna/deploying.md").read_text()
     (tmp_path / "kustomization.yaml").write_text(guide.split("```yaml\n")[1].split("```")[0])
     shutil.copytree(DEPLOY, tmp_path / "pysedna/deploy")
     manager = next(one for one in render(tmp_path) if one["kind"] == "Deployment")
@@ -141,7 +141,7 @@ def test_every_metric_of_the_dashboard_and_the_alerts_exists(exported: set[str])
 
 
 def test_the_guide_explains_every_alert() -> None:
-    guide = (DEPLOY.parent / "docs/operating.md").read_text()
+    guide = (DEPLOY.parent / "docs/sedna/operating.md").read_text()
     rules = yaml.load((DEPLOY / "monitoring/alerts.yaml").read_text())["spec"]["groups"][0]["rules"]
     assert [rule["alert"] for rule in rules] == re.findall(r"^\| `(Pysedna\w+)` \|", guide, re.MULTILINE)
 

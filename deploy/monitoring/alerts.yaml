@@ -1,4 +1,4 @@
-# docs/operating.md says for each alert what it means and what to do.
+# docs/sedna/operating.md says for each alert what it means and what to do.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

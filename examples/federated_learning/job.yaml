@@ -1,4 +1,4 @@
-# Three factories train a model together. Their data stay where they are. docs/federated-learning.md explains it.
+# Three factories train a model together. Their data stay where they are. docs/sedna/federated-learning.md explains it.
 apiVersion: sedna.io/v1alpha1
 kind: Model
 metadata: {name: faults}

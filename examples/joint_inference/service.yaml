@@ -1,4 +1,4 @@
-# A small model at the edge, which asks a big one in the cloud. docs/federated-learning.md explains it.
+# A small model at the edge, which asks a big one in the cloud. docs/sedna/federated-learning.md explains it.
 apiVersion: sedna.io/v1alpha1
 kind: Model
 metadata: {name: big}

@@ -81,7 +81,7 @@ class Client:
         ConfigError.
 
         Runs the credential plugin that the kubeconfig names (for at most 60 s), but does not contact the server.
-        The files are read again while the client is in use, as described in ``docs/kubeconfig.md``.
+        The files are read again while the client is in use, as described in ``docs/howto/kubeconfig.md``.
 
         :param timeout: the default total time of a call, in seconds; None means no limit
         :param qps: limits the requests per second, with bursts of `burst` (by default twice `qps`); None: no limit

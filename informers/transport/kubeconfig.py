@@ -1,7 +1,7 @@
 """`KubeconfigSource`: loads the client configuration from kubeconfig files.
 
-A file means what it means to kubectl; ``docs/kubeconfig.md`` lists the exceptions. This module merges the files and
-chooses among a user's credentials. The fields are in `kubeconfig_schema.py`; credentials that expire come from
+A file means what it means to kubectl; ``docs/howto/kubeconfig.md`` lists the exceptions. This module merges the files
+and chooses among a user's credentials. The fields are in `kubeconfig_schema.py`; credentials that expire come from
 `exec_plugin.py` and `oidc.py`.
 """
 

@@ -137,7 +137,7 @@ def command(
 ) -> None:
     """Have the kernel kill the least important pods first.
 
-    Run this agent on each node. It runs until SIGTERM or Ctrl-C. docs/oom-priority.md describes the annotation that
+    Run this agent on each node. It runs until SIGTERM or Ctrl-C. docs/qrm/oom-priority.md describes the annotation that
     gives a pod its priority.
     """
     require_linux("pysedna qrm")

@@ -77,7 +77,7 @@ def command(
 ) -> None:
     """Reject pods with an invalid oom_priority.
 
-    docs/oom-priority.md describes how to install it.
+    docs/qrm/oom-priority.md describes how to install it.
     """
     from pathlib import Path
 

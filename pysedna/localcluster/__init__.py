@@ -1,4 +1,4 @@
-"""The embedded cluster: an API server with controllers in this process. See docs/localcluster.md."""
+"""The embedded cluster: an API server with controllers in this process. See docs/howto/localcluster.md."""
 
 from pysedna.localcluster.errors import FolderError, LocalClusterError, NotRunningError, StartError, StateFileError
 

@@ -37,8 +37,8 @@ class LocalCluster:
     `host`, `port`: where it listens; port 0 takes a free one. `state`: a file that keeps all objects across restarts.
     `controllers`: without them there is only the API, and pods stay Pending. `nodes`: the names of the nodes. They
     simulate their pods as `node_options` says. `processes`: the names of the nodes that run pods as processes of this
-    machine instead, or True for all nodes; `process_options` says how (see docs/process-nodes.md). Invalid values raise
-    ValueError. A cluster cannot be started again after `stop`.
+    machine instead, or True for all nodes; `process_options` says how (see docs/howto/process-nodes.md). Invalid values
+    raise ValueError. A cluster cannot be started again after `stop`.
 
     With ``control_plane="real"``, the same nodes join a real etcd, kube-apiserver and kube-controller-manager (see
     `pysedna.testing.ControlPlane`). The options of the embedded API server are then refused: `host`, `port`, `state`,

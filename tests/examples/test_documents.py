@@ -24,8 +24,8 @@ from pysedna.testing import BinariesMissingError, FakeClient
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
-SHOW_AN_EXAMPLE = {"README.md": "pages.py", "docs/howto/add-a-kind-of-job.md": "batch_inference/batch_inference.py"}
-WITH_THEIR_OWN_TEST = {"docs/admission-webhooks.md", "docs/start/tutorial.md", *SHOW_AN_EXAMPLE}
+SHOW_AN_EXAMPLE = {"README.md": "pages.py", "docs/sedna/add-a-kind-of-job.md": "batch_inference/batch_inference.py"}
+WITH_THEIR_OWN_TEST = {"docs/howto/admission-webhooks.md", "docs/start/tutorial.md", *SHOW_AN_EXAMPLE}
 COMPILED_ONLY = ("import kopf", "processes=True")  # kopf is not installed, and processes refuse to run as root
 
 
@@ -125,7 +125,7 @@ def test_the_finalizer_of_the_tutorial_removes_a_deleted_plan_from_the_inventory
 def test_the_admission_webhooks_pass_the_test_that_is_shown_with_them(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, issue: Callable[[str], tuple[Path, Path]]
 ) -> None:
-    text = (ROOT / "docs/admission-webhooks.md").read_text()
+    text = (ROOT / "docs/howto/admission-webhooks.md").read_text()
     program, test = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     [configurations] = re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)
     (tmp_path / "webhooks.yaml").write_text(configurations)

@@ -1,4 +1,4 @@
-"""The commands of docs/federated-learning.md work in the order in which they are shown."""
+"""The commands of docs/sedna/federated-learning.md work in the order in which they are shown."""
 
 import os
 import re
@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[2]
 @pytest.mark.slow
 @pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")
 def test_a_reader_can_train_a_model_and_use_it(tmp_path: Path) -> None:
-    text = (ROOT / "docs/federated-learning.md").read_text()
+    text = (ROOT / "docs/sedna/federated-learning.md").read_text()
     blocks = [re.sub(r"^\. venv.*\n", "", block, flags=re.M) for block in re.findall(r"```\n(.*?)```", text, re.DOTALL)]
     install, cluster, controllers, train, last_lines, use = blocks
     assert "pip install" in install
