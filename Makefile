@@ -21,7 +21,7 @@ PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses 
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test test-all soak kube test-kube bench lint docs protocol dist clean
+.PHONY: help demo test test-all soak kube test-kube bench coverage format lint docs protocol dist clean
 
 help:  ## what can be made
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-10s %s\n", $$1, $$2}'
@@ -35,7 +35,8 @@ test: $(INSTALLED)  ## run the tests, without those that take long or need a rea
 test-all: $(INSTALLED)  ## run every test that needs no real control plane
 	JOBS_EXAMPLES=15 $(PYTEST) -m "not kube" $(PYTEST_ARGS)
 
-soak: $(INSTALLED)  ## elect leaders among processes under random faults, as root; SOAK_ARGS=1-1000 plays these seeds
+soak: $(INSTALLED)  ## run the property tests with new seeds, then elections under random faults (as root; SOAK_ARGS=1-1000)
+	JOBS_EXAMPLES=50 $(PYTEST) -m "hypothesis and not kube" --hypothesis-profile random $(PYTEST_ARGS)
 	@$(BIN)/python -m tests.leaderelection.election_runs $(SOAK_ARGS)
 
 kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
@@ -49,10 +50,18 @@ test-kube: $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INST
 bench: $(INSTALLED)  ## compare with client-go, kopf and others, and write docs/internals/benchmarks.md; half an hour
 	@$(BIN)/python benchmarks/publish.py $(BENCH_ARGS)
 
-lint: $(VENV)/.installed-dev  ## check style, types, and the import contracts of setup.cfg
+coverage: $(VENV)/.installed-dev  ## show which lines and branches `make test` misses, in build/coverage
+	$(PYTEST) -m "not slow and not kube" --cov --cov-report term:skip-covered --cov-report html:build/coverage $(PYTEST_ARGS)
+
+format: $(VENV)/.installed-dev  ## sort imports and format the code
+	$(BIN)/ruff check --fix-only .
+	$(BIN)/ruff format .
+
+lint: $(VENV)/.installed-dev  ## check style, types, docstrings, and the import contracts of setup.cfg
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports
+	$(BIN)/python -m pytest --quiet tests/test_docstrings.py
 	$(BIN)/mypy
 	$(call MYPY_FOR,darwin)
 	$(call MYPY_FOR,win32) -p workqueue -p informers -p leaderelection -p pysedna.controller -p pysedna.admission

@@ -36,10 +36,11 @@ NODES = ("node-1", "node-2")
 IN_OWN_PROCESS = "PYSEDNA_TEST_IN_OWN_PROCESS"
 
 # Every run tries the same examples, so a change is not blamed for what another draw would have found without it, and
-# no time limit depends on how busy the machine is. To search further, raise max_examples.
+# no time limit depends on how busy the machine is. `make soak` tries new examples.
 settings.register_profile(
     "repeatable", derandomize=True, database=None, deadline=None, suppress_health_check=[HealthCheck.too_slow]
 )
+settings.register_profile("random", settings.get_profile("repeatable"), derandomize=False, print_blob=True)
 settings.load_profile("repeatable")
 
 
