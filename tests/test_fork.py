@@ -243,7 +243,7 @@ def test_a_reconcile_can_use_processes(cluster, pool):
 
 @pytest.mark.parametrize(
     "error",
-    [errors.Cancelled("late", overrun=True), errors.ShutdownTimeout(["a"], 1), errors.AddressUnavailable("a", "b")],
+    [errors.Cancelled("late", timed_out=True), errors.ShutdownTimeout(["a"], 1), errors.AddressUnavailable("a", "b")],
 )
 def test_errors_can_be_sent_to_another_process(error):
     copy = pickle.loads(pickle.dumps(error))

@@ -165,7 +165,7 @@ class SharedInformerFactory:
             self._stopped = True
             informers = [*self._informers.values()]
         for informer in informers:
-            informer.end()
+            informer.request_stop()
         deadline = Deadline(timeout)
         ended = [informer.stop(deadline.left()) for informer in informers]  # all() would stop at the first False
         return all(ended)

@@ -204,7 +204,7 @@ class Registration:
         for that handler.
         """
         self._on_remove(self)
-        self.end("it was removed")
+        self.request_stop("it was removed")
         if wait:
             self.join(OTHER_HANDLERS_TIMEOUT if in_handler() else None)
 
@@ -245,7 +245,7 @@ class Registration:
                 self._thread = _HandlerThread(target=self._run, name=f"handler {self.name}", daemon=True)
                 self._thread.start()
 
-    def end(self, why: str) -> None:
+    def request_stop(self, why: str) -> None:
         """Drop pending events and let the thread end after the current call. `why` is for error messages."""
         with self._condition:
             self._ended = self._ended or why
@@ -253,10 +253,10 @@ class Registration:
             self._condition.notify_all()
 
     def disown(self, why: str) -> None:
-        """Like `end`, in a forked child."""
+        """Like `request_stop`, in a forked child."""
         self._condition = threading.Condition()
         self._synced = False
-        self.end(why)
+        self.request_stop(why)
 
     @property
     def threads(self) -> tuple[threading.Thread, ...]:

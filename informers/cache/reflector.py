@@ -112,10 +112,10 @@ class Reflector:
 
     def stop(self, timeout: float | None = None) -> bool:
         """Stop the threads and wait for them. Return False if one is still in a request after `timeout` seconds."""
-        self.end()
+        self.request_stop()
         return self.join(timeout)
 
-    def end(self) -> None:
+    def request_stop(self) -> None:
         """Tell the threads to end, without waiting for them."""
         with self._condition:
             self._stopped = True

@@ -254,7 +254,7 @@ class SharedInformer:
         a handler, it does not wait for that handler, and at most a second for others, because they may be waiting for
         this one.
         """
-        self.end()
+        self.request_stop()
         deadline = Deadline(timeout)  # in real time, even if the informer uses a fake clock
         for reflector in self._reflectors.values():
             reflector.join(deadline.left())
@@ -267,16 +267,16 @@ class SharedInformer:
             registration.join(deadline.left())
         return not self._unfinished()
 
-    def end(self) -> None:
+    def request_stop(self) -> None:
         """Tell all threads to end, without waiting for them as `stop` does."""
         with self._lock:
             self._stopped = True
             registrations = [*self._registrations]
         for reflector in self._reflectors.values():
-            reflector.end()
+            reflector.request_stop()
         self._fifo.close()
         for registration in registrations:
-            registration.end("the informer was stopped")
+            registration.request_stop("the informer was stopped")
         self._changed.notify()
 
     # ---- waiting

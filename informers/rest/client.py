@@ -93,7 +93,7 @@ class Client:
         :param on_warning: called in the same way with the text of each warning from the server, such as an unknown
             field or a deprecated version; by default, each different warning is logged once
         """
-        return cls._over(
+        return cls._from_source(
             KubeconfigSource(path, context),
             timeout=timeout,
             qps=qps,
@@ -122,14 +122,14 @@ class Client:
         """Create a client from the pod's service account, whose files are read again when they change. Raises
         ConfigError.
         """
-        return cls._over(InClusterSource(), **options)
+        return cls._from_source(InClusterSource(), **options)
 
     @classmethod
     def from_url(cls, url: str, **options: Unpack[ClientOptions]) -> Self:
         """Create a client without credentials, for a server such as ``http://127.0.0.1:8001`` (kubectl proxy, a local
         cluster).
         """
-        return cls._over(UrlSource(url), **options)
+        return cls._from_source(UrlSource(url), **options)
 
     @classmethod
     def from_api_client(cls, api_client: ApiClient, **options: Unpack[ClientOptions]) -> Self:
@@ -141,10 +141,10 @@ class Client:
         The official client discards the ``as`` fields and the namespace of a kubeconfig, so requests have the user's
         own rights. To impersonate, use `from_kubeconfig` or pass `impersonate`.
         """
-        return cls._over(ApiClientSource(api_client), **options)
+        return cls._from_source(ApiClientSource(api_client), **options)
 
     @classmethod
-    def _over(
+    def _from_source(
         cls,
         source: Source,
         *,

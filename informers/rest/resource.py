@@ -126,7 +126,7 @@ class Resource:
     def get(self, key: ObjectKey | str, *, subresource: str | None = None, timeout: float | None = None) -> Object:
         """Return the latest state of an object. Raises NotFoundError."""
         deadline = self._deadline(timeout)
-        return self._ask(self._request("get", key, subresource, deadline), deadline)
+        return self._send(self._request("get", key, subresource, deadline), deadline)
 
     def list(
         self,
@@ -311,7 +311,7 @@ class Resource:
             body_of(obj, info, subresource),
             about=key if key.name else None,
         )
-        return self._ask(request, deadline)
+        return self._send(request, deadline)
 
     def replace(
         self,
@@ -340,7 +340,7 @@ class Resource:
             raise ValueError(f"{info.kind} {key}: replace needs metadata.resourceVersion, or unconditional=True")
         query = write_options(dry_run, field_manager, field_validation)
         body = body_of(obj, info, subresource)
-        return self._ask(Request("update", info, key.namespace, key.name, subresource or "", query, body), deadline)
+        return self._send(Request("update", info, key.namespace, key.name, subresource or "", query, body), deadline)
 
     def patch(
         self,
@@ -367,7 +367,7 @@ class Resource:
         deadline = self._deadline(timeout)
         query = write_options(dry_run, field_manager, field_validation)
         request = self._request("patch", key, subresource, deadline, query, _encode(patch), _PATCH_TYPES[type])
-        return self._ask(request, deadline)
+        return self._send(request, deadline)
 
     def apply(
         self,
@@ -396,7 +396,7 @@ class Resource:
         if force:
             query["force"] = "true"
         body = body_of(obj, info, subresource)
-        return self._ask(
+        return self._send(
             Request("apply", info, key.namespace, key.name, subresource or "", query, body, _PATCH_TYPES["apply"]),
             deadline,
         )
@@ -422,7 +422,7 @@ class Resource:
         deadline = self._deadline(timeout)
         preconditions = given(uid=uid, resourceVersion=resource_version)
         body = delete_options(propagation, grace_period, preconditions, dry_run)
-        deleted = self._ask(self._request("delete", key, None, deadline, body=body), deadline)
+        deleted = self._send(self._request("delete", key, None, deadline, body=body), deadline)
         return None if deleted.get("kind") == "Status" else deleted
 
     def delete_collection(
@@ -475,7 +475,7 @@ class Resource:
         check_scope(info, key)
         return Request(verb, info, key.namespace, key.name, subresource or "", query or {}, body, content_type)
 
-    def _ask(self, request: Request, deadline: Deadline) -> Object:
+    def _send(self, request: Request, deadline: Deadline) -> Object:
         body = self._call(request, deadline.left())
         # a subresource may return another kind, and so may a delete
         own = not request.subresource or request.subresource == "status"

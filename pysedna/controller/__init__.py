@@ -49,9 +49,9 @@ from pysedna.controller.util.adoption import ControllerRefManager
 from pysedna.controller.util.conditions import set_condition
 from pysedna.controller.util.expectations import Expectations, UIDExpectations
 from pysedna.controller.util.ownership import (
+    add_finalizer,
     apply_child,
     create_or_update,
-    ensure_finalizer,
     owner_reference,
     remove_finalizer,
     set_controller_reference,
@@ -100,7 +100,7 @@ __all__ = [
     "apply_child",
     "create_or_update",
     "crd",
-    "ensure_finalizer",
+    "add_finalizer",
     "field_changed",
     "field_selector",
     "generation_changed",

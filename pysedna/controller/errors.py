@@ -53,11 +53,11 @@ class OwnershipConflict(TemporaryError):
 
 
 class Cancelled(ControllerError):
-    """The reconcile must end: it timed out (`overrun` is True), or the manager is stopping (False)."""
+    """The reconcile must end: it timed out (`timed_out` is True), or the manager is stopping (False)."""
 
-    def __init__(self, message: str, *, overrun: bool = False) -> None:
+    def __init__(self, message: str, *, timed_out: bool = False) -> None:
         super().__init__(message)
-        self.overrun = overrun
+        self.timed_out = timed_out
 
 
 class NotLeading(ControllerError):

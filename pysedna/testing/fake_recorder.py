@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from informers import ObjectKey
 from pysedna.controller import EventRecorder
-from pysedna.controller.events.event_correlator import Occurrence
+from pysedna.controller.events.event_correlator import EventRecord
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +44,7 @@ class FakeRecorder(EventRecorder):
             taken, self._events = self._events, []
             return taken
 
-    def _keep(self, what: Occurrence) -> None:
+    def _keep(self, what: EventRecord) -> None:
         involved = dict(what.involved)
         key = ObjectKey(involved.get("namespace", ""), involved["name"])
         with self._lock:

@@ -142,7 +142,7 @@ def idle(server: str, *, informers: int, seconds: float) -> None:
         time.sleep(seconds)
         spent = stopwatch.stop(0)
         for informer in made:
-            informer.end()
+            informer.request_stop()
         for informer in made:
             informer.stop()
     meter.say(asdict(spent))

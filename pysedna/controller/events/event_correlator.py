@@ -29,7 +29,7 @@ _SUBDOMAIN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-
 
 
 @dataclass(frozen=True, slots=True)
-class Occurrence:
+class EventRecord:
     """An event as a controller reported it."""
 
     component: str
@@ -84,7 +84,7 @@ class Correlator:
         self._groups: LRUCache[tuple[object, ...], _Group] = LRUCache(memory)
         self._buckets: LRUCache[tuple[object, ...], _Bucket] = LRUCache(memory)
 
-    def correlate(self, what: Occurrence, *, now: float, stamp: str, suffix: str) -> Write | None:
+    def correlate(self, what: EventRecord, *, now: float, stamp: str, suffix: str) -> Write | None:
         """Return what to write for `what`, or None if its source is rate limited for this object and type.
 
         `stamp` is the current time in the API's format; `suffix` makes the name of a new event unique.
@@ -103,7 +103,7 @@ class Correlator:
         patch = {"count": written.count, "lastTimestamp": stamp, "message": body["message"]}
         return Write(what.namespace, written.name, body, patch)
 
-    def _aggregate(self, what: Occurrence, now: float) -> tuple[str, tuple[object, ...]]:
+    def _aggregate(self, what: EventRecord, now: float) -> tuple[str, tuple[object, ...]]:
         group_key = (what.component, what.involved, what.type, what.reason)
         group = self._groups.get(group_key)
         if group is None or now - group.last > SIMILAR_WINDOW:
@@ -116,7 +116,7 @@ class Correlator:
             return what.message, (*group_key, what.message)
         return COMBINED + what.message, group_key
 
-    def _admit(self, what: Occurrence, now: float) -> bool:
+    def _admit(self, what: EventRecord, now: float) -> bool:
         key = (what.component, what.involved, what.type)
         bucket = self._buckets.get(key)
         if bucket is None:
@@ -160,7 +160,7 @@ def event_name(name: str, suffix: str) -> str:
     return f"{stem}.{suffix}"
 
 
-def _body(what: Occurrence, message: str, written: _Written, stamp: str) -> dict[str, Any]:
+def _body(what: EventRecord, message: str, written: _Written, stamp: str) -> dict[str, Any]:
     return {
         "apiVersion": "v1",
         "kind": "Event",

@@ -22,7 +22,7 @@ from informers.errors import AlreadyExistsError, ForbiddenError, InformersError,
 from informers.objects.timestamps import rfc3339
 from informers.redaction import redact
 from pysedna.controller.arguments import expect
-from pysedna.controller.events.event_correlator import MESSAGE_LIMIT, Correlator, Occurrence, Write, involved_object
+from pysedna.controller.events.event_correlator import MESSAGE_LIMIT, Correlator, EventRecord, Write, involved_object
 from pysedna.controller.events.metrics import EventMetrics
 from workqueue.fork import after_fork
 
@@ -43,7 +43,7 @@ class EventRecorder:
     `submit` is called with each occurrence and must not block. `Manager.recorder` returns one for its broadcaster.
     """
 
-    def __init__(self, component: str, submit: Callable[[Occurrence], None]) -> None:
+    def __init__(self, component: str, submit: Callable[[EventRecord], None]) -> None:
         self.component = component
         self._submit = submit
 
@@ -57,7 +57,7 @@ class EventRecorder:
         expect(isinstance(obj, Mapping), "obj", "an informers.Object or a dict", obj)
         if type not in TYPES:
             raise ValueError(f"type must be {' or '.join(TYPES)}, not {type!r}")
-        self._submit(Occurrence(self.component, involved_object(obj), type, reason, redact(message)))
+        self._submit(EventRecord(self.component, involved_object(obj), type, reason, redact(message)))
 
 
 class EventBroadcaster:
@@ -73,14 +73,14 @@ class EventBroadcaster:
     ) -> None:
         self._events = client.resource("v1", "Event")
         self._metrics = metrics
-        self._queue: queue.Queue[Occurrence | None] = queue.Queue()
+        self._queue: queue.Queue[EventRecord | None] = queue.Queue()
         self._slots = {type: threading.Semaphore(size) for type in TYPES}  # Normal events cannot crowd out warnings
         self._correlator = Correlator()
         self._rng = rng if rng is not None else random.Random()
         self._stopping = threading.Event()
         self._dropping = False  # whether an event was dropped since the queue was last empty
         self._flush_until = 0.0
-        self._recent: deque[tuple[float, Occurrence]] = deque(maxlen=RECENT)
+        self._recent: deque[tuple[float, EventRecord]] = deque(maxlen=RECENT)
         self._thread = threading.Thread(target=self._run, name="events", daemon=True)
         self._inherited = False
         after_fork(self, EventBroadcaster._after_fork)
@@ -88,7 +88,7 @@ class EventBroadcaster:
     def _after_fork(self) -> None:
         self._inherited = self._thread.ident is not None
 
-    def submit(self, what: Occurrence) -> None:
+    def submit(self, what: EventRecord) -> None:
         """Queue an event. If the queue is full or the broadcaster is stopping, drop it, which is counted and logged."""
         message = what.message[:MESSAGE_LIMIT]
         self._recent.append((time.time(), replace(what, message=message) if message != what.message else what))
@@ -105,7 +105,7 @@ class EventBroadcaster:
         else:
             self._drop(what, "the queue is full")
 
-    def recent(self) -> list[tuple[float, Occurrence]]:
+    def recent(self) -> list[tuple[float, EventRecord]]:
         """Return the last `RECENT` events with their Unix times, written or not, oldest first."""
         return list(self._recent)
 
@@ -136,7 +136,7 @@ class EventBroadcaster:
                 _log.exception("could not record an event")
                 self._count("failed")
 
-    def _handle(self, what: Occurrence) -> None:
+    def _handle(self, what: EventRecord) -> None:
         stamp = rfc3339(time.time())
         write = self._correlator.correlate(what, now=time.monotonic(), stamp=stamp, suffix=f"{time.time_ns():x}")
         if write is None:
@@ -180,7 +180,7 @@ class EventBroadcaster:
         level = logging.DEBUG if ending else logging.WARNING
         _log.log(level, "could not write event %s/%s: %s", write.namespace, write.name, error)
 
-    def _drop(self, what: Occurrence, why: str) -> None:
+    def _drop(self, what: EventRecord, why: str) -> None:
         self._count("dropped")
         # One warning is enough: thousands of new objects can fill the queue for minutes.
         level = logging.DEBUG if self._dropping else logging.WARNING
@@ -193,7 +193,7 @@ class EventBroadcaster:
             self._metrics.count(result)
 
 
-def _log_event(what: Occurrence, *, repeated: bool) -> None:
+def _log_event(what: EventRecord, *, repeated: bool) -> None:
     """Log an event, so that the log of a controller tells what happened to its objects."""
     involved = dict(what.involved)
     kind, key = involved["kind"], "/".join(filter(None, (involved.get("namespace"), involved["name"])))

@@ -157,7 +157,7 @@ class Campaign:
         self._leaders.start()
         leadership.stop.wait()
         if not self._cancel.is_set():
-            self._leaders.begin_stop()
+            self._leaders.request_stop()
             self._lost(leadership)
         # The lease must not be released while workers are still running; the elector does so when this returns.
         self._leaders.join()

@@ -29,7 +29,7 @@ from pysedna.controller.errors import (
     RunnableFailed,
     ShutdownTimeout,
 )
-from pysedna.controller.events.event_correlator import Occurrence
+from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.controller.events.metrics import EventMetrics
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.manager.election import Campaign, LeaderElection
@@ -235,7 +235,7 @@ class Manager:
         with self._lock:
             return [*self._controllers.values()]
 
-    def recent_events(self) -> list[tuple[float, Occurrence]]:
+    def recent_events(self) -> list[tuple[float, EventRecord]]:
         """Return the last 200 events that this manager's recorders reported, with their Unix times, oldest first."""
         return self._events.recent()
 
@@ -421,7 +421,7 @@ class Manager:
 
 
 def _end(group: RunnableGroup, timeout: float | None) -> list[str]:
-    group.begin_stop()
+    group.request_stop()
     return group.join(timeout)
 
 

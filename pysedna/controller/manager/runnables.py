@@ -83,7 +83,7 @@ class RunnableGroup:
             for runnable in waiting:
                 self._launch(runnable)
 
-    def begin_stop(self) -> None:
+    def request_stop(self) -> None:
         """Tell all runnables to stop, without waiting for them."""
         with self._lock:
             self.stop.set()
@@ -92,7 +92,7 @@ class RunnableGroup:
     def join(self, timeout: float | None = None) -> list[str]:
         """Wait up to `timeout` seconds for all runnables to return; returns the names of those that have not.
 
-        Call `begin_stop` first.
+        Call `request_stop` first.
         """
         deadline = Deadline(timeout)
         for thread in list(self._threads):

@@ -105,5 +105,5 @@ class Context:
         The context's client calls this before each request.
         """
         if self.remaining() == 0.0:
-            raise Cancelled("the reconcile has exceeded its timeout", overrun=True)
+            raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)
         self._gate()

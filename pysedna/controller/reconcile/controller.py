@@ -213,19 +213,19 @@ class Controller:
         finally:
             context.close()
             took = self._clock.now() - began
-            overrun = decision.overrun or (self._timeout is not None and took > self._timeout)
-            self._metrics.finished(decision, took, overrun=overrun)
+            timed_out = decision.timed_out or (self._timeout is not None and took > self._timeout)
+            self._metrics.finished(decision, took, timed_out=timed_out)
             with self._lock:
                 self._active -= 1
                 self._runs += 1
                 self._seconds += took
-        if overrun:
+        if timed_out:
             context.log.warning("reconcile took %.3f s, more than its timeout of %s s", took, self._timeout)
         if isinstance(outcome, Exception):
             self._report(context, outcome, decision)
         if debug:
             context.log.debug("reconcile took %.3f s: %s", took, decision)
-        self._carry_out(key, decision)
+        self._requeue(key, decision)
 
     def _may_start(self, key: ObjectKey) -> bool:
         """Whether `key` can be reconciled now. If not, it is queued again."""
@@ -285,7 +285,7 @@ class Controller:
         with self._lock:
             self._failures += 1
             self._last_error = describe_exception(error)
-        expected = isinstance(error, InformersError | TemporaryError | TerminalError) or decision.overrun
+        expected = isinstance(error, InformersError | TemporaryError | TerminalError) or decision.timed_out
         reference = "" if expected else self._tracebacks.reference(error)
         what = "failed and will not be retried" if decision.terminal else "failed and will be retried"
         context.log.error(
@@ -297,7 +297,7 @@ class Controller:
             exc_info=error if reference is None else None,
         )
 
-    def _carry_out(self, key: ObjectKey, decision: Decision) -> None:
+    def _requeue(self, key: ObjectKey, decision: Decision) -> None:
         if decision.forget:
             self.queue.forget(key)
         if decision.requeue is Requeue.RATE_LIMITED:

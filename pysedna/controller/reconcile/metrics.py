@@ -93,10 +93,10 @@ class RunMetrics:
     timeouts: Counter
     observe_seconds: Callable[[float], None]
 
-    def finished(self, decision: Decision, seconds: float, *, overrun: bool) -> None:
-        """Count a reconcile that ended. `overrun`: it exceeded its timeout."""
+    def finished(self, decision: Decision, seconds: float, *, timed_out: bool) -> None:
+        """Count a reconcile that ended. `timed_out`: it exceeded its timeout."""
         self.observe_seconds(seconds)
-        if overrun:
+        if timed_out:
             self.timeouts.inc()
         if decision.verdict is Verdict.ABANDONED:
             return

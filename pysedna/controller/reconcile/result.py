@@ -73,7 +73,7 @@ class Decision:
     forget: bool = False
     terminal: bool = False
     panic: bool = False
-    overrun: bool = False
+    timed_out: bool = False
 
     def __str__(self) -> str:
         if self.requeue is Requeue.AFTER:
@@ -106,7 +106,9 @@ def decide(outcome: Result | Exception | None) -> Decision:
 def _after_error(error: Exception) -> Decision:
     if isinstance(error, TerminalError):
         return Decision(Verdict.ERROR, forget=True, terminal=True)
-    if isinstance(error, NotLeading) or (isinstance(error, Cancelled) and not error.overrun):
+    if isinstance(error, NotLeading) or (isinstance(error, Cancelled) and not error.timed_out):
         return Decision(Verdict.ABANDONED, Requeue.RATE_LIMITED)
-    overrun = isinstance(error, Cancelled)
-    return Decision(Verdict.ERROR, Requeue.RATE_LIMITED, panic=isinstance(error, PROGRAMMING_ERRORS), overrun=overrun)
+    timed_out = isinstance(error, Cancelled)
+    return Decision(
+        Verdict.ERROR, Requeue.RATE_LIMITED, panic=isinstance(error, PROGRAMMING_ERRORS), timed_out=timed_out
+    )

@@ -199,7 +199,7 @@ def _mutate(draft: dict[str, Any], mutate: Callable[[dict[str, Any]], object]) -
         raise TypeError("mutate must change its argument in place and return None, but it returned another object")
 
 
-def ensure_finalizer(resource: Writes, obj: Object, finalizer: str) -> Object:
+def add_finalizer(resource: Writes, obj: Object, finalizer: str) -> Object:
     """Add the finalizer to `obj` if it is missing; returns the current object.
 
     Sends one patch if needed, and raises ConflictError if the object has changed since `obj` was read. The server

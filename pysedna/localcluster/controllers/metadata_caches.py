@@ -132,7 +132,7 @@ class KindCaches:
             self._stopped = True
         informers = self._all()
         for informer in informers:
-            informer.end()
+            informer.request_stop()
         for informer in informers:
             informer.stop(timeout)
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from informers import InformerStatus
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import Manager
-from pysedna.controller.events.event_correlator import Occurrence
+from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.jobs import cached_jobs
 from pysedna.sedna.jobs.children.kinds import DATASET
@@ -152,12 +152,12 @@ def server_of(caches: Sequence[InformerStatus], samples: Samples, now: float) ->
     return Server(not down, since, clean(message), all(cache.synced for cache in caches), tuple(unreadable))
 
 
-def events_of(occurrences: Sequence[tuple[float, Occurrence]], jobs: Container[str]) -> tuple[Event, ...]:
+def events_of(occurrences: Sequence[tuple[float, EventRecord]], jobs: Container[str]) -> tuple[Event, ...]:
     """What controllers reported, newest first. The same message about the same object is listed once, with a count.
 
     `jobs`: the ids of the jobs that exist. What concerns other objects has their names in the message.
     """
-    found: dict[Occurrence, Event] = {}
+    found: dict[EventRecord, Event] = {}
     for at, what in reversed(occurrences):
         old = found.get(what)
         if old is not None:

@@ -9,7 +9,7 @@ import pytest
 from pysedna.controller.events.event_correlator import (
     COMBINED,
     Correlator,
-    Occurrence,
+    EventRecord,
     Write,
     event_name,
     involved_object,
@@ -20,8 +20,8 @@ POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web-0", "namespa
 
 def occurrence(
     message: str = "started", *, obj: dict = POD, component: str = "kubelet", reason: str = "Started"
-) -> Occurrence:
-    return Occurrence(component, involved_object(obj), "Normal", reason, message)
+) -> EventRecord:
+    return EventRecord(component, involved_object(obj), "Normal", reason, message)
 
 
 class Recorded:
@@ -29,7 +29,7 @@ class Recorded:
         self.correlator = Correlator(**options)
         self.number = 0
 
-    def __call__(self, what: Occurrence, now: float = 0.0) -> Write | None:
+    def __call__(self, what: EventRecord, now: float = 0.0) -> Write | None:
         self.number += 1
         return self.correlator.correlate(what, now=now, stamp=f"t{now:g}", suffix=f"{self.number:x}")
 
@@ -68,7 +68,7 @@ def test_the_same_event_raises_the_count_of_the_one_written() -> None:
     ],
     ids=["message", "reason", "component", "object"],
 )
-def test_what_differs_is_an_event_of_its_own(other: Occurrence) -> None:
+def test_what_differs_is_an_event_of_its_own(other: EventRecord) -> None:
     record = Recorded()
     record(occurrence())
     write = record(other)

@@ -225,7 +225,7 @@ def test_a_lease_that_could_not_be_renewed_is_reported_with_the_deadline_and_the
     failures: SimpleQueue[BaseException] = SimpleQueue()
     leaders: Any = SimpleNamespace(
         start=lambda: client.fail_next("*", "Lease", ConnectionRefused("connection refused"), times=1000),
-        begin_stop=lambda: None,
+        request_stop=lambda: None,
         join=lambda: None,
     )
     events: list[Any] = []
@@ -271,7 +271,7 @@ def test_a_lost_lease_is_not_said_to_expire_while_workers_are_still_running(capl
     returned = threading.Event()
     leaders: Any = SimpleNamespace(
         start=lambda: client.resource(*LEASE).patch("a/lock", thief),
-        begin_stop=lambda: None,
+        request_stop=lambda: None,
         join=lambda: returned.wait(WAIT),
     )
     settings, recorder = LeaderElection("a/lock", PATIENT, "first"), EventRecorder("x", lambda event: None)

@@ -68,7 +68,7 @@ def test_what_is_added_before_the_start_waits_for_it(group: RunnableGroup) -> No
     assert not early.running.is_set()
     group.start()
     assert early.running.wait(WAIT)
-    group.begin_stop()
+    group.request_stop()
     assert group.join(WAIT) == []
 
 
@@ -77,13 +77,13 @@ def test_what_is_added_later_starts_at_once(group: RunnableGroup) -> None:
     late = Recording("late")
     group.add(late)
     assert late.running.wait(WAIT)
-    group.begin_stop()
+    group.request_stop()
     assert group.join(WAIT) == []
 
 
 def test_nothing_can_be_added_to_a_group_that_stops(group: RunnableGroup) -> None:
     group.start()
-    group.begin_stop()
+    group.request_stop()
     with pytest.raises(ManagerStopped, match="late: leaders is stopping"):
         group.add(Recording("late"))
 
@@ -91,7 +91,7 @@ def test_nothing_can_be_added_to_a_group_that_stops(group: RunnableGroup) -> Non
 def test_a_group_that_was_stopped_does_not_start(group: RunnableGroup) -> None:
     waiting = Recording("waiting")
     group.add(waiting)
-    group.begin_stop()
+    group.request_stop()
     group.start()
     assert group.join(WAIT) == []
     assert not waiting.running.is_set()
@@ -101,7 +101,7 @@ def test_a_failure_is_told_with_its_name(group: RunnableGroup, failures: list[tu
     error = RuntimeError("boom")
     group.add(Raising(error))
     group.start()
-    group.begin_stop()
+    group.request_stop()
     assert group.join(WAIT) == []
     assert failures == [("raising", error)]
 
@@ -109,7 +109,7 @@ def test_a_failure_is_told_with_its_name(group: RunnableGroup, failures: list[tu
 def test_cancelled_by_the_stop_is_no_failure(group: RunnableGroup, failures: list[tuple[str, BaseException]]) -> None:
     group.add(Raising(Cancelled("stopping"), when_stopped=True))
     group.start()
-    group.begin_stop()
+    group.request_stop()
     assert group.join(WAIT) == []
     assert failures == []
 
@@ -130,7 +130,7 @@ def test_those_that_ignore_the_stop_are_named(group: RunnableGroup) -> None:
     group.add(stubborn)
     group.add(Recording("willing"))
     group.start()
-    group.begin_stop()
+    group.request_stop()
     assert group.join(0.05) == ["Stubborn"]
     stubborn.release.set()
     assert group.join(WAIT) == []

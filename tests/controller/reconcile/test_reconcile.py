@@ -22,8 +22,8 @@ from pysedna.controller import (
     Result,
     TemporaryError,
     TerminalError,
+    add_finalizer,
     create_or_update,
-    ensure_finalizer,
     remove_finalizer,
 )
 from workqueue.testing import FakeClock
@@ -215,7 +215,7 @@ def test_a_run_that_outlives_its_timeout_is_counted_and_its_requests_are_not_sen
         seen.append(context.remaining())
         with pytest.raises(Cancelled) as caught:
             await maps.get(f"{namespace}/one")
-        seen.append(caught.value.overrun)
+        seen.append(caught.value.timed_out)
         context.check()
 
     script = Script(slow, None)
@@ -260,7 +260,7 @@ def test_check_raises_when_the_manager_stops_but_requests_may_finish(
         try:
             context.check()
         except Cancelled as error:
-            results.append(error.overrun)
+            results.append(error.timed_out)
             raise
 
     body = {"metadata": {"name": "one", "namespace": namespace}}
@@ -339,9 +339,9 @@ def test_create_or_update_writes_only_what_differs(cluster: Any, namespace: str)
 def test_finalizers_are_added_and_removed_once(cluster: Any, namespace: str) -> None:
     resource = cluster.client.resource(*CONFIG_MAP)
     obj = resource.create({"metadata": {"name": "x", "namespace": namespace, "finalizers": ["example.com/other"]}})
-    held = ensure_finalizer(resource, obj, "example.com/mine")
+    held = add_finalizer(resource, obj, "example.com/mine")
     assert list(held.finalizers) == ["example.com/other", "example.com/mine"]
-    assert ensure_finalizer(resource, held, "example.com/mine") is held
+    assert add_finalizer(resource, held, "example.com/mine") is held
     with pytest.raises(ConflictError):
         remove_finalizer(
             resource,

@@ -44,8 +44,8 @@ MATRIX = [
     ),
     (
         "time up is an error",
-        Cancelled("time is up", overrun=True),
-        Decision(Verdict.ERROR, Requeue.RATE_LIMITED, overrun=True),
+        Cancelled("time is up", timed_out=True),
+        Decision(Verdict.ERROR, Requeue.RATE_LIMITED, timed_out=True),
     ),
     ("cut short by a stop: not counted", Cancelled("stopping"), Decision(Verdict.ABANDONED, Requeue.RATE_LIMITED)),
     ("not leading: not counted", NotLeading("lost"), Decision(Verdict.ABANDONED, Requeue.RATE_LIMITED)),

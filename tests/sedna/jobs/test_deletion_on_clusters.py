@@ -10,7 +10,7 @@ import pytest
 
 from informers import Client, Object, ObjectKey, Resource, SharedInformerFactory, retry_on_conflict
 from informers.errors import ConflictError
-from pysedna.controller import Manager, ensure_finalizer, remove_finalizer
+from pysedna.controller import Manager, add_finalizer, remove_finalizer
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import add_job_controller
@@ -154,7 +154,7 @@ def test_a_job_takes_its_children_along_or_leaves_them_as_it_is_told(
 
 
 def hold(resource: Resource, key: ObjectKey, finalizer: str) -> None:
-    retry_on_conflict(lambda: ensure_finalizer(resource, resource.get(key), finalizer), attempts=12)
+    retry_on_conflict(lambda: add_finalizer(resource, resource.get(key), finalizer), attempts=12)
 
 
 def let_go(resource: Resource, key: ObjectKey, finalizer: str) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 from informers.errors import ForbiddenError
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import ControllerStatus
-from pysedna.controller.events.event_correlator import Occurrence
+from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.status.manager_view import events_of, server_of
 from pysedna.sedna.status.node_cache import NodeCache
@@ -63,8 +63,8 @@ def test_the_connection_of_an_edge_node_is_dated_and_forgotten_with_the_node() -
 
 
 def test_events_are_listed_once_with_a_count_and_the_newest_first() -> None:
-    def said(name: str, message: str) -> Occurrence:
-        return Occurrence("c", (("kind", "Job"), ("name", name), ("namespace", "ns")), "Normal", "Said", message)
+    def said(name: str, message: str) -> EventRecord:
+        return EventRecord("c", (("kind", "Job"), ("name", name), ("namespace", "ns")), "Normal", "Said", message)
 
     happened = [(1.0, said("a", "x")), (2.0, said("gone", "y")), (3.0, said("a", "x"))]
     first, second = events_of(happened, {"Job/ns/a"})
