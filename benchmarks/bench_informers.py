@@ -150,12 +150,12 @@ def size(table: Table, quick: bool) -> None:
     sizes = (pods // 4, pods, 5 * pods)
     with ExitStack() as stack:
         runs: dict[str, Run] = {}
-        servers = [stack.enter_context(Server(each, pods)) for each in sizes]
+        servers = [stack.enter_context(Server(size, pods)) for size in sizes]
         for name in (OURS, GO_PROTOBUF):
             for server in servers:
                 runs[f"{name}, {server.pods:,} pods"] = partial(PEERS_BY_NAME[name].throughput, server)
         table.measure(f"Size of the cache: {pods:,} events", runs)
-    least, most = (f"{OURS}, {each:,} pods" for each in (sizes[0], sizes[-1]))
+    least, most = (f"{OURS}, {size:,} pods" for size in (sizes[0], sizes[-1]))
     for column in (LIST_CPU, WATCH_CPU):
         text = f"{column} with {sizes[-1]:,} pods, relative to {sizes[0]:,}"
         table.goal(text, table.ratio(most, least, column), at_most=1.25)

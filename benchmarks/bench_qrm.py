@@ -101,7 +101,7 @@ def pods_of_a_node(count: int, containers: int, cgroups: Path) -> list[Pod]:
             LEVEL_KEY: level.value,
             ENHANCEMENT_KEY: json.dumps({"oom_priority": str(level.band[number % len(level.band)])}),
         }
-        ids = {f"container-{each}": f"{next(numbers):064x}" for each in range(containers)}
+        ids = {f"container-{index}": f"{next(numbers):064x}" for index in range(containers)}
         for container in ids.values():
             (cgroups / f"kubepods/pod{number}" / container).mkdir(parents=True)
         pods.append(Pod("default", f"pod-{number}", str(number), annotations, ids))

@@ -134,7 +134,8 @@ def measure(cluster: Cluster, setup: Setup, *, count: int, seconds: float) -> Fi
         "s at 5 requests/s": max(0.0, (jobs.children - UPSTREAM_BURST) / UPSTREAM_RATE),
         "s to converge": until_converged,
         "reconciles": reconciles,
-        "p99 ms, at most": 1000 * min(each for each, runs in durations_after.items() if runs >= 0.99 * reconciles),
+        "p99 ms, at most": 1000
+        * min(durations for durations, runs in durations_after.items() if runs >= 0.99 * reconciles),
         CPU: 1000 * (cpu_after - cpu) / reconciles,
     }
 

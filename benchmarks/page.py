@@ -136,7 +136,7 @@ def markdown(lines: Sequence[Sequence[str]]) -> str:
     # A reason why a row was not measured is long, and may run over the columns that it leaves empty.
     measured = [line for line in cells if not line[1].startswith("not measured")]
     widths = [max(3, *(len(line[column]) for line in (measured if column else cells))) for column in range(width)]
-    rule = ["-" * widths[0], *("-" * (each - 1) + ":" for each in widths[1:])]
+    rule = ["-" * widths[0], *("-" * (width - 1) + ":" for width in widths[1:])]
     aligned = [
         [line[0].ljust(widths[0]), *(cell.rjust(size) for cell, size in zip(line[1:], widths[1:], strict=True))]
         for line in cells

@@ -70,7 +70,7 @@ def command(
             click.echo(page.table_text(table) + "\n")
             if file is not None:  # after each table, so that a later failure loses nothing
                 file.parent.mkdir(parents=True, exist_ok=True)
-                section = {"title": title, "finished": {each.name for each in done} == set(tables), "tables": done}
+                section = {"title": title, "finished": {result.name for result in done} == set(tables), "tables": done}
                 file.write_text(json.dumps(section, default=asdict, indent=1))
         if publish is not None and not quick:
             publish(done)

@@ -261,7 +261,7 @@ def add_after(waiting: int, operations: int) -> Figures:
                 add(item, delay)
 
         rates.append(measured(more, work))
-    return {column: statistics.harmonic_mean([one[column] for one in rates]) for column in (RATE, PER_CPU)}
+    return {column: statistics.harmonic_mean([rate[column] for rate in rates]) for column in (RATE, PER_CPU)}
 
 
 # -- memory ------------------------------------------------------------------------------------------------------------

@@ -57,7 +57,7 @@ def module_arrows() -> set[tuple[str, str]]:
     for module, path in MODULES.items():
         for target, names in imports(path):
             targets = [f"{target}.{name}" for name in names if f"{target}.{name}" in MODULES] or [target]
-            arrows |= {(module, one) for one in targets if one in MODULES}
+            arrows |= {(module, target) for target in targets if target in MODULES}
     return arrows
 
 

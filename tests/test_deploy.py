@@ -42,8 +42,8 @@ def render(folder: Path) -> list[dict[str, Any]]:
     assert done.returncode == 0, done.stderr
     documents = done.stdout.split("\n---\n")
     definition = "kind: CustomResourceDefinition\n"
-    assert sum(definition in one for one in documents) in (0, len(crds()))
-    return [yaml.load(one) for one in documents if definition not in one]
+    assert sum(definition in document for document in documents) in (0, len(crds()))
+    return [yaml.load(document) for document in documents if definition not in document]
 
 
 def test_the_definitions_are_those_of_pysedna_crds() -> None:
@@ -55,7 +55,7 @@ def test_the_kustomization_in_the_guide_sets_image_namespace_and_options(tmp_pat
     guide = (DEPLOY.parent / "docs/sedna/deploying.md").read_text()
     (tmp_path / "kustomization.yaml").write_text(guide.split("```yaml\n")[1].split("```")[0])
     shutil.copytree(DEPLOY, tmp_path / "pysedna/deploy")
-    manager = next(one for one in render(tmp_path) if one["kind"] == "Deployment")
+    manager = next(obj for obj in render(tmp_path) if obj["kind"] == "Deployment")
     container = manager["spec"]["template"]["spec"]["containers"][0]
     assert (manager["metadata"]["namespace"], container["image"], container["args"][-1]) == (
         "sedna",
@@ -68,15 +68,15 @@ def test_the_manager_can_be_moved_to_another_namespace(tmp_path: Path) -> None:
     shutil.copytree(DEPLOY, tmp_path / "deploy")
     (tmp_path / "kustomization.yaml").write_text("namespace: sedna\nresources: [deploy, deploy/monitoring]\n")
     objects = render(tmp_path)
-    assert {one["kind"] for one in objects} >= {"Deployment", "NetworkPolicy", "ServiceAccount", "PodMonitor"}
+    assert {obj["kind"] for obj in objects} >= {"Deployment", "NetworkPolicy", "ServiceAccount", "PodMonitor"}
     cluster_scoped = ("ClusterRole", "ClusterRoleBinding", "Namespace")
-    assert {one["metadata"].get("namespace") for one in objects if one["kind"] not in cluster_scoped} == {"sedna"}
-    subjects = [subject for one in objects for subject in one.get("subjects", ())]
+    assert {obj["metadata"].get("namespace") for obj in objects if obj["kind"] not in cluster_scoped} == {"sedna"}
+    subjects = [subject for obj in objects for subject in obj.get("subjects", ())]
     assert {subject["namespace"] for subject in subjects} == {"sedna"}
 
 
 def test_the_network_policy_and_the_monitor_select_the_manager_and_its_port() -> None:
-    objects = {one["kind"]: one for one in [*render(DEPLOY), *render(DEPLOY / "monitoring")]}
+    objects = {obj["kind"]: obj for obj in [*render(DEPLOY), *render(DEPLOY / "monitoring")]}
     pod = objects["Deployment"]["spec"]["template"]
     (port,) = pod["spec"]["containers"][0]["ports"]
     policy, monitor = objects["NetworkPolicy"]["spec"], objects["PodMonitor"]["spec"]
@@ -88,7 +88,9 @@ def queries() -> dict[str, str]:
     """The PromQL of the dashboard and of the alerts, by title."""
     dashboard = json.loads((DEPLOY / "monitoring/dashboard.json").read_text())
     panels = {
-        f"{one['title']} {target['refId']}": target["expr"] for one in dashboard["panels"] for target in one["targets"]
+        f"{panel['title']} {target['refId']}": target["expr"]
+        for panel in dashboard["panels"]
+        for target in panel["targets"]
     }
     rules = yaml.load((DEPLOY / "monitoring/alerts.yaml").read_text())["spec"]["groups"][0]["rules"]
     return {**panels, **{rule["alert"]: rule["expr"] for rule in rules}}
@@ -173,7 +175,9 @@ def test_the_steps_of_the_dockerfile_install_what_an_ordinary_user_can_run(empty
     if os.getuid() == 0:
         as_user = {"user": USER, "group": USER, "extra_groups": []}
         subprocess.run(["chown", "-R", f"{USER}:{USER}", str(empty_folder)], check=True)
-    python = next((one for one in (os.path.realpath(sys.executable), "/usr/bin/python3") if works(one, as_user)), None)
+    python = next(
+        (python for python in (os.path.realpath(sys.executable), "/usr/bin/python3") if works(python, as_user)), None
+    )
     if python is None:
         pytest.skip("ordinary users can run no Python that has pip")
     environment = {**os.environ, "HOME": str(empty_folder)}

@@ -12,7 +12,9 @@ from model import probabilities
 
 JOB, NAME = os.environ["JOB_NAME"], os.environ["WORKER_NAME"]
 BIG_MODEL = f"http://{os.environ['BIG_MODEL_IP']}:{os.environ['BIG_MODEL_PORT']}/{JOB}/predict"
-THRESHOLD = {one["key"]: float(one["value"]) for one in json.loads(os.environ["HEM_PARAMETERS"])}["threshold"]
+THRESHOLD = {parameter["key"]: float(parameter["value"]) for parameter in json.loads(os.environ["HEM_PARAMETERS"])}[
+    "threshold"
+]
 counters = {"inferenceNumber": 0, "hardExampleNumber": 0}
 
 

@@ -72,8 +72,8 @@ def write_kubeconfig(path: Path, server: str, **others: str) -> str:
 def test_the_definitions_of_all_kinds_with_a_controller_are_printed_as_yaml() -> None:
     result = CliRunner().invoke(cli, ["crds"])
     assert result.exit_code == 0
-    printed = {one["spec"]["names"]["kind"]: one for one in yaml.load_all(result.output)}
-    assert printed == {one["spec"]["names"]["kind"]: one for one in crds()}
+    printed = {crd["spec"]["names"]["kind"]: crd for crd in yaml.load_all(result.output)}
+    assert printed == {crd["spec"]["names"]["kind"]: crd for crd in crds()}
     served = {entry.name for entry in entry_points(group=manager_command.GROUP)}
     assert {kind.lower() for kind in printed} == served | {"dataset", "model"}
 

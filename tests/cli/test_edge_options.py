@@ -30,7 +30,7 @@ from pysedna.testing import FakeClient
 def test_options_that_do_not_fit_together_are_refused(options: list[str], message: str, tmp_path: Path) -> None:
     file = tmp_path / "file"
     file.touch()
-    result = CliRunner().invoke(cli, ["manager", *(str(file) if one == "FILE" else one for one in options)])
+    result = CliRunner().invoke(cli, ["manager", *(str(file) if option == "FILE" else option for option in options)])
     assert result.exit_code == 2
     assert message in " ".join(result.output.split())
 

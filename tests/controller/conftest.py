@@ -80,10 +80,10 @@ def run() -> Iterator[Callable[[Manager], Running]]:
         return started[-1]
 
     yield start
-    for one in started:
-        one.stop.set()
-    for one in started:
-        one.ended()
+    for running in started:
+        running.stop.set()
+    for running in started:
+        running.ended()
 
 
 @pytest.fixture

@@ -174,7 +174,7 @@ def test_the_index_function_that_is_shown_reads_pods_as_servers_give_them() -> N
     ]
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "default"}}
     pods = [{**pod, "spec": {"volumes": volumes}}, {**pod, "spec": {}}]
-    assert [shown["by_config_map"](FakeListWatch([each]).list().items[0]) for each in pods] == [["settings"], []]
+    assert [shown["by_config_map"](FakeListWatch([pod]).list().items[0]) for pod in pods] == [["settings"], []]
 
 
 @pytest.mark.parametrize(("page", "example"), SHOW_AN_EXAMPLE.items())

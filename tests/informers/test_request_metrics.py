@@ -16,8 +16,8 @@ def test_attempts_are_counted_by_code_and_timed_by_verb():
     registry = CollectorRegistry()
     seen = []
     metrics = RequestMetrics(registry, then=seen.append)
-    for one in (trace(), trace(), trace(429), trace(None, error="refused"), trace(verb="list")):
-        metrics(one)
+    for request in (trace(), trace(), trace(429), trace(None, error="refused"), trace(verb="list")):
+        metrics(request)
 
     def requests(code):
         labels = {"code": code, "method": "GET", "host": "api:6443"}

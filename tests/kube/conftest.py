@@ -167,13 +167,13 @@ def _limiter_there(limiter: Limiter) -> dict[str, Any]:
     for duration in ("base", "fast", "slow", "max"):
         if duration in limiter:
             described[duration] = limiter[duration] * NANOSECONDS
-    described["of"] = [_limiter_there(one) for one in limiter.get("of", ())]
+    described["of"] = [_limiter_there(part) for part in limiter.get("of", ())]
     return described
 
 
 def _limiter_here(limiter: Limiter, clock: FakeClock) -> RateLimiter[str]:
     seconds = {name: limiter[name] / UNITS_PER_SECOND for name in ("base", "fast", "slow", "max") if name in limiter}
-    inner = [_limiter_here(one, clock) for one in limiter.get("of", ())]
+    inner = [_limiter_here(part, clock) for part in limiter.get("of", ())]
     match limiter["kind"]:
         case "exponential":
             return ItemExponentialFailureRateLimiter(seconds["base"], seconds["max"], clock=clock)

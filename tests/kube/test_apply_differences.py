@@ -86,7 +86,7 @@ def _written(server: Client, kind: Kind, write: Write) -> Json:
         answer = _request(server, write.method, path + write.subresource, body, headers=headers, query=write.query)
     except ApiError as error:
         causes = error.details.get("causes") or () if error.status == 409 else ()
-        return {"code": error.status, "conflicts": sorted((each["message"], each["field"]) for each in causes)}
+        return {"code": error.status, "conflicts": sorted((cause["message"], cause["field"]) for cause in causes)}
     return _comparable(answer)
 
 

@@ -20,12 +20,12 @@ def test_discovery_shows_the_table_of_kinds(cluster: Cluster, server_version: tu
     subresources: dict[tuple[str, str], set[str]] = {}
     for version in {version for version, _ in BUILT_IN}:
         path = f"/apis/{version}" if "/" in version else f"/api/{version}"
-        for one in json.loads(cluster.client.raw("GET", path))["resources"]:
-            plural, _, subresource = one["name"].partition("/")
+        for entry in json.loads(cluster.client.raw("GET", path))["resources"]:
+            plural, _, subresource = entry["name"].partition("/")
             if subresource:
                 subresources.setdefault((version, plural), set()).add(subresource)
             else:
-                served[version, one["kind"]] = one
+                served[version, entry["kind"]] = entry
     if server_version < (1, 37):
         subresources["storage.k8s.io/v1", "csinodes"] = {"status"}
     for (version, name), kind in BUILT_IN.items():

@@ -147,8 +147,8 @@ def lost(ours: Any, stored: Any, path: str = "$") -> Iterator[str]:
             else:
                 yield from lost(value, stored[name], f"{path}.{name}")
     elif isinstance(ours, list) and isinstance(stored, list) and len(ours) <= len(stored):
-        for index, (one, other) in enumerate(zip(ours, stored, strict=False)):
-            yield from lost(one, other, f"{path}[{index}]")
+        for index, (pair, other) in enumerate(zip(ours, stored, strict=False)):
+            yield from lost(pair, other, f"{path}[{index}]")
     elif ours != stored:
         yield f"{path}: {ours!r} became {stored!r}"
 
@@ -157,7 +157,7 @@ def lost(ours: Any, stored: Any, path: str = "$") -> Iterator[str]:
 def test_a_definition_is_accepted_and_kept_as_it_is(client: Client, definition: Json) -> None:
     resource = client.resource(*CRD)
     stored = resource.get(definition["metadata"]["name"]).to_dict()
-    conditions = {one["type"]: one["status"] for one in stored["status"]["conditions"]}
+    conditions = {condition["type"]: condition["status"] for condition in stored["status"]["conditions"]}
     assert conditions["NamesAccepted"] == conditions["Established"] == "True"
     assert conditions.get("NonStructuralSchema", "False") == "False"
     assert list(lost(definition["spec"], stored["spec"])) == []
@@ -218,7 +218,7 @@ class Player:
         return job
 
     def inputs(self, job: Job[Any]) -> list[Input]:
-        return [one for worker in self.kind.workers(job, JobOptions()) for one in worker.inputs]
+        return [source for worker in self.kind.workers(job, JobOptions()) for source in worker.inputs]
 
     def read(self, kind: Kind, name: str) -> Object | None:
         try:
@@ -235,9 +235,9 @@ class Player:
     def children(self) -> dict[tuple[str, str], dict[str, Object]]:
         return {
             kind: {
-                one.name: one
-                for one in self.client.resource(*kind).list(namespace=self.namespace).items
-                if self.owns(one)
+                obj.name: obj
+                for obj in self.client.resource(*kind).list(namespace=self.namespace).items
+                if self.owns(obj)
             }
             for kind in CHILDREN
         }
@@ -294,7 +294,7 @@ def test_children_are_accepted_whole_and_then_left_alone(
 JOB = re.compile(rf"^kind: ({'|'.join(JOB_KINDS)})$", flags=re.M)
 
 
-@pytest.mark.parametrize("document", [one for one in samples() if JOB.search(one.values[0])])
+@pytest.mark.parametrize("document", [sample for sample in samples() if JOB.search(sample.values[0])])
 def test_the_children_of_upstreams_manifests_are_accepted(client: Client, namespace: str, document: str) -> None:
     sample = parsed(document)
     manifest = copy.deepcopy({"kind": sample["kind"], "spec": sample["spec"]})

@@ -277,8 +277,8 @@ def informer(stage: Stage) -> Iterator[Callable[[Script], SharedInformer]]:
         return made[-1][1]
 
     yield make
-    for client, one in made:
-        assert one.stop(10), one.status().unfinished
+    for client, started in made:
+        assert started.stop(10), started.status().unfinished
         client.close()
 
 

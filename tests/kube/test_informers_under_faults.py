@@ -98,8 +98,8 @@ class Watched:
         self.merged.wait_for(lambda: wanted, PATIENCE)
         self.filtered.wait_for(lambda: filter(has_app_x, wanted), PATIENCE)
         assert all(history.events for history in (self.all_of_it, self.merged, self.filtered))
-        cached = {one.uid: one.resource_version for one in self.informer.lister.list()}
-        assert cached == {one.uid: one.resource_version for one in wanted}
+        cached = {obj.uid: obj.resource_version for obj in self.informer.lister.list()}
+        assert cached == {obj.uid: obj.resource_version for obj in wanted}
         assert self.informer.status().internal_errors == 0
 
 
@@ -161,8 +161,8 @@ def watched(own_control_plane: ControlPlane, names: list[str], widgets: tuple[st
         Watched(client, widgets, PAGED),
     ]
     yield all_of_them
-    for one in all_of_them:
-        assert one.informer.stop(5)
+    for watcher in all_of_them:
+        assert watcher.informer.stop(5)
 
 
 @pytest.mark.watch_list
@@ -183,9 +183,9 @@ def test_after_any_faults_each_cache_equals_the_server_and_each_history_was_lega
         for writer in writers:
             writer.stop()
     assert all(writer.done > 50 and writer.failed for writer in writers)
-    for one in watched:
-        one.check()
-    assert sum(one.all_of_it.events for one in watched) > 60
+    for watcher in watched:
+        watcher.check()
+    assert sum(watcher.all_of_it.events for watcher in watched) > 60
 
 
 def test_an_informer_follows_a_server_that_has_a_new_authority(own_control_plane: ControlPlane) -> None:

@@ -82,11 +82,11 @@ class Pair:
                 self.both.append(time.monotonic())
 
     def leaders(self) -> list[Replica]:
-        return [one for one in self.replicas if one.leads()]
+        return [replica for replica in self.replicas if replica.leads()]
 
     def stop(self) -> None:
-        for one in self.replicas:
-            one.stop()
+        for replica in self.replicas:
+            replica.stop()
         self._stop.set()
         self._thread.join(WAIT)
 
@@ -151,7 +151,7 @@ class Job:
             status = self.client.resource(*JOB).get(ObjectKey(NAMESPACE, objects.JOB)).get("status") or {}
             pods = self.workers()
             running = [
-                one for one in pods.values() if one["status"]["phase"] == "Running" and not one.deletion_timestamp
+                pod for pod in pods.values() if pod["status"]["phase"] == "Running" and not pod.deletion_timestamp
             ]
             return pods if len(running) == len(pods) == status.get("active") == 3 else None
 

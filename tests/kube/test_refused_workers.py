@@ -54,7 +54,11 @@ def test_workers_that_a_limit_range_refuses_come_when_it_is_gone(cluster: Cluste
 
     def said() -> str:
         status = cluster.client.resource(job["apiVersion"], job["kind"]).get(key).to_dict().get("status") or {}
-        found = [one for one in status.get("conditions") or () if (one["type"], one["status"]) == ("Pending", "True")]
+        found = [
+            condition
+            for condition in status.get("conditions") or ()
+            if (condition["type"], condition["status"]) == ("Pending", "True")
+        ]
         return str(found[0]["message"]) if found else ""
 
     def pods() -> int:

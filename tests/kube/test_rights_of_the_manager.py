@@ -62,11 +62,20 @@ SELDOM = {
 
 def documents(file: str = "rbac.yaml") -> list[dict[str, Any]]:
     found = yaml.load_all((DEPLOY / file).read_text())
-    return [one for one in found if one["apiVersion"] == RBAC or one["kind"] in ("Namespace", "ServiceAccount")]
+    return [
+        document
+        for document in found
+        if document["apiVersion"] == RBAC or document["kind"] in ("Namespace", "ServiceAccount")
+    ]
 
 
 def rules(file: str = "rbac.yaml") -> list[dict[str, Any]]:
-    return [rule for one in documents(file) if one["kind"] in ("Role", "ClusterRole") for rule in one["rules"]]
+    return [
+        rule
+        for document in documents(file)
+        if document["kind"] in ("Role", "ClusterRole")
+        for rule in document["rules"]
+    ]
 
 
 def granted(file: str = "rbac.yaml") -> set[tuple[str, str, str]]:
@@ -133,11 +142,11 @@ def plane(audit: Audit) -> Iterator[ControlPlane]:
 def kubeconfig(plane: ControlPlane, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The manager's own. The files are applied as they are, and the Roles also where the story's Lease is."""
     here = {"namespace": NAMESPACE}
-    for one in [*documents(), *documents("edge.yaml")]:
-        plane.client.resource(one["apiVersion"], one["kind"]).create(one)
-        if one["kind"] in ("Role", "RoleBinding"):
-            again = {**one, "metadata": {**one["metadata"], **here}}
-            plane.client.resource(one["apiVersion"], one["kind"]).create(again)
+    for document in [*documents(), *documents("edge.yaml")]:
+        plane.client.resource(document["apiVersion"], document["kind"]).create(document)
+        if document["kind"] in ("Role", "RoleBinding"):
+            again = {**document, "metadata": {**document["metadata"], **here}}
+            plane.client.resource(document["apiVersion"], document["kind"]).create(again)
     request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"expirationSeconds": 3600}}
     path = "/api/v1/namespaces/pysedna-system/serviceaccounts/pysedna-manager/token"
     headers = {"Content-Type": "application/json"}
@@ -244,7 +253,7 @@ def open_status_page(client: Client) -> None:
 
 def reason(job: Object) -> str:
     conditions = job.get("status", {}).get("conditions", ())
-    return next((one.get("reason", "") for one in conditions if one["type"] == "Pending"), "")
+    return next((condition.get("reason", "") for condition in conditions if condition["type"] == "Pending"), "")
 
 
 @pytest.mark.usefixtures("nodes")
@@ -282,7 +291,7 @@ def test_the_story_is_played_without_one_refusal_and_every_right_is_needed(
     idle = {right for right in granted() - used if right[0] != "list"}  # which a server without WatchList is asked for
     assert idle <= SELDOM
     listed = {(group, resource) for verb, group, resource in granted() if verb == "list"}
-    assert {("watch", *one) for one in listed - {("", "events")}} <= used
+    assert {("watch", *resource) for resource in listed - {("", "events")}} <= used
 
 
 def test_where_owners_are_protected_its_children_are_accepted_thanks_to_one_rule(

@@ -81,7 +81,7 @@ def install(
 
     def install(policy: str) -> None:
         documents = yaml.load_all(printed(pair, "--failure-policy", policy))
-        configuration = next(one for one in documents if one["kind"] == CONFIGURATION[1])
+        configuration = next(document for document in documents if document["kind"] == CONFIGURATION[1])
         control_plane.install_webhooks([configuration], url=f"https://127.0.0.1:{webhook.port}", authority=pair[0])
         deadline = time.monotonic() + WAIT
         said = ""

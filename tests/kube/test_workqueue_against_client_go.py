@@ -115,7 +115,9 @@ class Common:
             return item not in self._waiting
         due = self._now + delay
         # Who is due at the same moment comes in no certain order in client-go.
-        return item not in self._dirty and all(due != other for one, other in self._waiting.items() if one != item)
+        return item not in self._dirty and all(
+            due != other for waiting, other in self._waiting.items() if waiting != item
+        )
 
     def take(self, step: str) -> None:
         """Take a step that is allowed."""
@@ -218,7 +220,7 @@ def comparable(steps: list[str], answers: list[Answer], leaping: bool) -> list[A
 
 def first_difference(steps: list[str], there: list[Answer], here: list[Answer], leaping: bool) -> int | None:
     both = zip(comparable(steps, there, leaping), comparable(steps, here, leaping), strict=True)
-    return next((number for number, (one, other) in enumerate(both) if one != other), None)
+    return next((number for number, (item, other) in enumerate(both) if item != other), None)
 
 
 class Comparison:
@@ -245,11 +247,11 @@ class Comparison:
         """Leave out one step after the other as long as the answers still differ."""
         while True:
             shorter = [steps[:number] + steps[number + 1 :] for number in range(len(steps))]
-            allowed = [(limiter, one, leaping) for one in shorter if self._allowed(limiter, one, leaping)]
+            allowed = [(limiter, history, leaping) for history in shorter if self._allowed(limiter, history, leaping)]
             found = self.differing(allowed)
             if not found:
                 return steps
-            steps = min((one for _, one, _ in found), key=len)
+            steps = min((answer for _, answer, _ in found), key=len)
 
     def _allowed(self, limiter: Limiter, steps: list[str], leaping: bool) -> bool:
         common = Common(limiter, leaping, self._limiter_here)

@@ -130,20 +130,26 @@ class Arena:
 
     def expected_sleepers(self) -> float:
         """Of each live candidate one thread sleeps, or two if it leads. No time passes until its worker has started."""
-        alive = [one for one in self.candidates if one.thread is not None and one.alive()]
-        return sum((2 if one.started.is_set() else math.inf) if one.elector.is_leader() else 1 for one in alive)
+        alive = [candidate for candidate in self.candidates if candidate.thread is not None and candidate.alive()]
+        return sum(
+            (2 if candidate.started.is_set() else math.inf) if candidate.elector.is_leader() else 1
+            for candidate in alive
+        )
 
     def someone_is_starting(self) -> bool:
         """Whether a candidate leads, and its worker only needs the processor to start."""
-        return any(one.alive() and one.elector.is_leader() and not one.started.is_set() for one in self.candidates)
+        return any(
+            candidate.alive() and candidate.elector.is_leader() and not candidate.started.is_set()
+            for candidate in self.candidates
+        )
 
     def someone_is_leaving(self) -> bool:
         """Whether a candidate was told to stop, or has lost its term, and only needs the processor to end."""
         return any(
-            one.alive()
-            and one.finish.is_set()
-            and (one.stop.is_set() or (one.leadership and one.leadership.stop.is_set()))
-            for one in self.candidates
+            candidate.alive()
+            and candidate.finish.is_set()
+            and (candidate.stop.is_set() or (candidate.leadership and candidate.leadership.stop.is_set()))
+            for candidate in self.candidates
         )
 
     def let_pass(self, seconds: float) -> None:

@@ -81,7 +81,7 @@ class Election(RuleBasedStateMachine):
         return self.time * process.rate + process.offset  # type: ignore[return-value]  # exact, on purpose
 
     def believers(self) -> list[Process]:
-        return [one for one in self.processes if one.core.leads(self.now(one))]
+        return [process for process in self.processes if process.core.leads(self.now(process))]
 
     # -- what can happen
 
@@ -91,9 +91,9 @@ class Election(RuleBasedStateMachine):
 
     def pass_time(self, step: Fraction) -> None:
         ends = sorted(
-            min((Fraction(one.core.term.deadline) - one.offset) / one.rate, self.time + step)
-            for one in self.believers()
-            if one.core.term is not None
+            min((Fraction(process.core.term.deadline) - process.offset) / process.rate, self.time + step)
+            for process in self.believers()
+            if process.core.term is not None
         )
         if len(ends) > 1:  # until the last but one stops, there are two
             self.overlap += ends[-2] - self.time
@@ -224,16 +224,18 @@ class Election(RuleBasedStateMachine):
     # -- what must hold
 
     def note_grants(self) -> None:
-        for one in self.processes:
-            if one.core.leads(self.now(one)) and one.core.term is not None:
-                key = (one.core.term.token.lease_uid, one.core.term.number)
-                assert self.granted.setdefault(key, one.name) == one.name, "one process is granted a term"
-                assert (one.name, one.core.term.number) not in self.ended, "a term that has ended does not begin again"
+        for process in self.processes:
+            if process.core.leads(self.now(process)) and process.core.term is not None:
+                key = (process.core.term.token.lease_uid, process.core.term.number)
+                assert self.granted.setdefault(key, process.name) == process.name, "one process is granted a term"
+                assert (process.name, process.core.term.number) not in self.ended, (
+                    "a term that has ended does not begin again"
+                )
 
     @invariant()
     def note_ends(self) -> None:
         for (_, number), name in self.granted.items():
-            core = next((one.core for one in self.processes if one.name == name), None)
+            core = next((process.core for process in self.processes if process.name == name), None)
             if core is None or core.term is None or core.term.number != number:
                 self.ended.add((name, number))
 
@@ -267,9 +269,9 @@ def test_the_model_finds_an_election_that_is_not_safe() -> None:
     world.whole_attempt(1)
     world.time_passes(125)
     world.whole_attempt(1)
-    assert [one.name for one in world.believers()] == ["a", "b"]
+    assert [process.name for process in world.believers()] == ["a", "b"]
     world.time_passes(50)
-    assert [one.name for one in world.believers()] == ["b"]
+    assert [process.name for process in world.believers()] == ["b"]
     assert world.overlap == 5  # exactly the bound
     world.time_passes(1)
     assert world.overlap == 0

@@ -322,12 +322,14 @@ def test_a_dead_leader_is_replaced_within_the_bound(arena: Any, lock: MemoryLock
 def test_of_several_candidates_one_leads_at_a_time_and_all_get_their_turn(arena: Any, lock: MemoryLock) -> None:
     config = Config(3, 2, 0.4)
     candidates = [arena.candidate(name, config) for name in "abc"]
-    for one in candidates:
-        one.start()
+    for candidate in candidates:
+        candidate.start()
     waiting = list(candidates)
     while waiting:
-        arena.until(lambda: any(one.elector.is_leader() for one in candidates), within=config.max_failover())
-        (leader,) = [one for one in candidates if one.elector.is_leader()]
+        arena.until(
+            lambda: any(candidate.elector.is_leader() for candidate in candidates), within=config.max_failover()
+        )
+        (leader,) = [candidate for candidate in candidates if candidate.elector.is_leader()]
         assert leader.started.wait(LONG)
         waiting.remove(leader)
         leader.stop.set()

@@ -97,7 +97,7 @@ def test_a_schedule_depends_on_its_seed_only_and_leaves_a_candidate_without_faul
         faults = generate(seed, 3.0)
         assert faults == generate(seed, 3.0)
         for fault in faults:
-            others = [one for one in faults if one.start <= fault.start < one.end]
-            at_server = [one for one in others if one.kind in SERVER_KINDS]
+            others = [other for other in faults if other.start <= fault.start < other.end]
+            at_server = [other for other in others if other.kind in SERVER_KINDS]
             assert len(at_server) <= 1
             assert len(others) - len(at_server) <= 2

@@ -218,8 +218,8 @@ PATIENT = Config(60, 40, 0.2)  # nobody loses the lease because the machine is b
 def runners() -> Iterator[list[Runner]]:
     made: list[Runner] = []
     yield made
-    for one in made:
-        one.end()
+    for contender in made:
+        contender.end()
 
 
 def test_an_election_on_a_lease_survives_lost_answers(runners: list[Runner]) -> None:

@@ -73,7 +73,7 @@ class World:
         return self._store(write.record)
 
     def check(self) -> None:
-        leaders = [one.name for one in self.candidates if one.core.leads(one.now())]
+        leaders = [candidate.name for candidate in self.candidates if candidate.core.leads(candidate.now())]
         if len(leaders) > 1:
             self.overlaps.append(f"{' and '.join(leaders)} lead at {self.time:.3f} s")
 
@@ -89,7 +89,7 @@ class World:
         self._history.append(None)
 
     def _disturb(self) -> None:
-        leaders = [one for one in self.candidates if one.core.leads(one.now())]
+        leaders = [candidate for candidate in self.candidates if candidate.core.leads(candidate.now())]
         one = self.random.choice(leaders or self.candidates)
         self.random.choice([one.cut_off, one.cut_off, one.pause, one.restart, one.release])()
 

@@ -56,8 +56,8 @@ def candidate() -> Iterator[Callable[..., Candidate]]:
         return made[-1]
 
     yield make
-    for one in made:
-        one.end()
+    for watcher in made:
+        watcher.end()
 
 
 def watches(client: FakeClient) -> int:

@@ -46,9 +46,9 @@ def pods_file(path: Path, *pods: dict[str, Any]) -> str:
 def as_deployed() -> list[str]:
     """What starts the agent on a node, with the capabilities that it has there, as far as this process has them."""
     documents = yaml.load_all((ROOT / "deploy" / "oom-priority.yaml").read_text())
-    container = next(one for one in documents if one["kind"] == "DaemonSet")["spec"]["template"]["spec"]["containers"][
-        0
-    ]
+    container = next(document for document in documents if document["kind"] == "DaemonSet")["spec"]["template"]["spec"][
+        "containers"
+    ][0]
     capabilities = [f"+{name.lower()}" for name in container["securityContext"]["capabilities"]["add"]]
     bounding = f"--bounding-set={','.join(['-all', *capabilities])}"
     *before, program, command = container["command"]

@@ -33,12 +33,12 @@ def test_two_managers_share_a_deployment() -> None:
     )
     proxy = {"name": "proxy", "image": "proxy:1"}
     both = deployments.apply(deployment(template=template(proxy)), field_manager="b")
-    assert [one["name"] for one in both["spec"]["template"]["spec"]["containers"]] == ["web", "proxy"]
+    assert [container["name"] for container in both["spec"]["template"]["spec"]["containers"]] == ["web", "proxy"]
     with pytest.raises(ConflictError, match=r'conflict with "a": .spec.replicas') as conflict:
         deployments.apply(deployment(template=template(proxy), replicas=3), field_manager="b")
     assert conflict.value.details["causes"][0]["field"] == ".spec.replicas"
     forced = deployments.apply(deployment(replicas=3), field_manager="b", force=True)
-    assert [one["name"] for one in forced["spec"]["template"]["spec"]["containers"]] == ["web"]
+    assert [container["name"] for container in forced["spec"]["template"]["spec"]["containers"]] == ["web"]
     assert managers(forced)["b"] == {"f:spec": {"f:replicas": {}}}
 
 

@@ -41,7 +41,9 @@ def main() -> None:
     with Client.from_url(told.server, compress=bool(told.compress)) as client:
         factory = SharedInformerFactory(client)
         indexers = {"node": field_index("spec.nodeName")}
-        informers = [factory.informer("v1", "Pod", field_selector=each, indexers=indexers) for each in selectors]
+        informers = [
+            factory.informer("v1", "Pod", field_selector=selector, indexers=indexers) for selector in selectors
+        ]
         counters = [count(informer, pods, events) for informer in informers]
         before = meter.resident_memory()
         measured.begin()

@@ -66,7 +66,7 @@ def main() -> None:
         spent = stopwatch.stop(told.events)
         stop.set()
         running.join()
-    seen = [each for reconciler in reconcilers for each in reconciler.seen] if told.rate else []
+    seen = [seen for reconciler in reconcilers for seen in reconciler.seen] if told.rate else []
     delays = [at - began - (int(version) - FIRST_EVENT) / told.rate for at, version in seen]
     meter.say(asdict(spent) | {"delays": delays})
 

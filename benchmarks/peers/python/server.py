@@ -56,7 +56,7 @@ class Data:
         self._whole = compact(whole).decode()
         self.items = [self._filled(self._item, n, FIRST_VERSION + n) for n in range(pods)]
         self.changes = [chunk(self.change(n)) for n in range(events)]
-        added = [b'{"type":"ADDED","object":{"kind":"Pod","apiVersion":"v1",%b}\n' % each[1:] for each in self.items]
+        added = [b'{"type":"ADDED","object":{"kind":"Pod","apiVersion":"v1",%b}\n' % item[1:] for item in self.items]
         self.initial = b"".join(map(chunk, added)) if watch_list else b""
 
     def _filled(self, text: str, n: int, version: int, sent: int = 0) -> bytes:

@@ -13,7 +13,7 @@ from pysedna.apiserver.builtin.addresses import NODES, PODS, SERVICES, loopback_
 def test_addresses_are_loopback_addresses_of_their_block(block: int) -> None:
     found = {loopback_address(block, str(seed), ()) for seed in range(1000)}
     assert len(found) > 990
-    assert all(ipaddress.ip_address(each) in ipaddress.ip_network(f"127.{block}.0.0/10") for each in found)
+    assert all(ipaddress.ip_address(address) in ipaddress.ip_network(f"127.{block}.0.0/10") for address in found)
 
 
 def test_an_address_that_is_taken_is_not_chosen_again() -> None:

@@ -115,7 +115,7 @@ def attempt(write: Any) -> None:
 def test_built_in_objects(plural: str, data: st.DataObject) -> None:
     backend = Backend(state=None, committed=lambda event: None)
     writes = Writes(backend, Caller(backend.store).call)
-    [kind] = [each for each in backend.kinds if each.resource.plural == plural]
+    [kind] = [kind for kind in backend.kinds if kind.resource.plural == plural]
     good = {"metadata": METADATA, **OBJECTS[plural]}
     key = kind.resource.key("default", "x")
     attempt(lambda: writes.create(kind, "default", twist(good, data), WriteOptions()))
@@ -137,7 +137,7 @@ def test_definitions_and_their_objects(
 ) -> None:
     backend = Backend(state=None, committed=lambda event: None)
     writes = Writes(backend, Caller(backend.store).call)
-    [definitions] = [each for each in backend.kinds if each.resource.kind == "CustomResourceDefinition"]
+    [definitions] = [kind for kind in backend.kinds if kind.resource.kind == "CustomResourceDefinition"]
     attempt(lambda: writes.create(definitions, "", twist(widget_definition(), data), WriteOptions()))
     for kind in backend.kinds.named("widgets.ex.io"):
         body = {"apiVersion": kind.api_version, "kind": kind.resource.kind, "metadata": {"name": "w"}}

@@ -24,7 +24,7 @@ ENCODED = [(base64.b64decode(data), json.loads(text)) for data, text in (line.sp
 BODIES = {obj["kind"]: body for body, obj in ENCODED}
 
 
-@pytest.mark.parametrize(("body", "obj"), [pytest.param(*each, id=each[1]["kind"]) for each in ENCODED])
+@pytest.mark.parametrize(("body", "obj"), [pytest.param(*encoded, id=encoded[1]["kind"]) for encoded in ENCODED])
 def test_a_message_has_the_json_form_that_go_gives_it(body: bytes, obj: Json) -> None:
     assert decode(body) == obj
 

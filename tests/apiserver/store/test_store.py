@@ -381,7 +381,7 @@ def test_a_collection_is_deleted_by_selector_with_a_version_each(store: Store) -
 def test_lists_are_in_path_order_and_by_namespace(store: Store) -> None:
     for namespace, name in [("b", "x"), ("a", "z"), ("a-b", "m"), ("a", "y")]:
         add(store, name, namespace=namespace)
-    assert [str(each.key) for each in store.list(CONFIG_MAPS).items] == ["a-b/m", "a/y", "a/z", "b/x"]
+    assert [str(item.key) for item in store.list(CONFIG_MAPS).items] == ["a-b/m", "a/y", "a/z", "b/x"]
     assert names(store.list(CONFIG_MAPS, namespace="a").items) == ["y", "z"]
 
 
@@ -426,7 +426,7 @@ def test_exact_lists_show_the_past_until_it_is_compacted(store: Store) -> None:
     store.update(CONFIG_MAPS, KEY, change(old, data={"x": "2"}))
     add(store, "b")
     past = store.list(CONFIG_MAPS, resource_version="2", resource_version_match="Exact")
-    assert [each.object["data"] for each in past.items] == [{"x": "1"}]
+    assert [item.object["data"] for item in past.items] == [{"x": "1"}]
     assert past.version == 2
     assert len(store.list(CONFIG_MAPS, resource_version="2", resource_version_match="NotOlderThan").items) == 2
     assert len(store.list(CONFIG_MAPS, resource_version="2", limit=5).items) == 1

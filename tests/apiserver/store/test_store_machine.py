@@ -39,7 +39,7 @@ class StoreMachine(RuleBasedStateMachine):
         self.remember()
 
     def remember(self) -> None:
-        self.states[self.store.version] = {str(each.key): each.object for each in self.store.list(THINGS).items}
+        self.states[self.store.version] = {str(item.key): item.object for item in self.store.list(THINGS).items}
 
     def wrote(self, before: int, versions: int) -> None:
         assert self.store.version == before + versions
@@ -144,7 +144,7 @@ class StoreMachine(RuleBasedStateMachine):
     @rule(target=pages, limit=st.integers(1, 3))
     def list_page(self, limit: int) -> Any:
         page = self.store.list(THINGS, limit=limit)
-        shown = {str(each.key): each.object for each in page.items}
+        shown = {str(item.key): item.object for item in page.items}
         return (page.version, page.continue_, shown) if page.continue_ else multiple()
 
     @rule(page=pages, limit=st.integers(1, 3))
@@ -154,7 +154,7 @@ class StoreMachine(RuleBasedStateMachine):
             while token:
                 listing = self.store.list(THINGS, limit=limit, continue_=token)
                 assert listing.version == version
-                found |= {str(each.key): each.object for each in listing.items}
+                found |= {str(item.key): item.object for item in listing.items}
                 token = listing.continue_
         except ExpiredError as error:
             assert version < self.store.compacted
@@ -172,11 +172,11 @@ class StoreMachine(RuleBasedStateMachine):
         except ExpiredError:
             assert version < self.store.compacted
         else:
-            assert {str(each.key): each.object for each in listing.items} == self.states[version]
+            assert {str(item.key): item.object for item in listing.items} == self.states[version]
 
     @invariant()
     def no_object_is_newer_than_the_store(self) -> None:
-        assert all(each.version <= self.store.version for each in self.store.list(THINGS).items)
+        assert all(item.version <= self.store.version for item in self.store.list(THINGS).items)
 
 
 TestStore = StoreMachine.TestCase

@@ -117,7 +117,7 @@ def test_apply_creates_leaves_alone_and_configures(kubectl: Kubectl, deployment:
     del containers[1]
     assert "configured" in kubectl("apply", "-f", "-", stdin=deployment)
     found = json.loads(kubectl("get", "deployment", "d", "-o", "json"))
-    assert [each["name"] for each in found["spec"]["template"]["spec"]["containers"]] == ["side"]
+    assert [container["name"] for container in found["spec"]["template"]["spec"]["containers"]] == ["side"]
     assert kubectl("diff", "-f", "-", stdin=deployment) == ""
     containers[0]["image"] = "side:2"
     assert "+      - image: side:2" in kubectl("diff", "-f", "-", stdin=deployment, fails=True)
@@ -207,7 +207,7 @@ def test_wait_for_conditions_values_and_the_end(
     create(pod("a"))
     waits = [["--for=condition=Ready"], ["--for=jsonpath={.status.phase}=Running"], ["--for=delete"]]
     command = ["kubectl", "-n", namespace, "wait", "pod/a", "--timeout=30s"]
-    running = [subprocess.Popen([*command, *each], env=environment, stdout=subprocess.PIPE) for each in waits]
+    running = [subprocess.Popen([*command, *wait], env=environment, stdout=subprocess.PIPE) for wait in waits]
     status = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
     kubectl("patch", "pod", "a", "--subresource=status", "--type=merge", "-p", json.dumps(status))
     for process in running[:2]:

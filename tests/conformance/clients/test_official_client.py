@@ -23,7 +23,7 @@ def test_typed_calls_and_their_errors(official: client.ApiClient, namespace: str
     assert (created.metadata.generation, created.spec.template.spec.restart_policy) == (1, "Always")
     apps.patch_namespaced_deployment_scale("d", namespace, {"spec": {"replicas": 4}})
     assert apps.read_namespaced_deployment("d", namespace).spec.replicas == 4
-    assert [each.metadata.name for each in apps.list_namespaced_deployment(namespace).items] == ["d"]
+    assert [deployment.metadata.name for deployment in apps.list_namespaced_deployment(namespace).items] == ["d"]
     apps.delete_namespaced_deployment("d", namespace)
     assert apps.list_namespaced_deployment(namespace).items == []
     with pytest.raises(client.ApiException) as failure:
@@ -60,7 +60,7 @@ def test_the_dynamic_client_handles_custom_resources(
     body = {"metadata": {"name": "w"}, "spec": {"size": 9}}
     patched = resource.patch(body=body, namespace=namespace, content_type="application/merge-patch+json")
     assert patched.spec.size == 9
-    assert [each.metadata.name for each in resource.get(namespace=namespace).items] == ["w"]
+    assert [item.metadata.name for item in resource.get(namespace=namespace).items] == ["w"]
     version = created.metadata.resourceVersion
     with closing(resource.watch(namespace=namespace, resource_version=version, timeout=30)) as events:
         assert next(events)["object"].spec.size == 9

@@ -65,7 +65,7 @@ class Answer:
     @property
     def causes(self) -> list[tuple[str, str]]:
         """(reason, field) of each cause of a Status."""
-        return [(each.get("reason", ""), each.get("field", "")) for each in self.json["details"].get("causes", [])]
+        return [(cause.get("reason", ""), cause.get("field", "")) for cause in self.json["details"].get("causes", [])]
 
     def refused(self, status: int, reason: str) -> Json:
         """The Status, after a look at its code and reason."""

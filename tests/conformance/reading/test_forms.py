@@ -17,7 +17,7 @@ METADATA_LIST = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.i
 
 
 def columns(table: Json, *, wide: bool = False) -> list[str]:
-    return [each["name"] for each in table["columnDefinitions"] if wide or not each["priority"]]
+    return [column["name"] for column in table["columnDefinitions"] if wide or not column["priority"]]
 
 
 def cells(table: Json) -> list[list[Any]]:
@@ -106,7 +106,7 @@ def test_a_table_has_the_columns_that_kubectl_shows(
 )
 def test_the_columns_of_a_kind(api: Api, path: str, expected: str, server_version: tuple[int, int]) -> None:
     table = api.get(path, accept=TABLE).json
-    found = [each["name"] + "*" * bool(each["priority"]) for each in table["columnDefinitions"]]
+    found = [column["name"] + "*" * bool(column["priority"]) for column in table["columnDefinitions"]]
     older = {"serviceaccounts": "Name, Secrets, Age", "customresourcedefinitions": "Name, Created At"}
     allowed = [expected] if server_version >= (1, 37) else [expected, older.get(path.rpartition("/")[2])]
     assert ", ".join(found) in allowed
@@ -149,12 +149,12 @@ def test_a_form_that_is_not_served_is_406(api: Api, maps: str) -> None:
 def resources(api: Api, path: str) -> dict[str, Json]:
     found = api.get(path).json
     assert found["kind"] == "APIResourceList"
-    return {each["name"]: each for each in found["resources"]}
+    return {resource["name"]: resource for resource in found["resources"]}
 
 
 def test_discovery_tells_groups_and_their_preferred_versions(api: Api, group: str) -> None:
     assert api.get("/api").json["versions"] == ["v1"]
-    groups = {each["name"]: each for each in api.get("/apis").json["groups"]}
+    groups = {group["name"]: group for group in api.get("/apis").json["groups"]}
     for name in ("apps", "coordination.k8s.io", "apiextensions.k8s.io", group):
         assert groups[name]["preferredVersion"] == {"groupVersion": f"{name}/v1", "version": "v1"}
     found = api.get("/apis/apps").json
@@ -212,4 +212,4 @@ def test_version_health_and_openapi(api: Api, group: str) -> None:
     paths = api.get("/openapi/v3").json["paths"]
     document = api.get(paths["apis/apps/v1"]["serverRelativeURL"]).json
     patch = document["paths"]["/apis/apps/v1/namespaces/{namespace}/deployments/{name}"]["patch"]
-    assert "fieldValidation" in [each["name"] for each in patch["parameters"]]
+    assert "fieldValidation" in [parameter["name"] for parameter in patch["parameters"]]

@@ -338,7 +338,7 @@ def test_a_definition_that_goes_shows_its_objects_deleted_and_ends_their_watches
     api.delete(f"{DEFINITIONS}/widgets.{group}")
     for stream in streams:
         events = [(event["type"], event["object"]["metadata"]["name"]) for event in stream]
-        assert sorted(each for each in events if each[0] == "DELETED") == [("DELETED", "a"), ("DELETED", "b")]
+        assert sorted(event for event in events if event[0] == "DELETED") == [("DELETED", "a"), ("DELETED", "b")]
 
 
 def test_a_definition_that_comes_back_is_watched_anew(
@@ -385,7 +385,7 @@ def test_an_informer_follows_through_dropped_watches_and_forced_410s(
             add(api, maps, f"{name}-later")
             api.delete(f"{maps}/{name}")
             present = api.get(maps).names
-            eventually(lambda names=present: sorted(each.name for each in informer.indexer.list()) == names)
+            eventually(lambda names=present: sorted(obj.name for obj in informer.indexer.list()) == names)
     finally:
         assert informer.stop(timeout=10)
 

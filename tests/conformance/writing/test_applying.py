@@ -93,7 +93,7 @@ def test_a_list_with_keys_has_an_owner_for_each_item(api: Api, apps: str, worklo
     container = {"name": "side", "image": "side:1"}
     second = {**head, "metadata": {"name": "d"}, "spec": {"template": {"spec": {"containers": [container]}}}}
     both = api.apply(f"{apps}/deployments/d", second, "other")
-    assert [each["name"] for each in both["spec"]["template"]["spec"]["containers"]] == ["main", "side"]
+    assert [container["name"] for container in both["spec"]["template"]["spec"]["containers"]] == ["main", "side"]
     name = 'k:{"name":"side"}'
     fields = {"f:containers": {name: {".": {}, "f:image": {}, "f:name": {}}}}
     assert owners(both)["other"] == {"f:spec": {"f:template": {"f:spec": fields}}}
@@ -101,7 +101,7 @@ def test_a_list_with_keys_has_an_owner_for_each_item(api: Api, apps: str, worklo
     assert len(again["spec"]["template"]["spec"]["containers"]) == 2
     del second["spec"]
     last = api.apply(f"{apps}/deployments/d", second, "other")
-    assert [each["name"] for each in last["spec"]["template"]["spec"]["containers"]] == ["main"]
+    assert [container["name"] for container in last["spec"]["template"]["spec"]["containers"]] == ["main"]
 
 
 def test_a_schema_says_how_managers_share_a_custom_resource(api: Api, define: Callable[..., str], widget: Make) -> None:
@@ -120,7 +120,7 @@ def test_a_schema_says_how_managers_share_a_custom_resource(api: Api, define: Ca
     mine = widget(rules=[{"name": "a"}], tags=["x"], options={"x": "1"}, whole={"x": "1"})
     api.apply(f"{path}/w", mine)
     both = api.apply(f"{path}/w", widget(rules=[{"name": "b"}], tags=["y"], options={"y": "1"}), "other")
-    assert [(each["name"], each["port"]) for each in both["spec"]["rules"]] == [("a", 80), ("b", 80)]
+    assert [(rule["name"], rule["port"]) for rule in both["spec"]["rules"]] == [("a", 80), ("b", 80)]
     assert (both["spec"]["tags"], both["spec"]["options"]) == (["x", "y"], {"x": "1", "y": "1"})
     refused = api.apply(f"{path}/w", widget(whole={"y": "1"}), "other")
     assert refused["details"]["causes"][0]["field"] == ".spec.whole"

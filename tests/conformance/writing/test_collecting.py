@@ -37,7 +37,7 @@ def add(api: Api, maps: str) -> Family:
     """add(name, owner, ..., finalizers=[...]) makes a ConfigMap; owners are objects or references."""
 
     def make(name: str, *owners: Json, **metadata: Any) -> Json:
-        references = [each if "uid" in each else _reference(each) for each in owners]
+        references = [owner if "uid" in owner else _reference(owner) for owner in owners]
         made: Json = api.create(maps, {"metadata": {"name": name, "ownerReferences": references, **metadata}})
         assert made["kind"] == "ConfigMap", made
         return made
@@ -55,7 +55,9 @@ def release(api: Api, maps: str) -> Callable[[str], None]:
     """Takes the finalizers of these cases off an object, and leaves those of the garbage collector."""
 
     def take(name: str) -> None:
-        kept = [each for each in api.get(f"{maps}/{name}")["metadata"]["finalizers"] if each != FINALIZER]
+        kept = [
+            finalizer for finalizer in api.get(f"{maps}/{name}")["metadata"]["finalizers"] if finalizer != FINALIZER
+        ]
         api.merge(f"{maps}/{name}", {"metadata": {"finalizers": kept}})
 
     return take

@@ -31,8 +31,8 @@ def elect(cluster: Any, namespace: str) -> Iterator[Callable[[str], Any]]:
         return electors[-1]
 
     yield start
-    for each in electors:
-        each.stop()
+    for elector in electors:
+        elector.stop()
 
 
 class Elector:

@@ -44,7 +44,7 @@ def _template(**spec: Any) -> Json:
 
 def _containers(obj: Json) -> dict[str, Json]:
     assert "spec" in obj, obj
-    return {each["name"]: each for each in obj["spec"]["template"]["spec"]["containers"]}
+    return {container["name"]: container for container in obj["spec"]["template"]["spec"]["containers"]}
 
 
 def test_a_json_patch_does_its_operations_in_order(api: Api, path: str) -> None:
@@ -156,8 +156,12 @@ def test_a_strategic_patch_merges_containers_env_and_ports_by_their_keys(api: Ap
     patched = _containers(api.strategic(deployment, _template(containers=[main, {"name": "new", "image": "i:1"}])))
     assert set(patched) == {"main", "side", "new"}
     assert patched["main"]["image"] == "busybox:1"
-    assert {each["name"]: each["value"] for each in patched["main"]["env"]} == {"A": "1", "B": "9", "C": "3"}
-    assert {each["containerPort"]: each.get("name") for each in patched["main"]["ports"]} == {80: "http", 81: None}
+    assert {variable["name"]: variable["value"] for variable in patched["main"]["env"]} == {
+        "A": "1",
+        "B": "9",
+        "C": "3",
+    }
+    assert {port["containerPort"]: port.get("name") for port in patched["main"]["ports"]} == {80: "http", 81: None}
     assert patched["main"]["args"] == ["z"]
 
 

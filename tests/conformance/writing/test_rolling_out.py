@@ -35,14 +35,14 @@ class Workload:
     def replica_sets(self) -> dict[str, Json]:
         """By image."""
         items = self.api.get(f"{self.apps}/replicasets")["items"]
-        return {each["spec"]["template"]["spec"]["containers"][0]["image"]: each for each in items}
+        return {replica_set["spec"]["template"]["spec"]["containers"][0]["image"]: replica_set for replica_set in items}
 
     def pods(self) -> list[Json]:
         found = self.api.get(f"{self.core}/pods")["items"]
         return [pod for pod in found if "deletionTimestamp" not in pod["metadata"]]
 
     def replicas(self) -> dict[str, int]:
-        return {image: each["spec"]["replicas"] for image, each in self.replica_sets().items()}
+        return {image: replica_set["spec"]["replicas"] for image, replica_set in self.replica_sets().items()}
 
     def work(self) -> None:
         """What nodes would do: all pods become ready, those that are being deleted end."""
@@ -64,7 +64,7 @@ class Workload:
         self.eventually(step)
 
     def condition(self, kind: str) -> tuple[str, str]:
-        conditions = {each["type"]: each for each in self.get()["status"].get("conditions") or []}
+        conditions = {condition["type"]: condition for condition in self.get()["status"].get("conditions") or []}
         found = conditions.get(kind, {})
         return found.get("status", ""), found.get("reason", "")
 
@@ -126,7 +126,7 @@ def test_a_new_template_rolls_out_within_its_bounds(api: Api, apps: str, workloa
     roll.until(bounded)
     assert roll.replicas() == {"busybox:1": 0, "busybox:2": 3}
     found = roll.replica_sets()
-    revisions = {image: each["metadata"]["annotations"][REVISION] for image, each in found.items()}
+    revisions = {image: replica_set["metadata"]["annotations"][REVISION] for image, replica_set in found.items()}
     assert revisions == {"busybox:1": "1", "busybox:2": "2"}
     assert roll.get()["metadata"]["annotations"] == {REVISION: "2"}
 

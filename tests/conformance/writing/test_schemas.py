@@ -276,7 +276,7 @@ def test_printer_columns_become_the_columns_of_a_table(api: Api, define: Define,
     api.create(widgets, widget("b"))
 
     table = api.table(widgets)
-    assert [each["name"] for each in table["columnDefinitions"]] == ["Name", "Size", "First", "Ready", "Since"]
+    assert [column["name"] for column in table["columnDefinitions"]] == ["Name", "Size", "First", "Ready", "Since"]
     size = table["columnDefinitions"][1]
     assert (size["type"], size["description"], size["priority"]) == ("integer", "How big", 0)
     assert table["columnDefinitions"][3]["priority"] == 1

@@ -219,9 +219,9 @@ def test_a_webhook_is_told_about_the_request(api: Any, core: str, webhooks: Webh
         assert request.options["kind"] == f"{request.operation.capitalize()}Options"
     create, update, delete = asked
     assert create.object["metadata"]["uid"] == made["metadata"]["uid"]
-    assert [each and each["data"]["size"] for each in (create.object, create.old_object)] == ["1", None]
-    assert [each and each["data"]["size"] for each in (update.object, update.old_object)] == ["2", "1"]
-    assert [each and each["data"]["size"] for each in (delete.object, delete.old_object)] == [None, "1"]
+    assert [obj and obj["data"]["size"] for obj in (create.object, create.old_object)] == ["1", None]
+    assert [obj and obj["data"]["size"] for obj in (update.object, update.old_object)] == ["2", "1"]
+    assert [obj and obj["data"]["size"] for obj in (delete.object, delete.old_object)] == [None, "1"]
     assert [request.dry_run for request in asked] == [False, True, False]
 
 
@@ -460,7 +460,7 @@ def test_kubectl_apply_changes_one_webhook_of_several(api: Any, webhooks: Webhoo
     name = api.create(configurations, webhooks.configuration(a=unused, b=unused))["metadata"]["name"]
     change = {"webhooks": [{"name": "b.example.com", "failurePolicy": "Ignore"}]}
     patched = api.strategic(f"{configurations}/{name}", change)
-    assert {each["name"]: each["failurePolicy"] for each in patched["webhooks"]} == {
+    assert {webhook["name"]: webhook["failurePolicy"] for webhook in patched["webhooks"]} == {
         "a.example.com": "Fail",
         "b.example.com": "Ignore",
     }

@@ -27,7 +27,7 @@ def subject(cluster: Any, namespace: str) -> Any:
 
 def events(cluster: Any, namespace: str) -> list[tuple[str, str, str, int]]:
     found = cluster.client.resource("v1", "Event").list(namespace=namespace).items
-    return sorted((one["type"], one["reason"], one["message"], one["count"]) for one in found)
+    return sorted((event["type"], event["reason"], event["message"], event["count"]) for event in found)
 
 
 def test_events_are_written_and_the_same_one_is_counted(

@@ -257,11 +257,13 @@ def test_while_the_api_server_is_down_a_standby_keeps_running_and_keeps_its_cach
 
     def failed_attempts() -> float:
         name = "leader_election_failed_attempts_total"
-        return sum(one.value for metric in manager.registry.collect() for one in metric.samples if one.name == name)
+        return sum(
+            sample.value for metric in manager.registry.collect() for sample in metric.samples if sample.name == name
+        )
 
     eventually(lambda: failed_attempts() >= 3)
     assert running.is_running()
-    assert [one.name for one in cache.lister.list()] == ["one"]
+    assert [obj.name for obj in cache.lister.list()] == ["one"]
 
 
 def test_a_lost_lease_is_not_said_to_expire_while_workers_are_still_running(caplog: pytest.LogCaptureFixture) -> None:

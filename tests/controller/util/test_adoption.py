@@ -130,7 +130,7 @@ def test_an_object_that_changed_meanwhile_is_judged_again(world: World) -> None:
     secrets.patch(found.key, {"data": {"a": "Yg=="}})
     secrets.patch(lost.key, {"metadata": OTHER})
     world.client.fail_next("patch", "Secret", ConflictError("changed meanwhile"))
-    assert [one.name for one in world.claim(found, lost)] == ["a"]
+    assert [obj.name for obj in world.claim(found, lost)] == ["a"]
     assert (world.controller("a"), world.controller("b")) == ("owner", "")
 
 

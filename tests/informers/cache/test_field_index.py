@@ -113,7 +113,7 @@ def test_indexes_are_right_whether_objects_remember_their_values_or_not(batches)
 
     indexer = Indexer({"host": field_index("spec.hosts"), NAMESPACE_INDEX: namespace_index})
     for batch in batches:
-        indexer.apply([change(*each) for each in batch])
+        indexer.apply([change(*obj) for obj in batch])
         found = {(host, key) for host in "xyz" for key in indexer.index_keys("host", host)}
         assert found == {(host, obj.key) for obj in indexer.list() for host in obj["spec"]["hosts"]}
         assert set(indexer.index_values("host")) == {host for host, _ in found}

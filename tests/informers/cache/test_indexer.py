@@ -182,12 +182,12 @@ def test_indices_agree_with_a_scan_after_any_changes(pod):
             store.delete(pod(name))
             model.pop(name, None)
         elif rng.random() < 0.05:
-            model = {each: pod(each, version, users="x") for each in rng.sample("abcdef", 3)}
+            model = {letter: pod(letter, version, users="x") for letter in rng.sample("abcdef", 3)}
             store.replace(model.values())
         else:
             model[name] = pod(name, version, users=".".join(rng.sample("xyz", rng.randrange(4))))
             store.add(model[name])
         for value in "xyz":
-            expected = sorted(each for each, obj in model.items() if value in by_users(obj))
+            expected = sorted(cached_key for cached_key, obj in model.items() if value in by_users(obj))
             assert keys(store.by_index("users", value)) == expected
     assert sorted(store.index_values("users")) == sorted({user for obj in model.values() for user in by_users(obj)})

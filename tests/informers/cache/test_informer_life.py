@@ -327,12 +327,12 @@ def test_run_blocks_until_told(source, informers):
 def test_the_start_race_no_handler_is_lost(source, informers, recorders):
     informer = informers(source)
     found = [recorders() for _ in range(20)]
-    adding = threading.Thread(target=lambda: [informer.add_event_handler(on_event=each) for each in found])
+    adding = threading.Thread(target=lambda: [informer.add_event_handler(on_event=handler) for handler in found])
     adding.start()
     informer.start()
     adding.join()
-    for each in found:
-        each.wait(2)
+    for handler in found:
+        handler.wait(2)
 
 
 def test_handlers_may_come_and_go_while_events_flow(source, informers, pod):

@@ -30,7 +30,7 @@ def event(text: str, uid: str = "u", reason: Reason = Reason.WATCH) -> Event:
 def show(given: object) -> str:
     if not isinstance(given, Event):
         return "synced"
-    objs = [each.resource_version for each in (given.old, given.new) if each is not None]
+    objs = [obj.resource_version for obj in (given.old, given.new) if obj is not None]
     return " ".join([given.type.value, *objs])
 
 
@@ -64,7 +64,7 @@ def test_a_merged_add_keeps_its_reason_and_a_resync_never_hides_a_change():
 def test_up_to_the_bound_every_event_is_kept():
     row = Pending(3)
     row.extend(Batch([event("add 1"), event("update 1 2"), event("update 2 3")]))
-    assert [show(each) for each in row.take(10)] == ["add 1", "update 1 2", "update 2 3"]
+    assert [show(event) for event in row.take(10)] == ["add 1", "update 1 2", "update 2 3"]
     assert row.coalesced == 0
 
 
@@ -72,14 +72,14 @@ def test_past_the_bound_events_of_one_object_merge_in_the_place_of_the_first():
     row = Pending(2)
     row.extend(Batch([event("update 1 2"), event("add 5", "v")]))
     row.extend(Batch([event("update 2 3"), event("update 5 6", "v")]))
-    assert [show(each) for each in row.take(10)] == ["update 1 3", "add 6"]
+    assert [show(event) for event in row.take(10)] == ["update 1 3", "add 6"]
     assert row.coalesced == 2
 
 
 def test_what_vanished_leaves_no_trace():
     row = Pending(1)
     row.extend(Batch([event("add 1"), event("add 5", "v"), event("delete 2")]))
-    assert [show(each) for each in row.take(10)] == ["add 5"]
+    assert [show(event) for event in row.take(10)] == ["add 5"]
 
 
 def test_having_caught_up_events_are_kept_one_by_one_again():
@@ -87,7 +87,7 @@ def test_having_caught_up_events_are_kept_one_by_one_again():
     row.extend(Batch([event("update 1 2"), event("update 2 3")]))
     row.take(1)
     row.extend(Batch([event("update 3 4")]))
-    assert [show(each) for each in row.take(1)] == ["update 3 4"]
+    assert [show(event) for event in row.take(1)] == ["update 3 4"]
 
 
 def test_without_a_bound_nothing_is_merged():
@@ -99,7 +99,7 @@ def test_without_a_bound_nothing_is_merged():
 def test_a_recreated_object_is_another_one():
     row = Pending(1)
     row.extend(Batch([event("update 1 2"), event("delete 3"), event("add 4", "v"), event("update 4 5", "v")]))
-    assert [show(each) for each in row.take(10)] == ["delete 3", "add 5"]
+    assert [show(event) for event in row.take(10)] == ["delete 3", "add 5"]
 
 
 def test_the_end_of_the_first_events_keeps_its_place():
@@ -107,7 +107,7 @@ def test_the_end_of_the_first_events_keeps_its_place():
     row.extend(Batch([event("add 1"), event("add 1", "v")]))
     row.mark()
     row.extend(Batch([event("add 1", "w"), event("update 1 2", "v")]))
-    assert [show(each) for each in row.take(10)] == ["add 1", "add 2", "synced", "add 1"]
+    assert [show(event) for event in row.take(10)] == ["add 1", "add 2", "synced", "add 1"]
 
 
 def test_one_batch_serves_rows_that_merge_and_rows_that_do_not():
@@ -117,8 +117,8 @@ def test_one_batch_serves_rows_that_merge_and_rows_that_do_not():
         row.extend(Batch([event("update 1 2")]))
         row.extend(batch)
         row.extend(Batch([event("add 9", "w")]))
-    assert [show(each) for each in merging.take(10)] == ["update 1 3", "add 5", "add 9"]
-    assert [show(each) for each in plain.take(10)] == ["update 1 2", "update 2 3", "add 5", "add 9"]
+    assert [show(event) for event in merging.take(10)] == ["update 1 3", "add 5", "add 9"]
+    assert [show(event) for event in plain.take(10)] == ["update 1 2", "update 2 3", "add 5", "add 9"]
 
 
 def test_a_first_list_is_one_event_an_object_and_what_comes_then_is_merged_into_it():
@@ -129,7 +129,7 @@ def test_a_first_list_is_one_event_an_object_and_what_comes_then_is_merged_into_
     row.mark()
     assert len(row) == 5
     row.extend(Batch([event("update 1 2", "b"), event("delete 1", "c"), event("add 3", "e")]))
-    assert [show(each) for each in row.take(10)] == ["add 1", "add 2", "add 1", "synced", "add 3"]
+    assert [show(event) for event in row.take(10)] == ["add 1", "add 2", "add 1", "synced", "add 3"]
     assert row.coalesced == 3
 
 
@@ -137,7 +137,7 @@ def test_events_of_one_object_within_a_batch_merge_too():
     row = Pending(1)
     row.extend(Batch([event("add 1"), event("add 5", "v")]))
     row.extend(Batch([event("add 7", "w"), event("update 7 8", "w")]))
-    assert [show(each) for each in row.take(10)] == ["add 1", "add 5", "add 8"]
+    assert [show(event) for event in row.take(10)] == ["add 1", "add 5", "add 8"]
 
 
 @given(st.lists(st.tuples(st.sampled_from("abc"), st.sampled_from("cudt")), max_size=60), st.integers(1, 8))
@@ -172,4 +172,4 @@ def test_whatever_is_merged_the_handler_sees_a_legal_history_with_the_same_end(s
             source[uid] = new
         assert len(row) <= max(limit, 3)
     deliver(1000)
-    assert shown == {uid: each.resource_version for uid, each in source.items()}
+    assert shown == {uid: obj.resource_version for uid, obj in source.items()}

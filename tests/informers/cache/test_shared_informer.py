@@ -156,16 +156,16 @@ def test_a_late_handler_sees_everything_and_misses_nothing(informers, pod, recor
     writing = threading.Thread(target=lambda: [source.modify(pod(f"p{n % 50}", app=str(n))) for n in range(1000)])
     writing.start()
     late = [recorders() for _ in range(20)]
-    registrations = [informer.add_event_handler(on_event=each, max_pending=None) for each in late]
+    registrations = [informer.add_event_handler(on_event=handler, max_pending=None) for handler in late]
     writing.join()
     for registration in registrations:
         registration.wait_for_sync(10)
     informer.wait_for(source.add(pod("end")), 10)
-    for each in late:
-        while not any(event.object.name == "end" for event in each.events):
-            each.wait(len(each.events) + 1)
+    for handler in late:
+        while not any(event.object.name == "end" for event in handler.events):
+            handler.wait(len(handler.events) + 1)
         last: dict[str, int] = {}
-        for event in each.events:
+        for event in handler.events:
             version = int(event.object.resource_version)
             assert (event.type is EventType.ADD) == (event.object.name not in last)
             if event.old is not None:

@@ -197,7 +197,7 @@ def test_a_kind_that_grows_slowly_beside_a_busy_one_is_compressed_too():
     for obj in rare:
         assert not any(map(is_compressed, rare))
         add_rare([obj])
-        add_frequent([msgspec.structs.replace(each) for each in frequent])
+        add_frequent([msgspec.structs.replace(obj) for obj in frequent])
     assert all(map(is_compressed, rare))
 
 

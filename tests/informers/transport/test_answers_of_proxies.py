@@ -74,8 +74,8 @@ class ApiServer:
 
     def _watch(self, connection, initial):
         connection.start_chunks()
-        for one in self.pods if initial else self.pods[1:]:
-            connection.chunk(event("ADDED", one))
+        for pod in self.pods if initial else self.pods[1:]:
+            connection.chunk(event("ADDED", pod))
         if initial:
             end = {"resourceVersion": "5", "annotations": {"k8s.io/initial-events-end": "true"}}
             connection.chunk(event("BOOKMARK", {"metadata": end}))

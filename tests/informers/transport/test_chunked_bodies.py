@@ -13,7 +13,7 @@ BODY = bytes(range(256)) * 40
 
 def in_chunks(size: int, *, end: str = "0\r\n\r\n", extension: str = "") -> bytes:
     pieces = [BODY[at : at + size] for at in range(0, len(BODY), size)]
-    return b"".join(f"{len(one):X}{extension}\r\n".encode() + one + b"\r\n" for one in pieces) + end.encode()
+    return b"".join(f"{len(piece):X}{extension}\r\n".encode() + piece + b"\r\n" for piece in pieces) + end.encode()
 
 
 @pytest.mark.parametrize(

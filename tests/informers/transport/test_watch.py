@@ -258,8 +258,8 @@ def test_chunks_are_taken_apart_wherever_the_socket_cuts(payload, sizes, cuts):
 def test_lines_are_whole_wherever_the_pieces_end(texts, cuts):
     lines = Lines()
     data = b"\n".join([*texts, b"rest"])
-    found = [one for piece in pieces_of(data, cuts) for one in lines.feed(piece)]
-    assert [one.removesuffix(b"\n") for one in found] == [text for text in texts if text]
+    found = [line for piece in pieces_of(data, cuts) for line in lines.feed(piece)]
+    assert [line.removesuffix(b"\n") for line in found] == [text for text in texts if text]
     assert lines.pending == b"rest"
 
 

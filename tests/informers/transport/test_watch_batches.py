@@ -55,7 +55,7 @@ END = b"0\r\n\r\n"
         lambda lines: chunks(b"".join(lines)),
         lambda lines: chunks(*[b"".join(lines)[at : at + 7] for at in range(0, len(b"".join(lines)), 7)]),
         lambda lines: chunks(*[lines[0] + lines[1][:9], lines[1][9:], *lines[2:]]),
-        lambda lines: b"".join(b"%X;x=1\r\n%b\r\n" % (len(each), each) for each in lines),
+        lambda lines: b"".join(b"%X;x=1\r\n%b\r\n" % (len(line), line) for line in lines),
     ],
     ids=["a chunk a line", "one chunk", "tiny chunks", "a line across chunks", "chunks with extensions"],
 )

@@ -94,16 +94,16 @@ class ClientGo:
 def _played(result: dict[str, Any]) -> Played:
     history = tuple(
         Shown(
-            event=each["event"],
-            key=each["key"],
-            uid=each["uid"],
-            rv=each["rv"],
-            old_uid=each.get("oldUid", ""),
-            old_rv=each.get("oldRv", ""),
-            unknown=each.get("unknown", False),
-            initial=each.get("initial", False),
+            event=entry["event"],
+            key=entry["key"],
+            uid=entry["uid"],
+            rv=entry["rv"],
+            old_uid=entry.get("oldUid", ""),
+            old_rv=entry.get("oldRv", ""),
+            unknown=entry.get("unknown", False),
+            initial=entry.get("initial", False),
         )
-        for each in result["history"]
+        for entry in result["history"]
     )
-    cache = {key: (one["uid"], one["rv"], one["data"]) for key, one in result["cache"].items()}
+    cache = {key: (entry["uid"], entry["rv"], entry["data"]) for key, entry in result["cache"].items()}
     return Played(result["ended"], history, cache, result["synced"], result["handlerSynced"])

@@ -131,7 +131,7 @@ class _Checker:
             self._wrong("a delete of another object than was shown", f"{shown}; shown was {held}")
 
     def check_end(self) -> None:
-        final = {key: (one.uid, one.rv) for key, one in self._held.items()}
+        final = {key: (obj.uid, obj.rv) for key, obj in self._held.items()}
         wanted = {key: (uid, rv) for key, (uid, rv, _) in final_cache(self._session).items()}
         if final != wanted:
             self._wrong("another end than the server's", f"{final} instead of {wanted}")

@@ -84,7 +84,7 @@ def play(url: str, script: Script, seconds: float, options: Mapping[str, Any] | 
         stopped = informer.stop(10)
         status = informer.status()
     trouble = [*(f"{name} did not end" for name in status.unfinished), *([] if stopped else ["it did not stop"])]
-    if status.internal_errors or any(each.failed for each in status.handlers):
+    if status.internal_errors or any(handler.failed for handler in status.handlers):
         trouble.append("an internal error")
     return [
         Played(end, tuple(recorder.history), cache, synced, handler, [*trouble, *recorder.checker.wrong], str(status))

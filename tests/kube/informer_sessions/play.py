@@ -36,9 +36,13 @@ class Outcome:
             ("CLIENT-GO", self.theirs, [self.shown_theirs]),
         ):
             parts += [f"{side} ASKED", *(f"  {line}" for line in session.log)]
-            for one in filter(None, played):
-                parts += [f"{side} WAS SHOWN", *(f"  {shown}" for shown in one.history), f"  cache: {one.cache}"]
-                parts += [f"  {one.status}"] if one.status else []
+            for outcome in filter(None, played):
+                parts += [
+                    f"{side} WAS SHOWN",
+                    *(f"  {shown}" for shown in outcome.history),
+                    f"  cache: {outcome.cache}",
+                ]
+                parts += [f"  {outcome.status}"] if outcome.status else []
         return "\n".join(parts)
 
 

@@ -87,7 +87,7 @@ class Script:
         return sorted({name for how, verb, name in (item for item in items if len(item) == 3) if (how, verb) != MAIMED})
 
     def __str__(self) -> str:
-        traits = [f"{each.name}={getattr(self, each.name)!r}" for each in fields(self) if each.name != "acts"]
+        traits = [f"{field.name}={getattr(self, field.name)!r}" for field in fields(self) if field.name != "acts"]
         acts = [f"  act {number}: {act}" for number, act in enumerate(self.acts)]
         return "\n".join(["  " + " ".join(traits), *acts])
 

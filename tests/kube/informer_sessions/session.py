@@ -200,7 +200,9 @@ class Session:
         if item == "again":
             return [line for line in shown[-1:] if isinstance(line, Line)]
         if item.startswith("stale "):
-            of_name = [each for each in self.world.log if each.body["metadata"]["name"] == item.removeprefix("stale ")]
+            of_name = [
+                request for request in self.world.log if request.body["metadata"]["name"] == item.removeprefix("stale ")
+            ]
             return [_line(of_name[-2])]
         if item in JUNK:
             return [Line(JUNK[item], readable=item == "blank line")]

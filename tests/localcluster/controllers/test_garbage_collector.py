@@ -178,7 +178,7 @@ def test_a_dependent_goes_although_no_cache_ever_had_its_owner() -> None:
         reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner.uid}
         metadata = {"name": "dependent", "namespace": "ns", "ownerReferences": [reference]}
         dependent = secrets.create({"metadata": metadata})
-        while not any(one.verb == "get" and one.kind == "ConfigMap" for one in client.actions):
+        while not any(action.verb == "get" and action.kind == "ConfigMap" for action in client.actions):
             time.sleep(0.001)
         config_maps.delete(owner.key)
         secrets.wait_until(dependent.key, lambda one: one is None, timeout=30)

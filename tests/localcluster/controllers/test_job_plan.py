@@ -70,7 +70,7 @@ def pod(
 )
 def test_the_number_of_pods(pods: list[Json], spec: Json, create: int, delete: list[str]) -> None:
     found = made(pods, **spec)
-    assert (len(found.create), [one["metadata"]["name"] for one in found.delete]) == (create, delete)
+    assert (len(found.create), [pod["metadata"]["name"] for pod in found.delete]) == (create, delete)
 
 
 def test_the_lowest_free_indexes_are_created() -> None:
@@ -87,7 +87,7 @@ def test_a_finished_pod_is_listed_then_released_then_counted() -> None:
         (),
     )
     released = made([pod("a", "Succeeded")], listed.status, completions=2)
-    assert [one["metadata"]["name"] for one in released.release] == ["a"]
+    assert [pod["metadata"]["name"] for pod in released.release] == ["a"]
     for remaining in ([pod("a", "Succeeded", tracked=False)], []):
         counted = made(remaining, released.status, completions=2)
         assert (counted.status["uncountedTerminatedPods"], counted.status["succeeded"]) == ({}, 1)
@@ -95,9 +95,9 @@ def test_a_finished_pod_is_listed_then_released_then_counted() -> None:
 
 def test_a_job_is_complete_only_when_all_pods_are_counted() -> None:
     announced = made([pod("a", "Succeeded")]).status
-    assert [one["type"] for one in announced["conditions"]] == ["SuccessCriteriaMet"]
+    assert [condition["type"] for condition in announced["conditions"]] == ["SuccessCriteriaMet"]
     done = made([], announced).status
-    assert [one["type"] for one in done["conditions"]] == ["SuccessCriteriaMet", "Complete"]
+    assert [condition["type"] for condition in done["conditions"]] == ["SuccessCriteriaMet", "Complete"]
 
 
 def test_restarts_of_containers_count_against_the_limit() -> None:

@@ -36,7 +36,14 @@ def ended(kit: Kit, type: str) -> Json:
 
     def reason(found: Object | None) -> str | None:
         conditions = (found.to_dict().get("status") or {}).get("conditions") or () if found else ()
-        return next((one["reason"] for one in conditions if one["type"] == type and one["status"] == "True"), None)
+        return next(
+            (
+                condition["reason"]
+                for condition in conditions
+                if condition["type"] == type and condition["status"] == "True"
+            ),
+            None,
+        )
 
     found = kit.wait("Job", "j", reason, **API)
     assert found is not None

@@ -91,7 +91,7 @@ def test_a_pod_that_waits_for_a_label_is_bound_when_a_node_gets_it(kit: Any, cli
 
 def _scheduled(obj: Object) -> Any:
     found = (obj.get("status") or {}).get("conditions") or ()
-    return next((one for one in found if one["type"] == "PodScheduled"), None)
+    return next((condition for condition in found if condition["type"] == "PodScheduled"), None)
 
 
 def test_a_pod_that_fits_no_node_says_so(kit: Any, eventually: Any) -> None:
@@ -171,7 +171,10 @@ def test_a_deleted_pod_on_a_node_that_does_not_exist_is_soon_gone(kit: Any) -> N
 def test_nodes_are_ready(client: Any, eventually: Any) -> None:
     def ready() -> dict[str, bool]:
         return {
-            node.name: any(one["type"] == "Ready" and one["status"] == "True" for one in node["status"]["conditions"])
+            node.name: any(
+                condition["type"] == "Ready" and condition["status"] == "True"
+                for condition in node["status"]["conditions"]
+            )
             for node in client.resource("v1", "Node").list().items
             if node.name in ("n1", "n2") and (node.get("status") or {}).get("conditions")
         }

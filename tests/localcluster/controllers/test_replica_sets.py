@@ -96,7 +96,7 @@ def test_pods_without_a_controller_count_if_they_match() -> None:
     pods.create(pod("mine", app="web"))
     pods.create(pod("other", app="db"))
     world.reconcile()
-    owners = {one.name: one.controller.name if one.controller else "" for one in world.client.stored("v1", "Pod")}
+    owners = {pod.name: pod.controller.name if pod.controller else "" for pod in world.client.stored("v1", "Pod")}
     assert (len(owners), owners["mine"], owners["other"]) == (3, "rs", "")
 
 
@@ -106,7 +106,7 @@ def test_a_pod_that_no_longer_matches_is_released_and_replaced() -> None:
     released, kept = world.pods()
     world.client.resource("v1", "Pod").patch(f"ns/{released}", {"metadata": {"labels": {"app": "debug"}}})
     world.reconcile()
-    controlled = {one.name for one in world.client.stored("v1", "Pod") if one.controller}
+    controlled = {pod.name for pod in world.client.stored("v1", "Pod") if pod.controller}
     assert released not in controlled
     assert kept in controlled
     assert len(controlled) == 2

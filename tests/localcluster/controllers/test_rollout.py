@@ -58,7 +58,7 @@ def replica_set(version: int, replicas: int, available: int | None = None, *, re
 
 
 def scaled(found: Rollout) -> dict[str, int]:
-    return {one.replica_set["metadata"]["name"]: one.replicas for one in found.scale}
+    return {replica_set.replica_set["metadata"]["name"]: replica_set.replicas for replica_set in found.scale}
 
 
 @pytest.mark.parametrize(
@@ -153,7 +153,7 @@ def test_an_old_template_that_comes_back_gets_the_newest_revision() -> None:
 def test_history_is_cut_when_nothing_is_left_to_scale_down() -> None:
     sets = [replica_set(1, 0), replica_set(2, 0), replica_set(3, 4)]
     found = plan(deployment(4, 3, revisionHistoryLimit=1), sets, [])
-    assert [one["metadata"]["name"] for one in found.remove] == ["web-1"]
+    assert [replica_set["metadata"]["name"] for replica_set in found.remove] == ["web-1"]
     assert plan(deployment(4, 3), sets, []).remove == ()
 
 
@@ -181,7 +181,7 @@ def test_the_status_adds_up_and_says_what_holds() -> None:
         "availableReplicas": 3,
         "unavailableReplicas": 1,
     }
-    held = {one["type"]: (one["status"], one["reason"]) for one in found["conditions"]}
+    held = {condition["type"]: (condition["status"], condition["reason"]) for condition in found["conditions"]}
     assert held == {
         "Available": ("False", "MinimumReplicasUnavailable"),
         "Progressing": ("True", "NewReplicaSetCreated"),
@@ -199,7 +199,11 @@ def test_a_deployment_shows_the_replica_failure_of_its_newest_replica_set() -> N
 
     def failures(*sets: Json) -> list[str]:
         subject["status"] = status(subject, sets, NOW, new=sets[-1])[0]
-        return [one["message"] for one in subject["status"]["conditions"] if one["type"] == "ReplicaFailure"]
+        return [
+            condition["message"]
+            for condition in subject["status"]["conditions"]
+            if condition["type"] == "ReplicaFailure"
+        ]
 
     subject = deployment(2, version=2)
     assert failures(failing(1), failing(2)) == ["refused 2"]
@@ -228,7 +232,7 @@ def test_a_rollout_past_its_deadline_says_so_and_progress_makes_it_good_again() 
 
 
 def _reason(subject: Json) -> tuple[str, str]:
-    found = next(one for one in subject["status"]["conditions"] if one["type"] == "Progressing")
+    found = next(condition for condition in subject["status"]["conditions"] if condition["type"] == "Progressing")
     return found["status"], found["reason"]
 
 
@@ -248,11 +252,11 @@ class Simulation:
         if found.create is not None:
             version = int(found.create["spec"]["template"]["spec"]["containers"][0]["image"].split(":")[1])
             self.sets.append(replica_set(version, found.create["spec"]["replicas"], 0, revision=found.revision))
-        for one in found.scale:
-            one.replica_set["spec"]["replicas"] = one.replicas
-            told = one.replica_set["status"]
-            told["replicas"] = one.replicas
-            told["availableReplicas"] = min(told["availableReplicas"], one.replicas)
+        for scaling in found.scale:
+            scaling.replica_set["spec"]["replicas"] = scaling.replicas
+            told = scaling.replica_set["status"]
+            told["replicas"] = scaling.replicas
+            told["availableReplicas"] = min(told["availableReplicas"], scaling.replicas)
         return found.create is not None or bool(found.scale)
 
     def become_available(self, index: int, pods: int) -> None:
@@ -261,10 +265,10 @@ class Simulation:
         told["availableReplicas"] = min(one["spec"]["replicas"], told["availableReplicas"] + pods)
 
     def total(self) -> int:
-        return sum(one["spec"]["replicas"] for one in self.sets)
+        return sum(replica_set["spec"]["replicas"] for replica_set in self.sets)
 
     def available(self) -> int:
-        return sum(one["status"]["availableReplicas"] for one in self.sets)
+        return sum(replica_set["status"]["availableReplicas"] for replica_set in self.sets)
 
 
 MOVES = st.one_of(

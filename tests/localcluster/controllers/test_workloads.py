@@ -40,7 +40,10 @@ def active(kit: Any) -> list[Object]:
 
 
 def conditions(obj: Object) -> dict[str, tuple[str, str]]:
-    return {one["type"]: (one["status"], one.get("reason", "")) for one in obj["status"]["conditions"]}
+    return {
+        condition["type"]: (condition["status"], condition.get("reason", ""))
+        for condition in obj["status"]["conditions"]
+    }
 
 
 def patch(kit: Any, change: dict[str, Any]) -> None:
@@ -116,7 +119,7 @@ def test_a_new_template_rolls_without_falling_below_or_above(kit: Any, client: A
                 break
     assert fewest >= 4
     # Counted as the Deployment's controller does: a ReplicaSet may delete a pod after another has replaced it.
-    wanted = {one.uid: one["spec"]["replicas"] for one in before.items}
+    wanted = {obj.uid: obj["spec"]["replicas"] for obj in before.items}
     with replica_sets.watch(namespace=kit.namespace, resource_version=before.resource_version) as stream:
         while sorted(wanted.values()) != [0, 4]:
             changed = next(event.object for event in stream if event.type != "BOOKMARK")
@@ -128,7 +131,7 @@ def test_a_new_template_rolls_without_falling_below_or_above(kit: Any, client: A
 
 def _is_ready(pod: Object) -> bool:
     found = (pod.get("status") or {}).get("conditions") or ()
-    return any(one["type"] == "Ready" and one["status"] == "True" for one in found)
+    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in found)
 
 
 def test_recreate_starts_nothing_before_the_old_pods_are_gone(kit: Any, client: Any) -> None:
@@ -179,7 +182,7 @@ def test_old_replica_sets_beyond_the_limit_go(kit: Any, eventually: Any) -> None
 
     def images() -> list[str]:
         sets = kit.list("ReplicaSet", api_version=APPS)
-        return sorted(one["spec"]["template"]["spec"]["containers"][0]["image"] for one in sets)
+        return sorted(replica_set["spec"]["template"]["spec"]["containers"][0]["image"] for replica_set in sets)
 
     eventually(lambda: images() == ["web:3", "web:4"])
 
@@ -195,7 +198,7 @@ def test_a_change_of_labels_of_the_deployment_rolls_nothing(kit: Any) -> None:
 
 def _waits_for_its_next_start(pod: Object) -> bool:
     containers = (pod.get("status") or {}).get("containerStatuses") or ()
-    return any("waiting" in one["state"] and one["restartCount"] > 0 for one in containers)
+    return any("waiting" in container["state"] and container["restartCount"] > 0 for container in containers)
 
 
 def test_pods_that_crash_make_it_unavailable(kit: Any, eventually: Any) -> None:

@@ -149,7 +149,7 @@ def test_a_table_of_pods(api: Api, pod: Callable[..., Json]) -> None:
     statuses = [{"name": "main", "ready": False, "restartCount": 3, **waiting, **terminated}]
     api.merge(f"{PODS}/a/status", {"status": {"phase": "Running", "containerStatuses": statuses, "podIP": "10.0.0.1"}})
     table = api.get(PODS, Accept=TABLE).json
-    assert [each["name"] for each in table["columnDefinitions"] if not each["priority"]] == [
+    assert [column["name"] for column in table["columnDefinitions"] if not column["priority"]] == [
         "Name",
         "Ready",
         "Status",
@@ -174,7 +174,7 @@ def test_discovery_lists_what_is_served(api: Api) -> None:
     groups = [group["name"] for group in api.get("/apis").json["groups"]]
     stored = ["apps", "autoscaling", "batch", "coordination.k8s.io", "apiextensions.k8s.io"]
     assert groups == [*stored, "admissionregistration.k8s.io", "authentication.k8s.io", "authorization.k8s.io"]
-    core = {each["name"]: each for each in api.get("/api/v1").json["resources"]}
+    core = {resource["name"]: resource for resource in api.get("/api/v1").json["resources"]}
     assert core["pods"]["shortNames"] == ["po"]
     assert core["pods/status"]["verbs"] == ["get", "patch", "update"]
     assert core["pods/binding"] == {
@@ -185,7 +185,7 @@ def test_discovery_lists_what_is_served(api: Api) -> None:
         "verbs": ["create"],
     }
     assert "deletecollection" not in core["namespaces"]["verbs"]
-    apps = {each["name"]: each for each in api.get("/apis/apps/v1").json["resources"]}
+    apps = {resource["name"]: resource for resource in api.get("/apis/apps/v1").json["resources"]}
     assert (apps["deployments/scale"]["group"], apps["deployments/scale"]["kind"]) == ("autoscaling", "Scale")
     assert api.get("/apis/apps").json["preferredVersion"] == {"groupVersion": "apps/v1", "version": "v1"}
 
@@ -196,7 +196,7 @@ def test_version_health_and_openapi(api: Api) -> None:
     paths = api.get("/openapi/v3").json["paths"]
     document = api.get(paths["apis/apps/v1"]["serverRelativeURL"]).json
     patch = document["paths"]["/apis/apps/v1/namespaces/{namespace}/deployments/{name}"]["patch"]
-    assert "fieldValidation" in [each["name"] for each in patch["parameters"]]
+    assert "fieldValidation" in [parameter["name"] for parameter in patch["parameters"]]
     assert api.get("/nowhere").status == 404
 
 

@@ -168,7 +168,7 @@ def test_three_kinds_of_patches(api: Api, deployment: Json) -> None:
     containers = [{"name": "side", "image": "s"}]
     patch = {"spec": {"template": {"spec": {"containers": containers}}}}
     patched = api("PATCH", path, patch, content="application/strategic-merge-patch+json").json
-    assert [each["name"] for each in patched["spec"]["template"]["spec"]["containers"]] == ["side", "main"]
+    assert [container["name"] for container in patched["spec"]["template"]["spec"]["containers"]] == ["side", "main"]
 
 
 @pytest.mark.parametrize(
@@ -211,7 +211,7 @@ def test_binding_gives_a_pod_its_node_once(api: Api, pod: Callable[..., Json]) -
     assert (answer.status, answer.json["status"]) == (201, "Success")
     bound = api.get(f"{PODS}/p").json
     assert (bound["spec"]["nodeName"], bound["metadata"]["generation"]) == ("n1", 1)
-    assert [each["type"] for each in bound["status"]["conditions"]] == ["PodScheduled"]
+    assert [condition["type"] for condition in bound["status"]["conditions"]] == ["PodScheduled"]
     answer = api("POST", f"{PODS}/p/binding", binding)
     assert answer.json["message"] == (
         'Operation cannot be fulfilled on pods/binding "p": pod p is already assigned to node "n1"'
@@ -227,7 +227,7 @@ def test_a_status_is_written_through_its_subresource(api: Api, pod: Callable[...
         patch = {"status": {"phase": "Running", "conditions": [{"type": condition, "status": "True"}]}}
         assert api("PATCH", f"{PODS}/p/status", patch, content=content).status == 200
     status = api.get(f"{PODS}/p/status").json["status"]
-    assert (status["phase"], [each["type"] for each in status["conditions"]]) == ("Running", ["B", "A"])
+    assert (status["phase"], [condition["type"] for condition in status["conditions"]]) == ("Running", ["B", "A"])
 
 
 def test_scale_shows_and_sets_the_replicas(api: Api, deployment: Json) -> None:

@@ -25,7 +25,7 @@ def served(api: Api, widgets: Json) -> Api:
 
 def test_a_definition_is_established_and_served_at_once(served: Api) -> None:
     definition = served.get(f"{DEFINITIONS}/widgets.ex.io").json
-    conditions = {each["type"]: each["status"] for each in definition["status"]["conditions"]}
+    conditions = {condition["type"]: condition["status"] for condition in definition["status"]["conditions"]}
     assert conditions == {"NamesAccepted": "True", "Established": "True"}
     assert definition["status"]["storedVersions"] == ["v1"]
     assert definition["spec"]["names"] == {
@@ -35,7 +35,7 @@ def test_a_definition_is_established_and_served_at_once(served: Api) -> None:
         "listKind": "WidgetList",
         "shortNames": ["wd"],
     }
-    resources = {each["name"]: each for each in served.get("/apis/ex.io/v1").json["resources"]}
+    resources = {resource["name"]: resource for resource in served.get("/apis/ex.io/v1").json["resources"]}
     assert resources["widgets"]["shortNames"] == ["wd"]
     assert sorted(resources) == ["widgets", "widgets/scale", "widgets/status"]
     assert served.get(WIDGETS).json["kind"] == "WidgetList"
@@ -106,7 +106,7 @@ def test_strategic_patches_are_for_built_in_kinds(served: Api, widget: Callable[
 def test_tables_have_the_definitions_columns(served: Api, widget: Callable[..., Json]) -> None:
     served("POST", WIDGETS, widget("w", size=4))
     table = served.get(WIDGETS, Accept=TABLE).json
-    assert [each["name"] for each in table["columnDefinitions"]] == ["Name", "Size", "Ready", "Age"]
+    assert [column["name"] for column in table["columnDefinitions"]] == ["Name", "Size", "Ready", "Age"]
     assert table["rows"][0]["cells"][:3] == ["w", 4, None]
     served.merge(f"{WIDGETS}/w/status", {"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
     assert served.get(WIDGETS, Accept=TABLE).json["rows"][0]["cells"][2] == "True"

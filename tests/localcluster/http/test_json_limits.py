@@ -51,7 +51,7 @@ def test_a_value_beyond_the_limits_is_refused_and_changes_nothing(api: Any, name
     before = api.get(WIDGET).json
     # The body of an apply is YAML, where a number that is out of range is a string.
     writes = WRITES[:2] if name in ("huge float", "huge integer", "too many digits") else WRITES
-    assert {write(api, *each, BAD[name]).status for each in writes} == {400}
+    assert {write(api, *request, BAD[name]).status for request in writes} == {400}
     assert api.get(WIDGET).json == before
 
 
@@ -73,7 +73,7 @@ def test_a_json_patch_cannot_nest_an_object_beyond_the_limit(api: Any) -> None:
 def test_integers_beyond_64_bits_become_floats(api: Any) -> None:
     numbers = json.dumps([2**63 - 1, -(2**63), 2**63, -(10**30)]).encode()
     found = write(api, "PATCH", MERGE, numbers).json["spec"]["raw"]["x"]
-    assert [type(each) for each in found] == [int, int, float, float]
+    assert [type(value) for value in found] == [int, int, float, float]
 
 
 def test_yaml_is_stored_as_json(api: Any) -> None:

@@ -63,7 +63,7 @@ class Life:
 
     @property
     def conditions(self) -> dict[str, str]:
-        return {one["type"]: one["status"] for one in self.status["conditions"]}
+        return {condition["type"]: condition["status"] for condition in self.status["conditions"]}
 
 
 def test_first_a_pod_is_pending_with_its_address_and_containers_being_created() -> None:
@@ -283,7 +283,7 @@ def test_several_containers_end_a_pod_together() -> None:
     both = [{"name": "a"}, {"name": "b"}]
     options = NodeOptions(start_seconds=0, run_seconds=1, exit_code=0)
     life = Life(pod(containers=both, restartPolicy="Never"), options).at(0).at(1)
-    assert [one["name"] for one in life.status["containerStatuses"]] == ["a", "b"]
+    assert [container["name"] for container in life.status["containerStatuses"]] == ["a", "b"]
     assert life.phase == "Succeeded"
 
 

@@ -45,7 +45,7 @@ def test_an_own_connection_belongs_to_this_user(host: str, path: str) -> None:
     except OSError:
         pytest.skip(f"this machine has no address {host}")
     with server, socket.create_connection(server.getsockname()[:2]) as client:
-        near, far = (encoded(each[:2]) for each in (client.getsockname(), client.getpeername()))
+        near, far = (encoded(address[:2]) for address in (client.getsockname(), client.getpeername()))
         assert owner(Path(path).read_text(), near, far) == os.getuid()
 
 

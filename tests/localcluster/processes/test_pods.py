@@ -103,8 +103,12 @@ def test_a_refused_container_says_why_and_is_tried_again() -> None:
 def test_a_container_is_ready_when_its_probes_have_succeeded() -> None:
     run = with_probes(RUNNING, {"startupProbe": {}, "readinessProbe": {}})
     states = [run, replace(run, has_started=True), replace(run, has_started=True, ready=True)]
-    found = [main(step(pod(), main=each)) for each in states]
-    assert [(each["started"], each["ready"]) for each in found] == [(False, False), (True, False), (True, True)]
+    found = [main(step(pod(), main=state)) for state in states]
+    assert [(container["started"], container["ready"]) for container in found] == [
+        (False, False),
+        (True, False),
+        (True, True),
+    ]
 
 
 def test_a_deleted_pod_is_removed_when_its_containers_have_ended() -> None:

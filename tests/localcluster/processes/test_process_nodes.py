@@ -21,7 +21,7 @@ SERVER = "import http.server as h; h.test(h.SimpleHTTPRequestHandler, port=7363,
 
 
 def is_ready(status: Any) -> bool:
-    return all(each["ready"] for each in status.get("containerStatuses") or [{"ready": False}])
+    return all(container["ready"] for container in status.get("containerStatuses") or [{"ready": False}])
 
 
 def processes(text: str) -> list[str]:

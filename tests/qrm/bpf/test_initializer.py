@@ -35,8 +35,8 @@ def make(config: MapConfig, registry: InitRegistry) -> Iterator[Make]:
         return made[-1]
 
     yield create
-    for each in made:
-        each.close()
+    for started in made:
+        started.close()
 
 
 def no_hook(_: HashMap) -> int:

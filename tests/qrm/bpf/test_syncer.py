@@ -321,7 +321,7 @@ class Changes(RuleBasedStateMachine):
         pods = self.old if old else list(self.pods.values())
         if pods:
             missing = data.draw(st.sampled_from(pods))
-            self._sync([each for each in pods if each != missing])
+            self._sync([pod for pod in pods if pod != missing])
             self.faulty = True
 
     @rule()
@@ -354,7 +354,7 @@ class Changes(RuleBasedStateMachine):
 
     def _wanted(self) -> dict[int, int]:
         priorities = {
-            uid: json.loads(each.annotations[ENHANCEMENT_KEY])["oom_priority"] for uid, each in self.pods.items()
+            uid: json.loads(index.annotations[ENHANCEMENT_KEY])["oom_priority"] for uid, index in self.pods.items()
         }
         return {
             cgroup: priorities[uid]

@@ -161,7 +161,7 @@ def test_there_is_no_room(there: list[tuple[Request, list[int]]], wanted: Reques
         with pytest.raises(NotEnoughMemory):
             memory.hints(wanted)
     else:
-        assert tuple(hint) not in [each.nodes for each in _hints_or_none(memory, wanted)]
+        assert tuple(hint) not in [hint.nodes for hint in _hints_or_none(memory, wanted)]
 
 
 def _hints_or_none(memory: NodeMemory, wanted: Request) -> list[Any]:
@@ -253,7 +253,7 @@ def test_the_topology_is_read_from_sys(tmp_path: Path) -> None:
 
 
 def test_every_machine_has_a_topology(tmp_path: Path) -> None:
-    assert sum(each.capacity for each in read_topology()) > 0
+    assert sum(node.capacity for node in read_topology()) > 0
     [only] = read_topology(tmp_path)
     assert (only.id, only.socket) == (0, 0)
 
@@ -326,18 +326,18 @@ class Allocations(RuleBasedStateMachine):
     @invariant()
     def nothing_is_given_twice(self) -> None:
         memory = self.memory
-        every = [each for containers in memory.pods.values() for each in containers.values()]
+        every = [container for containers in memory.pods.values() for container in containers.values()]
         bound = dict.fromkeys((numa.id for numa in memory.numa), 0)
-        for each in every:
-            assert set(memory.nodes(each)) <= bound.keys()
-            assert memory.nodes(each)
-            for id, size in memory.sizes(each).items():
+        for allocation in every:
+            assert set(memory.nodes(allocation)) <= bound.keys()
+            assert memory.nodes(allocation)
+            for id, size in memory.sizes(allocation).items():
                 bound[id] += size
         for numa in memory.numa:
             assert bound[numa.id] <= numa.allocatable
-        owned = {id for each in every for id in each.nodes}
+        owned = {id for allocation in every for id in allocation.nodes}
         rest = sum(numa.allocatable for numa in memory.numa if numa.id not in owned)
-        assert sum(each.size for each in every if each.placement is Placement.OPEN) <= rest
+        assert sum(allocation.size for allocation in every if allocation.placement is Placement.OPEN) <= rest
 
     @invariant()
     def removing_every_pod_frees_everything(self) -> None:

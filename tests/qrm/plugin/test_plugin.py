@@ -272,7 +272,7 @@ def test_a_bound_pod_gets_hints_and_then_the_node_that_the_manager_chose(plugin:
     aware = pb.GetTopologyAwareResourcesRequest(pod_uid="u", container_name="main")
     memory = plugin.get_topology_aware_resources(aware, timeout=WAIT).container_topology_aware_resources
     quantities = memory.allocated_resources["memory"].topology_aware_quantity_list
-    assert [(each.node, each.resource_value) for each in quantities] == [(2, GIB)]
+    assert [(quantity.node, quantity.resource_value) for quantity in quantities] == [(2, GIB)]
 
 
 def test_other_pods_leave_the_nodes_of_bound_pods_and_the_manager_learns_of_it(plugin: Any) -> None:
@@ -446,7 +446,7 @@ def test_a_damaged_state_is_reported_and_rebuilt_from_what_the_manager_sends_aga
         request("bound", "proxy", annotations=EXCLUSIVE, container_type=pb.SIDECAR),
         request("open"),
     ]
-    before = [manager.plugin.allocate(each, timeout=WAIT) for each in containers]
+    before = [manager.plugin.allocate(container, timeout=WAIT) for container in containers]
     first.stop()
     (folder.parent / "state").write_bytes(b"{}")
     second, manager = start(), managers()
@@ -456,7 +456,7 @@ def test_a_damaged_state_is_reported_and_rebuilt_from_what_the_manager_sends_aga
     known = manager.plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=WAIT)
     assert known == pb.GetResourcesAllocationResponse(), "so the manager knows what to send"
     for _ in range(2):  # the sidecar may come first
-        after = [manager.plugin.allocate(each, timeout=WAIT) for each in reversed(containers)]
+        after = [manager.plugin.allocate(container, timeout=WAIT) for container in reversed(containers)]
     assert after[::-1] == before
 
 

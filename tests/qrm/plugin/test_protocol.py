@@ -40,8 +40,8 @@ def numbers(definitions: Definitions) -> dict[str, dict[str, int]]:
 @pytest.mark.parametrize("module", [resourceplugin_pb2, pluginregistration_pb2], ids=["resource", "registration"])
 def test_the_descriptors_were_made_from_the_current_proto_files(module: Any) -> None:
     file: FileDescriptor = module.DESCRIPTOR
-    built = {name: {each.name: each.number for each in of.fields} for name, of in file.message_types_by_name.items()}
-    built |= {name: {each.name: each.number for each in of.values} for name, of in file.enum_types_by_name.items()}
+    built = {name: {field.name: field.number for field in of.fields} for name, of in file.message_types_by_name.items()}
+    built |= {name: {value.name: value.number for value in of.values} for name, of in file.enum_types_by_name.items()}
     built |= {name: dict.fromkeys(of.methods_by_name, 0) for name, of in file.services_by_name.items()}
     assert numbers(in_proto((FOLDER / file.name).read_text())) == built
 

@@ -52,7 +52,7 @@ def path(tmp_path: Path) -> Path:
 
 def test_what_was_saved_last_is_loaded(path: Path) -> None:
     assert load(path) == (PODS, "")
-    assert sorted(each.name for each in path.parent.iterdir()) == ["state", "state.lock"]
+    assert sorted(file.name for file in path.parent.iterdir()) == ["state", "state.lock"]
 
 
 def test_a_file_that_was_cut_or_changed_at_any_byte_is_kept_aside_and_reported(path: Path) -> None:

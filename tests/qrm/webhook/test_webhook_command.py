@@ -26,9 +26,9 @@ Issue = Callable[[str], tuple[Path, Path]]
 def test_it_serves_reviews_health_and_metrics_until_it_is_stopped(issue: Issue) -> None:
     certificate, _ = issue("command")
     documents = yaml.load_all((ROOT / "deploy" / "webhook.yaml").read_text())
-    container = next(one for one in documents if one["kind"] == "Deployment")["spec"]["template"]["spec"]["containers"][
-        0
-    ]
+    container = next(document for document in documents if document["kind"] == "Deployment")["spec"]["template"][
+        "spec"
+    ]["containers"][0]
     deployed = [argument.replace("/certificate", str(certificate.parent)) for argument in container["args"]]
     command = [sys.executable, "-m", "pysedna", *deployed, "--https=127.0.0.1:0", "--http=127.0.0.1:0"]
     environment = {**os.environ, "PYTHONUNBUFFERED": "1"}

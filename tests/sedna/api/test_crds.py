@@ -123,7 +123,7 @@ def test_every_published_field_is_there_with_its_type(kind: str) -> None:
     theirs = yaml.load(file.read_bytes())["spec"]
     assert {key: ours["names"].get(key) for key in theirs["names"]} == theirs["names"]
     (published,), (version,) = theirs["versions"], ours["versions"]
-    assert list(differences(*(one["schema"]["openAPIV3Schema"] for one in (published, version)))) == []
+    assert list(differences(*(definition["schema"]["openAPIV3Schema"] for definition in (published, version)))) == []
 
 
 @pytest.mark.parametrize(("kind", "short"), SHORT_NAMES.items())
@@ -245,7 +245,7 @@ LEARNING = [
 
 @pytest.mark.parametrize(("path", "value"), LEARNING)
 def test_what_the_edge_could_not_evaluate_is_refused(path: str, value: Any) -> None:
-    job = parsed(next(one.values[0] for one in samples() if "kind: IncrementalLearningJob\n" in one.values[0]))
+    job = parsed(next(sample.values[0] for sample in samples() if "kind: IncrementalLearningJob\n" in sample.values[0]))
     *above, name = path.split(".")
     part = job
     for step in above:

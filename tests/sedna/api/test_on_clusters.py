@@ -50,7 +50,7 @@ MISTAKES: list[tuple[str, Change, str]] = [
 @cache
 def samples() -> dict[str, Json]:
     files = [HERE.parents[2] / "examples/sedna_kinds.yaml", *sorted(HERE.glob("samples/*.yaml"))]
-    return {each["kind"]: each for path in files for each in yaml.load_all(path.read_text())}
+    return {document["kind"]: document for path in files for document in yaml.load_all(path.read_text())}
 
 
 def sample(kind: str, namespace: str) -> Json:

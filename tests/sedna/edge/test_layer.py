@@ -241,7 +241,10 @@ def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: An
     for address in ("10.0.0.1", "10.0.0.2"):
         point_service(site.client, ObjectKey("default", "sedna-edge"), address, 9000)
     ours = [action for action in site.client.actions if (action.verb, action.kind) not in CREATED_BY_THE_TEST]
-    used = {(one.verb, f"{one.kind.lower()}s{'/' if one.subresource else ''}{one.subresource}") for one in ours}
+    used = {
+        (action.verb, f"{action.kind.lower()}s{'/' if action.subresource else ''}{action.subresource}")
+        for action in ours
+    }
     assert used - allowed("edge.yaml") - allowed("rbac.yaml") == set(), "requests that are not allowed"
     assert allowed("edge.yaml") - used == {("create", "tokenreviews")}, "permissions that nothing needs"
 

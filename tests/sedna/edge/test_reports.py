@@ -122,7 +122,7 @@ def test_a_result_counts_even_if_it_does_not_say_what_was_learned(metric: Any) -
 def test_reports_are_not_accepted_when_too_many_objects_wait_for_theirs() -> None:
     reports = ReportWriter(Manager(FakeClient(kinds=crds()), name="m", http=None), limit=1)
     first, second = (Report(Key("dataset", "default", name), {"numberOfSamples": 1}) for name in ("a", "b"))
-    assert [reports.accept(one) for one in (first, first, second)] == [True, True, False]
+    assert [reports.accept(report) for report in (first, first, second)] == [True, True, False]
     assert reports.accept(Report(Key("model", "default", "m"), {})), "nothing is written into a Model"
 
 

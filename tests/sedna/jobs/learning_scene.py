@@ -76,8 +76,8 @@ class Scene:
         self.manager.restart()
         jobs = [job["metadata"]["name"] for job in self.cluster.all(self.kind)]
         existing = [Key(self.kind[1].lower(), "ns", name) for name in jobs]
-        models = [Key("model", "ns", one["metadata"]["name"]) for one in self.cluster.all(self.world.MODEL)]
-        data = [Key("dataset", "ns", one["metadata"]["name"]) for one in self.cluster.all(self.world.DATASET)]
+        models = [Key("model", "ns", model["metadata"]["name"]) for model in self.cluster.all(self.world.MODEL)]
+        data = [Key("dataset", "ns", dataset["metadata"]["name"]) for dataset in self.cluster.all(self.world.DATASET)]
         self.claims.restore(self.ledger, [*existing, *models, *data])
         self.connect()
 

@@ -71,9 +71,9 @@ def jobs(client: Client, create: Callable[..., Object], make: Any) -> Callable[.
         create(make.dataset("samples", format="txt"))
         objects = [create(make.federated_manifest(), f"job-{name}") for name in names]
         objects += [create(make.inference_manifest(), f"service-{name}") for name in names]
-        for one in objects:
-            active = 3 if one.kind == FL[1] else 2
-            client.resource(SEDNA, one.kind).wait_until(one.key, lambda live, active=active: runs(live, active), WAIT)
+        for obj in objects:
+            active = 3 if obj.kind == FL[1] else 2
+            client.resource(SEDNA, obj.kind).wait_until(obj.key, lambda live, active=active: runs(live, active), WAIT)
         return objects
 
     return made
@@ -89,9 +89,9 @@ def other_jobs(client: Client, create: Callable[..., Object], make: Any) -> Call
         kinds = [kind for kind in JOB_KINDS if kind not in (FL[1], JI[1], "LifelongLearningJob")]
         bodies = [{"apiVersion": SEDNA, "kind": kind, "spec": make.spec_of(kind)} for kind in kinds]
         objects = [create(body, f"{body['kind'].lower()}-{name}") for body in bodies for name in names]
-        for one in objects:
-            expected = active.get(one.kind, 2)
-            client.resource(SEDNA, one.kind).wait_until(one.key, lambda job, count=expected: runs(job, count), WAIT)
+        for obj in objects:
+            expected = active.get(obj.kind, 2)
+            client.resource(SEDNA, obj.kind).wait_until(obj.key, lambda job, count=expected: runs(job, count), WAIT)
         return objects
 
     return made
@@ -106,8 +106,8 @@ def runs(job: Object | None, active: int) -> bool:
 
 def children(client: Client, namespace: str, owner: str) -> list[Object]:
     """What a job's name stands in front of, its own children and theirs."""
-    found = [one for kind in CHILDREN for one in client.resource(*kind).list(namespace=namespace).items]
-    return [one for one in found if one.name.startswith(owner)]
+    found = [obj for kind in CHILDREN for obj in client.resource(*kind).list(namespace=namespace).items]
+    return [obj for obj in found if obj.name.startswith(owner)]
 
 
 def test_a_job_takes_its_children_along_or_leaves_them_as_it_is_told(
@@ -121,36 +121,38 @@ def test_a_job_takes_its_children_along_or_leaves_them_as_it_is_told(
     factory = SharedInformerFactory(client, namespace=namespace)
     gone: dict[str, int] = {}
     with factory:
-        for kind in (*CHILDREN, *(one.resource for one in JOB_KINDS.values())):
+        for kind in (*CHILDREN, *(kind.resource for kind in JOB_KINDS.values())):
             factory.informer(*kind).add_event_handler(
                 on_delete=lambda obj, unknown: gone.__setitem__(obj.uid, int(obj.resource_version))
             )
         factory.wait_for_sync(WAIT)
-        owned = {one.uid: children(client, namespace, one.name) for one in made}
-        assert all(len(owned[one.uid]) >= (1 if one.kind == IL else 3) for one in made)
-        for one in made:
-            propagation: Any = one.name.partition("-")[2].capitalize()
-            client.resource(SEDNA, one.kind).delete(one.key, propagation=propagation)
-        for one in made:
-            client.resource(SEDNA, one.kind).wait_until(one.key, lambda live: live is None, WAIT)
-            for child in owned[one.uid]:
-                if not one.name.endswith("orphan"):
+        owned = {owner.uid: children(client, namespace, owner.name) for owner in made}
+        assert all(len(owned[owner.uid]) >= (1 if owner.kind == IL else 3) for owner in made)
+        for owner in made:
+            propagation: Any = owner.name.partition("-")[2].capitalize()
+            client.resource(SEDNA, owner.kind).delete(owner.key, propagation=propagation)
+        for owner in made:
+            client.resource(SEDNA, owner.kind).wait_until(owner.key, lambda live: live is None, WAIT)
+            for child in owned[owner.uid]:
+                if not owner.name.endswith("orphan"):
                     client.resource(child.api_version, child.kind).wait_until(
                         child.key, lambda live, uid=child.uid: live is None or live.uid != uid, WAIT
                     )
-    for one in made:
-        left = children(client, namespace, one.name)
-        if one.name.endswith("orphan"):
-            assert {child.uid for child in left} == {child.uid for child in owned[one.uid]}
-            assert [child.name for child in left if any(ref.uid == one.uid for ref in child.owner_references)] == []
+    for owner in made:
+        left = children(client, namespace, owner.name)
+        if owner.name.endswith("orphan"):
+            assert {child.uid for child in left} == {child.uid for child in owned[owner.uid]}
+            assert [child.name for child in left if any(ref.uid == owner.uid for ref in child.owner_references)] == []
         else:
             assert left == [], "nothing came back"
-        if one.name.endswith("foreground"):
+        if owner.name.endswith("foreground"):
             own = [
-                child for child in owned[one.uid] if child.controller is not None and child.controller.uid == one.uid
+                child
+                for child in owned[owner.uid]
+                if child.controller is not None and child.controller.uid == owner.uid
             ]
             assert own
-            assert all(gone[child.uid] < gone[one.uid] for child in own), "the owner goes last"
+            assert all(gone[child.uid] < gone[owner.uid] for child in own), "the owner goes last"
 
 
 def hold(resource: Resource, key: ObjectKey, finalizer: str) -> None:
@@ -201,19 +203,21 @@ def test_no_word_of_others_is_lost_and_the_status_is_right_in_the_end(
     reporters = [Reporter(client, job.key, number) for number in range(3)]
     pods = client.resource("v1", "Pod")
     lost = 0
-    while any(one.thread.is_alive() for one in reporters) or lost < 3:
-        live = {one.name: one for one in pods.list(namespace=namespace).items}.get("job-busy-train-0")
+    while any(reporter.thread.is_alive() for reporter in reporters) or lost < 3:
+        live = {pod.name: pod for pod in pods.list(namespace=namespace).items}.get("job-busy-train-0")
         if live is not None and live.deletion_timestamp is None:
             pods.delete(live.key, uid=live.uid)
             lost += 1
             pods.wait_until(live.key, lambda one, uid=live.uid: one is not None and one.uid != uid, WAIT)
-    for one in reporters:
-        one.thread.join()
-        assert one.error is None
+    for reporter in reporters:
+        reporter.thread.join()
+        assert reporter.error is None
     resource = client.resource(*FL)
     after = resource.wait_until(job.key, lambda one: runs(one, 3), WAIT)
     assert after is not None
-    told = [one["message"] for one in after["status"]["conditions"] if one.get("reason") == "DoTraining"]
+    told = [
+        condition["message"] for condition in after["status"]["conditions"] if condition.get("reason") == "DoTraining"
+    ]
     assert sorted(told) == sorted(f"round {step} of {number}" for number in range(3) for step in range(8))
     assert after.finalizers == ()
     assert after.generation == job.generation

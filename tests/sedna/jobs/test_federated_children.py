@@ -35,7 +35,7 @@ def problem(make: Any, manifest: Any = None, found: Any = None) -> Problem:
 
 
 def job_hash(make: Any, manifest: Any = None) -> str:
-    (digest,) = {one.spec_hash for one in make.workloads(FEDERATED_LEARNING, make.federated_job(manifest))}
+    (digest,) = {workload.spec_hash for workload in make.workloads(FEDERATED_LEARNING, make.federated_job(manifest))}
     return str(digest)
 
 
@@ -202,7 +202,7 @@ def test_the_same_job_gives_the_same_pods_each_time(make: Any) -> None:
 def test_an_edit_of_a_model_or_dataset_reaches_new_pods_but_rolls_none(make: Any) -> None:
     before, moved = wanted(make), wanted(make, found=references_moved(make))
     label = PREFIX + "spec-hash"
-    hashes = [one[POD]["defects-train-0"]["metadata"]["labels"][label] for one in (before, moved)]
+    hashes = [children[POD]["defects-train-0"]["metadata"]["labels"][label] for children in (before, moved)]
     assert hashes[0] == hashes[1]
     assert environment(moved[POD]["defects-train-0"])["MODEL_URL"] == "/elsewhere/m.pb".replace("/e", "/home/data/e")
 

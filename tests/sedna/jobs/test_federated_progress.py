@@ -222,7 +222,7 @@ def test_reported_rounds_outlive_a_worker_that_starts_again_and_the_end(make: An
         waiting.conditions
     )
     again = status(job, pods(make, *["Running"] * 3), problem=None, now=NOW)
-    assert [one["reason"] for one in again.conditions] == ["DoTraining", "DoTraining", "WorkersRunning"]
+    assert [condition["reason"] for condition in again.conditions] == ["DoTraining", "DoTraining", "WorkersRunning"]
     job = job.with_status({"conditions": again.conditions})
     ended = status(job, pods(make, *["Succeeded"] * 3), problem=None, now=NOW)
     assert list(ended.conditions)[:2] == rounds

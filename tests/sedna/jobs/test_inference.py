@@ -143,7 +143,7 @@ def test_a_missing_model_holds_back_its_own_worker_only(make: Any) -> None:
     job, found = make.inference_service(), make.found(make.model("big"))
     children, problems = manifests(job, make.workloads(JOINT_INFERENCE, job), found)
     assert list(children[DEPLOYMENT]) == ["helmets-deployment-cloud"]
-    assert {name: one.reason for name, one in problems.items()} == {"helmets-deployment-edge": "ModelNotFound"}
+    assert {name: problem.reason for name, problem in problems.items()} == {"helmets-deployment-edge": "ModelNotFound"}
 
 
 @pytest.mark.parametrize(

@@ -276,7 +276,7 @@ def test_the_local_controller_gets_urls_at_which_it_can_replace_the_models(learn
     scene.pass_time(5)
     scene.create("b", initialModel={"name": "model"}, deploySpec={**deploy, "model": {"name": "little"}})
     scene.pass_time(5)
-    urls = {key.name: one["spec"]["url"] for key, one in scene.nodes["edge-0"].objects.items() if key.kind == "model"}
+    urls = {key.name: obj["spec"]["url"] for key, obj in scene.nodes["edge-0"].objects.items() if key.kind == "model"}
     assert urls == {"little": "/rootfs/models/initial.pb", "model": "/rootfs/models/deployed.pb"}
 
 

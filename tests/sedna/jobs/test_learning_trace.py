@@ -120,7 +120,9 @@ def _original() -> Iterator[dict[str, Any]]:
 
 
 def test_the_reports_of_a_whole_recording_lead_to_its_frames(learning_scene: Any) -> None:
-    original = [one for one in _original() if one["content"]]
-    reports = [(one["t"], one["content"]) for one in original if one["to"] == "manager"]
-    frames = [(one["t"], one["name"], summary(one["content"])) for one in original if one["to"] == "edge"]
+    original = [message for message in _original() if message["content"]]
+    reports = [(message["t"], message["content"]) for message in original if message["to"] == "manager"]
+    frames = [
+        (message["t"], message["name"], summary(message["content"])) for message in original if message["to"] == "edge"
+    ]
     check(learning_scene(), reports, frames)

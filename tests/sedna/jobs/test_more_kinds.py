@@ -90,7 +90,7 @@ def test_names_ports_and_environments_are_the_contract(
 ) -> None:
     children = make.children(kind, job(make, kind), make.found(make.model("model")))
     services = children["v1", "Service"]
-    assert {name: one["spec"]["ports"][0]["port"] for name, one in services.items()} == ports
+    assert {name: service["spec"]["ports"][0]["port"] for name, service in services.items()} == ports
     made = {**children["v1", "Pod"], **children["apps/v1", "Deployment"]}
     assert {name: environment(manifest) for name, manifest in made.items()} == workers
 
@@ -124,7 +124,7 @@ class Scene:
         self.settle()
 
     def deployments(self) -> dict[str, Any]:
-        return {one["metadata"]["name"]: one for one in self.cluster.all(self.world.DEPLOYMENT)}
+        return {deployment["metadata"]["name"]: deployment for deployment in self.cluster.all(self.world.DEPLOYMENT)}
 
 
 def test_the_number_of_replicas_follows_the_spec_and_restarts_nothing(make: Any, world: Any) -> None:

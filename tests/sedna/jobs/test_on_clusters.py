@@ -64,7 +64,7 @@ class Watcher:
 @contextmanager
 def running(*managers: Manager) -> Iterator[None]:
     stop = threading.Event()
-    threads = [threading.Thread(target=one.run, args=(stop,), name=one.name) for one in managers]
+    threads = [threading.Thread(target=manager.run, args=(stop,), name=manager.name) for manager in managers]
     for thread in threads:
         thread.start()
     try:

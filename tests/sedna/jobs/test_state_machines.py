@@ -84,7 +84,7 @@ class Machine(RuleBasedStateMachine):
         return found.get(labels.name_label(kind)), found.get(labels.uid_label(kind)), *labels.worker_of(found, kind)
 
     def has_models(self, workload: Any) -> bool:
-        models = [one.model for one in workload.worker.inputs if one.model]
+        models = [source.model for source in workload.worker.inputs if source.model]
         return all(self.cluster.find(world.MODEL, name) is not None for name in models)
 
     @rule(name=jobs, workers=st.integers(0, 3), value=st.sampled_from(["16", "32"]))
@@ -319,7 +319,9 @@ class CompletingMachine(Machine):
             assert not any(map(may_run, pods)), "a finished job keeps no worker"
             return
         workloads = self.workloads(job)
-        wanted = {(name, uid, one.worker.type, str(one.worker.index or 0)): one for one in workloads}
+        wanted = {
+            (name, uid, workload.worker.type, str(workload.worker.index or 0)): workload for workload in workloads
+        }
         prefix = labels.prefix(job["kind"])
         digest = workloads[0].spec_hash
         live = {self.worker_of(pod): pod for pod in pods if pod["status"].get("phase") != "Failed"}
@@ -328,10 +330,10 @@ class CompletingMachine(Machine):
         if blocked or not all(map(self.has_models, workloads)) or self.is_taken_for_an_old_worker("copy", name, uid):
             assert self.condition(job, "Pending") == "True" or current == set(wanted)
             return
-        free = {key for key, one in wanted.items() if (world.POD, one.name) not in self.foreign} | current
+        free = {key for key, workload in wanted.items() if (world.POD, workload.name) not in self.foreign} | current
         assert set(live) == free, "no worker is missing and none is surplus"
         assert current == free, "none runs the old spec"
-        worker = next(one.worker for one in workloads if one.worker.port is not None)
+        worker = next(workload.worker for workload in workloads if workload.worker.port is not None)
         assert self.cluster.find(world.SERVICE, names.service_name(name, worker.type))["spec"]["selector"] == {
             prefix + "name": name,
             prefix + "uid": uid,
@@ -426,7 +428,7 @@ class RunningMachine(Machine):
     def check_service(self, job: Any) -> None:
         uid, name = job["metadata"]["uid"], job["metadata"]["name"]
         workloads = self.workloads(job)
-        wanted = {one.name: one.spec_hash for one in workloads}
+        wanted = {workload.name: workload.spec_hash for workload in workloads}
         live = {
             found["metadata"]["name"]: found["metadata"]["labels"][labels.hash_label(job["kind"])]
             for found in self.owned(world.DEPLOYMENT)
@@ -437,12 +439,14 @@ class RunningMachine(Machine):
             return
         assert live.keys() <= wanted.keys(), "no worker is surplus"
         possible = {
-            one.name for one in workloads if self.has_models(one) and (world.DEPLOYMENT, one.name) not in self.foreign
+            workload.name
+            for workload in workloads
+            if self.has_models(workload) and (world.DEPLOYMENT, workload.name) not in self.foreign
         }
         assert possible <= live.keys(), "no worker is missing"
         assert {key: live[key] for key in possible} == {key: wanted[key] for key in possible}, "none has the old spec"
         assert (self.condition(job, "Pending") == "True") == (live != wanted)
-        for worker in (one.worker for one in workloads):
+        for worker in (workload.worker for workload in workloads):
             assert worker.port is None or self.cluster.find(world.SERVICE, names.service_name(name, worker.type))
         assert job["status"]["observedGeneration"] == job["metadata"]["generation"]
         assert job["status"]["active"] <= len(live)

@@ -83,8 +83,8 @@ def plant(count: int, *, calm: bool = False) -> Snapshot:
     if not calm:
         _trouble(jobs, nodes, ago)
     events = [
-        Event(ago(97.0 * i), "Normal", "SuccessfulCreate", one.id, f"Created Pod {one.workers[0].pod}")
-        for i, one in enumerate(draw.choices([one for one in jobs if one.workers], k=40))
+        Event(ago(97.0 * i), "Normal", "SuccessfulCreate", job.id, f"Created Pod {job.workers[0].pod}")
+        for i, job in enumerate(draw.choices([job for job in jobs if job.workers], k=40))
     ]
     loads = (
         ControllerLoad(kind, 0, 0.0, 0.016, 0, "", tuple(int(draw.expovariate(0.8)) for _ in range(60)))
@@ -155,7 +155,7 @@ def hostile() -> Snapshot:
         bad = HOSTILE[number]
         workers = tuple(
             replace(
-                one,
+                worker,
                 role=f"{bad}{i}",
                 pod=bad,
                 node=HOSTILE[-i],
@@ -164,9 +164,9 @@ def hostile() -> Snapshot:
                 message=bad,
                 container=bad,
             )
-            for i, one in enumerate(job.workers)
+            for i, worker in enumerate(job.workers)
         )
-        conditions = tuple(replace(one, type=bad, reason=bad, message=bad) for one in job.conditions)
+        conditions = tuple(replace(condition, type=bad, reason=bad, message=bad) for condition in job.conditions)
         kind = bad if number > 5 else job.kind
         jobs.append(
             replace(job, kind=kind, name=bad, namespace=HOSTILE[-number], workers=workers, conditions=conditions)

@@ -93,7 +93,7 @@ def test_only_the_last_condition_of_a_job_that_learns_in_rounds_counts(
     learns = job("defects", stage("Failed", age=900), stage("Running", age=800), last, kind=IL)
     trainer = pod("defects-train", waiting("ImagePullBackOff"), worker=("train", ""), kind=IL, phase="Pending")
     found = job_of(learns, [trainer], {}, NOW)
-    assert (found.state, found.since, [one.type for one in found.conditions]) == (state, ago(120), [shown])
+    assert (found.state, found.since, [condition.type for condition in found.conditions]) == (state, ago(120), [shown])
 
 
 @pytest.mark.parametrize(

@@ -50,7 +50,7 @@ def test_a_failure_that_recurs_is_dated_when_it_came_back() -> None:
     samples = Samples()
     for now, seen in ((100, cache("forbidden", 1.0)), (200, cache("")), (300, cache("forbidden", 2.0))):
         server = server_of([seen], samples, now)
-    assert [one.since for one in server.unreadable] == [rfc3339(298)]
+    assert [failure.since for failure in server.unreadable] == [rfc3339(298)]
 
 
 def test_the_connection_of_an_edge_node_is_dated_and_forgotten_with_the_node() -> None:
