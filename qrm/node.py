@@ -14,7 +14,7 @@ from qrm.bpf import Capabilities, KillObserver, MapConfig, MapInitializer, probe
 from qrm.bpf.initializer import DEFAULT_PATH
 from qrm.cgroups import Hierarchies, hierarchies
 from qrm.enhancement import HandlerRegistry, Phase
-from qrm.errors import BpfError, QrmError
+from qrm.errors import BpfError
 from qrm.oom.backend import Backend
 from qrm.oom.cgroup_ids import CgroupIds
 from qrm.oom.score_adj import ScoreAdjuster
@@ -169,10 +169,7 @@ def _registration(plugin: MemoryPlugin) -> str:
 def _create_plugin(config: NodeConfig, cgroups: CgroupIds, remove: Callable[[str], None]) -> MemoryPlugin | None:
     if config.plugin_folder is None:
         return None
-    try:
-        from qrm.plugin import MemoryPlugin
-    except ModuleNotFoundError as error:
-        raise QrmError(f"the memory plugin needs {error.name}: pip install 'pysedna[qrm]'") from error
+    from qrm.plugin import MemoryPlugin
 
     handlers = HandlerRegistry()
     handlers.register(Phase.REMOVE_POD, PRIORITY_KEY, lambda context, request, pods: remove(request.pod_uid))

@@ -62,6 +62,13 @@ def main() -> None:
         code = error.exit_code
     except (KeyboardInterrupt, click.Abort):
         code = SIGNALLED
+    except ModuleNotFoundError as error:
+        from informers.extras import MissingExtraError
+
+        if not isinstance(error, MissingExtraError):
+            raise
+        Failure(str(error)).show()
+        code = 1
     except BrokenPipeError:
         _discard_stdout()  # the reader has exited: `pysedna crds | head`
         code = 1

@@ -4,7 +4,6 @@ import click
 
 from pysedna.cli.common import (
     ControlPlaneName,
-    Failure,
     control_plane_errors,
     control_plane_option,
     one_line_errors,
@@ -47,12 +46,12 @@ def command(
         raise click.UsageError("--context and --simulate-nodes can only be used with --kubeconfig")
     if kubeconfig is not None and control_plane == "real":
         raise click.UsageError("--control-plane starts a local cluster and cannot be used with --kubeconfig")
-    try:
+    from informers.extras import needs_extra
+
+    with needs_extra("demo", "the demo"):
         from rich.console import Console
 
         from pysedna.sedna.demo import DemoOptions, run_demo
-    except ModuleNotFoundError as error:
-        raise Failure(f"the demo needs {error.name}, which is not installed: pip install 'pysedna[demo]'") from error
     with one_line_errors(), control_plane_errors():
         options = DemoOptions(kubeconfig, context, simulate_nodes, step_timeout, control_plane)
         code = run_demo(options, Console())

@@ -95,10 +95,10 @@ class EdgeOptions:
         """Add the message layer to a manager, and return the sink for its controllers. `namespace`: of the Lease."""
         if not self.edge:
             return None
-        try:
+        from informers.extras import needs_extra
+
+        with needs_extra("edge", "--edge"):
             from pysedna.sedna.edge.layer import EdgeLayer
-        except ModuleNotFoundError as error:
-            raise Failure(f"--edge needs the extra 'edge': pip install 'pysedna[edge]' ({error})") from error
         layer = EdgeLayer(
             manager,
             self.edge,

@@ -81,11 +81,7 @@ def command(
     if processes is not None:
         require_linux("--processes")
     set_up_logging(log_level)
-    try:
-        from pysedna.localcluster import LocalCluster
-    except ModuleNotFoundError as error:
-        raise Failure(str(error)) from error
-    from pysedna.localcluster import LocalClusterError, ProcessOptions, StartError
+    from pysedna.localcluster import LocalCluster, LocalClusterError, ProcessOptions, StartError
 
     options = ProcessOptions(images=_commands(images), folder=folder, allow_root=allow_root)
     if processes is None and options != ProcessOptions():

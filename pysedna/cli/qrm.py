@@ -255,10 +255,10 @@ def _host_name() -> str:
 
 
 def _run_demo() -> int:
-    try:
+    from informers.extras import needs_extra
+
+    with needs_extra("demo", "the demo"):
         from rich.console import Console
 
         from qrm.demo import run
-    except ModuleNotFoundError as error:
-        raise Failure(f"the demo needs {error.name}, which is not installed: pip install 'pysedna[demo]'") from error
     return run(Console())

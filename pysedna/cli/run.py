@@ -14,7 +14,6 @@ import click
 
 from pysedna.cli.common import (
     ControlPlaneName,
-    Failure,
     address,
     connect,
     connection_options,
@@ -86,10 +85,8 @@ def command(
 @contextmanager
 def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
     """Run a local cluster and yield the path of its kubeconfig."""
-    try:
-        from pysedna.localcluster import LocalCluster
-    except ModuleNotFoundError as error:
-        raise Failure(str(error)) from error
+    from pysedna.localcluster import LocalCluster
+
     with control_plane_errors(), LocalCluster(control_plane=control_plane) as cluster:
         click.echo(f"to use the {control_plane} cluster in another terminal: export KUBECONFIG={cluster.kubeconfig}")
         yield cluster.kubeconfig
@@ -138,10 +135,10 @@ def _restart_on_change(arguments: Sequence[str], folder: Path) -> None:
     """Run this command until SIGTERM or Ctrl-C, and restart it when a Python file in the folder changes."""
     from multiprocessing import get_context
 
-    try:
+    from informers.extras import needs_extra
+
+    with needs_extra("localcluster", "--reload"):
         from watchfiles import PythonFilter, watch
-    except ModuleNotFoundError as error:
-        raise Failure(f"--reload needs {error.name}; install it with: pip install 'pysedna[localcluster]'") from error
     from pysedna.controller.manager.signals import on_signals
 
     logging.getLogger("watchfiles").setLevel(logging.WARNING)  # it counts the changes that are reported below

@@ -15,10 +15,10 @@ def command(files: tuple[IO[str], ...]) -> None:
     The rules are those of the API server, with the Sedna kinds installed, and those of the controllers. Each mistake is
     reported with its file, line and field. Objects that a manifest refers to are not looked up.
     """
-    try:
+    from informers.extras import needs_extra
+
+    with needs_extra("localcluster", "validate"):
         from pysedna.sedna.validate import problems
-    except ModuleNotFoundError as error:
-        raise Failure(f"validate needs {error.name}; install it with: pip install 'pysedna[localcluster]'") from error
 
     count = 0
     for file in files:

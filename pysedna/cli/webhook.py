@@ -81,10 +81,7 @@ def command(
     """
     from pathlib import Path
 
-    try:
-        from pysedna.admission import AdmissionServer, Certificate
-    except ModuleNotFoundError as error:
-        raise Failure(str(error)) from error
+    from pysedna.admission import AdmissionServer, Certificate
     from pysedna.controller.manager.health import HealthServer
     from pysedna.controller.reconcile.metrics import CollectorRegistry
     from qrm.webhook import PATH, Rules, manifests

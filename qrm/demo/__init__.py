@@ -4,6 +4,9 @@
 their own, also for tests. It needs the `demo` extra (rich).
 """
 
-from qrm.demo.story import run
+from informers.extras import needs_extra
+
+with needs_extra("demo", "the demo"):
+    from qrm.demo.story import run
 
 __all__ = ["run"]

@@ -1,10 +1,13 @@
 """Katalyst's memory plugin: gives containers their NUMA nodes, and tells the agent when a pod is removed.
 
-It needs the packages grpcio and protobuf, which `pip install 'pysedna[qrm]'` brings. The rest of `qrm` does not.
+It needs the extra `qrm` (grpcio and protobuf). The rest of `qrm` does not.
 """
 
-from qrm.plugin.memory_plugin import MemoryPlugin
-from qrm.plugin.server import PluginStatus
-from qrm.plugin.topology import NumaNode, read_topology
+from informers.extras import needs_extra
+
+with needs_extra("qrm", "the memory plugin"):
+    from qrm.plugin.memory_plugin import MemoryPlugin
+    from qrm.plugin.server import PluginStatus
+    from qrm.plugin.topology import NumaNode, read_topology
 
 __all__ = ["MemoryPlugin", "NumaNode", "PluginStatus", "read_topology"]

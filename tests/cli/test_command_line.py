@@ -296,18 +296,6 @@ def test_names_that_no_nodes_can_have_are_wrong_usage(nodes: str) -> None:
     assert "Usage:" in result.stderr
 
 
-@pytest.mark.parametrize(
-    ("command", "module", "extra"), [("localcluster", "aiohttp", "localcluster"), ("demo", "rich", "demo")]
-)
-def test_a_command_whose_extra_is_missing_says_what_to_install(command: str, module: str, extra: str) -> None:
-    code = f"import sys; sys.modules[{module!r}] = None; import pysedna.cli; pysedna.cli.main()"
-    result = subprocess.run([sys.executable, "-c", code, command], capture_output=True, text=True, check=False)
-    assert result.returncode == 1
-    line = one_error_line(result)
-    assert f"needs {module}" in line
-    assert f"pip install 'pysedna[{extra}]'" in line
-
-
 @pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.slow)])
 def test_localcluster_serves_until_it_is_asked_to_stop(tmp_path: Path, number: signal.Signals) -> None:
     kubeconfig = tmp_path / "config"

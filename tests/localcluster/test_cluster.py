@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -106,12 +104,3 @@ def test_clients_of_a_cluster_that_another_one_replaces_notice_it() -> None:
 def test_names_that_no_nodes_can_have_are_refused_before_anything_starts(nodes: Any) -> None:
     with pytest.raises(ValueError, match=r"node"):
         LocalCluster(nodes=nodes)
-
-
-@pytest.mark.parametrize("module", ["aiohttp", "cel_expr_python"])
-def test_a_missing_extra_is_named_by_the_import(module: str) -> None:
-    code = f"import sys; sys.modules[{module!r}] = None; import pysedna.localcluster"
-    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=False)
-    assert result.returncode == 1
-    assert f"needs {module}" in result.stderr.splitlines()[-1]
-    assert "pip install 'pysedna[localcluster]'" in result.stderr.splitlines()[-1]

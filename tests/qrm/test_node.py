@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import sys
 import tempfile
 import time
 from collections.abc import Iterator
@@ -12,7 +11,7 @@ from pathlib import Path
 import grpc
 import pytest
 
-from qrm import Pod, QrmError, node
+from qrm import Pod, node
 from qrm.bpf import Capabilities, Capability
 from qrm.node import Node, NodeConfig
 from qrm.plugin.memory_plugin import SOCKET
@@ -101,11 +100,3 @@ def test_memory_of_pods_that_the_resource_manager_forgot_is_freed(
                 time.sleep(0.01)  # pytest's time limit ends this
     finally:
         made.stop()
-
-
-def test_the_memory_plugin_says_which_package_it_needs(
-    pods: FilePods, folder: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setitem(sys.modules, "qrm.plugin", None)
-    with pytest.raises(QrmError, match=r"the memory plugin needs .*: pip install 'pysedna\[qrm\]'"):
-        Node(NodeConfig(plugin_folder=folder), pods, no_record)

@@ -5,7 +5,10 @@
 `run` is the main function. It needs the `demo` extra (rich, numpy and the embedded cluster).
 """
 
-from pysedna.sedna.demo.errors import DemoError, SetUpFailed, StepFailed
-from pysedna.sedna.demo.run import DemoOptions, run_demo
+from informers.extras import needs_extra
+
+with needs_extra("demo", "the demo"):
+    from pysedna.sedna.demo.errors import DemoError, SetUpFailed, StepFailed
+    from pysedna.sedna.demo.run import DemoOptions, run_demo
 
 __all__ = ["DemoError", "DemoOptions", "SetUpFailed", "StepFailed", "run_demo"]

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from informers.extras import needs_extra
 from informers.private_files import make_trusted_folder
 from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_folder, is_program
 from pysedna.testing.control_plane.settings import ASSETS, Settings
@@ -113,10 +114,8 @@ def _staging_folder(cache: Path) -> Iterator[Path]:
 
 
 async def _install(channel: str, staging: Path, progress: Progress) -> None:
-    try:
+    with needs_extra("kube", "installing the control plane"):
         from rattler.package_streaming import extract
-    except ModuleNotFoundError as error:
-        raise InstallError("installing the control plane needs py-rattler: pip install 'pysedna[kube]'") from error
 
     records = await _find_builds(channel, staging / "index")
     archives = [staging / Path(record.file_name).name for record in records]

@@ -51,10 +51,3 @@ def test_it_serves_reviews_health_and_metrics_until_it_is_stopped(issue: Issue) 
             assert process.wait(30) == 0
         finally:
             process.kill()
-
-
-def test_without_its_extra_it_says_what_to_install() -> None:
-    code = "import sys; sys.modules['aiohttp'] = None; import pysedna.cli; pysedna.cli.main()"
-    command = [sys.executable, "-c", code, "webhook", f"--certificate={__file__}", f"--key={__file__}"]
-    (line,) = subprocess.run(command, capture_output=True, text=True, check=False).stderr.splitlines()
-    assert "pip install '.[webhook]'" in line

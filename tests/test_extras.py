@@ -1,0 +1,66 @@
+"""Without extras, every command and package either works or says in one line what to install."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from informers.extras import needs_extra
+
+WITHOUT_EXTRAS = """
+import sys
+optional = "aiohttp cel_expr_python google grpc hypothesis jsonpatch jsonschema kubernetes numpy rattler rich"
+sys.modules.update(dict.fromkeys([*optional.split(), "pytest", "watchfiles"]))
+"""
+IMPORT_PACKAGES = """
+from informers.extras import MissingExtraError
+for package in sys.argv[1:]:
+    try:
+        __import__(package)
+    except MissingExtraError:
+        print(package)
+"""
+
+
+def run_without_extras(code: str, arguments: list[str], home: Path) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-c", WITHOUT_EXTRAS + code, *arguments]
+    return subprocess.run(command, cwd=home, env={"HOME": str(home)}, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.parametrize(
+    ("command", "extra"),
+    [
+        ("demo", "demo"),
+        ("install-kube", "kube"),
+        ("localcluster", "localcluster"),
+        ("qrm --demo", "demo"),
+        ("qrm --pods file --qrm-socket-dirs .", "qrm"),
+        ("run --local file", "localcluster"),
+        ("run --reload file", "localcluster"),
+        ("validate file", "localcluster"),
+        ("webhook --certificate file --key file", "webhook"),
+    ],
+)
+def test_a_command_names_its_extra(command: str, extra: str, tmp_path: Path) -> None:
+    (tmp_path / "file").write_text('{"kind": "List", "items": []}')
+    result = run_without_extras("import pysedna.cli; pysedna.cli.main()", command.split(), tmp_path)
+    [line] = result.stderr.splitlines()
+    assert line.endswith(f"run pip install '.[{extra}]' in your checkout of pysedna")
+    assert result.returncode == 1
+
+
+def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
+    root = Path(__file__).parents[1]
+    files = [file for marker in root.glob("*/py.typed") for file in marker.parent.rglob("__init__.py")]
+    packages = [".".join(file.parent.relative_to(root).parts) for file in files]
+    result = run_without_extras(IMPORT_PACKAGES, packages, tmp_path)
+    assert result.stderr == ""
+    refused = set(result.stdout.split())
+    assert refused >= {"pysedna.admission", "pysedna.localcluster", "qrm.plugin"}
+    assert not refused & {"workqueue", "informers", "leaderelection", "qrm", "pysedna.controller", "pysedna.sedna.jobs"}
+
+
+def test_a_missing_module_of_our_own_is_not_blamed_on_an_extra() -> None:
+    with pytest.raises(ModuleNotFoundError, match="No module named"), needs_extra("demo", "the demo"):
+        __import__("qrm.absent")
