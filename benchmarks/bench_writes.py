@@ -16,7 +16,7 @@ import script
 from tables import Figures, Run, Table
 
 from informers import ObjectKey
-from pysedna.apiserver.registry.backend import Backend, WriteOptions
+from pysedna.apiserver.registry.backend import Registry, WriteOptions
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.registry.patches import MERGE
 from pysedna.apiserver.registry.writes import Writes
@@ -60,7 +60,7 @@ def apply(writes: Writes, number: int) -> Coroutine[Any, Any, object]:
 
 def run(write: Write, batches: int) -> Figures:
     """The fastest batch counts, because others were interrupted."""
-    backend = Backend(state=None, committed=lambda event: None)
+    backend = Registry(state=None, committed=lambda event: None)
     writes = Writes(backend, Caller(backend.store).call)
     for number in range(PODS):
         _finish(apply(writes, number))

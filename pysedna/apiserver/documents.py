@@ -20,7 +20,7 @@ def read(text: bytes | memoryview | str) -> Any:
     """Decode and normalize JSON. Raises ValueError for any input that is malformed or exceeds a limit."""
     try:
         document = msgspec.json.decode(text)
-        return document if isinstance(text, bytes) and _within_limits(text) else normalized(document)
+        return document if isinstance(text, bytes) and _within_limits(text) else normalize(document)
     except msgspec.DecodeError as error:  # not a ValueError in every supported version
         raise ValueError(str(error)) from error
     except RecursionError:
@@ -32,28 +32,28 @@ def _within_limits(text: bytes) -> bool:
     return text.count(b"{") + text.count(b"[") < MAX_DEPTH and b"0" * 19 not in text.translate(_DIGITS_TO_ZERO)
 
 
-def normalized(document: Any) -> Any:
+def normalize(document: Any) -> Any:
     """Return a copy in which integers beyond 64 bits are floats, as in Kubernetes.
 
     Raises ValueError if the document is nested too deeply, or contains a number that is not a finite float.
     """
     if isinstance(document, dict):
         return {
-            name: _normalized(member, MAX_DEPTH - 1 + (_MANAGED_FIELDS_DEPTH if name == "metadata" else 0))
+            name: _normalize(member, MAX_DEPTH - 1 + (_MANAGED_FIELDS_DEPTH if name == "metadata" else 0))
             for name, member in document.items()
         }
-    return _normalized(document, MAX_DEPTH)
+    return _normalize(document, MAX_DEPTH)
 
 
-def _normalized(value: Any, levels: int) -> Any:
+def _normalize(value: Any, levels: int) -> Any:
     if isinstance(value, str):
         return value
     if isinstance(value, (dict, list)):
         if not levels:
             raise ValueError(_TOO_DEEP)
         if isinstance(value, dict):
-            return {name: _normalized(member, levels - 1) for name, member in value.items()}
-        return [_normalized(item, levels - 1) for item in value]
+            return {name: _normalize(member, levels - 1) for name, member in value.items()}
+        return [_normalize(item, levels - 1) for item in value]
     if isinstance(value, int) and not -(2**63) <= value < 2**63:
         try:
             return float(value)

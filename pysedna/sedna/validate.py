@@ -17,7 +17,7 @@ from informers import Object, YAMLError, yaml
 from informers.errors import ApiError, KindNotFoundError
 from informers.redaction import redact
 from pysedna.apiserver.registry.rules import UNCHECKED
-from pysedna.apiserver.registry.schema import Schema
+from pysedna.apiserver.registry.schema import StructuralSchema
 from pysedna.sedna.api import API_VERSION, KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import read_job
@@ -171,7 +171,8 @@ def _server() -> FakeClient:
 
 
 @cache
-def _schemas() -> Mapping[str, Schema]:
+def _schemas() -> Mapping[str, StructuralSchema]:
     return {
-        one["spec"]["names"]["kind"]: Schema(one["spec"]["versions"][0]["schema"]["openAPIV3Schema"]) for one in crds()
+        one["spec"]["names"]["kind"]: StructuralSchema(one["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+        for one in crds()
     }

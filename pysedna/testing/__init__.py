@@ -13,8 +13,8 @@ from pysedna.testing.control_plane.users import User
 from pysedna.testing.errors import (
     BinariesMissingError,
     ControlPlaneError,
+    ExternalClusterError,
     InstallError,
-    NotOursError,
     NotRunningError,
     SettingError,
     StartError,
@@ -31,7 +31,7 @@ __all__ = [
     "ControlPlaneError",
     "FakeClient",
     "FakeRecorder",
-    "NotOursError",
+    "ExternalClusterError",
     "NotRunningError",
     "RecordedEvent",
     "SettingError",

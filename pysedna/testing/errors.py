@@ -5,7 +5,7 @@ ControlPlaneError
 ├── InstallError            the programs could not be downloaded or verified
 ├── StartError              a server did not start; the message has the end of its log
 ├── NotRunningError         the call needs a running control plane
-├── NotOursError            the call is not allowed on the cluster of USE_EXISTING_CLUSTER
+├── ExternalClusterError            the call is not allowed on the cluster of USE_EXISTING_CLUSTER
 └── SettingError            (also ValueError) an environment variable has an invalid value
 """
 
@@ -13,7 +13,7 @@ __all__ = [
     "BinariesMissingError",
     "InstallError",
     "ControlPlaneError",
-    "NotOursError",
+    "ExternalClusterError",
     "NotRunningError",
     "SettingError",
     "StartError",
@@ -44,7 +44,7 @@ class NotRunningError(ControlPlaneError):
     """The control plane, or one of its servers, has not been started or was stopped."""
 
 
-class NotOursError(ControlPlaneError):
+class ExternalClusterError(ControlPlaneError):
     """The call would stop, freeze or compact an existing cluster, selected with USE_EXISTING_CLUSTER."""
 
     def __init__(self, action: str) -> None:

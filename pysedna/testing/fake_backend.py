@@ -37,8 +37,8 @@ from pysedna.apiserver.builtin.kinds import BUILT_IN
 from pysedna.apiserver.builtin.reading import read
 from pysedna.apiserver.builtin.rules import hooks
 from pysedna.apiserver.builtin.shapes import shape_of
-from pysedna.apiserver.registry.managed_fields import Writer, applied, tracked, with_managers
-from pysedna.apiserver.registry.merge_patch import merge_patch
+from pysedna.apiserver.registry.managed_fields import Writer, server_side_apply, update_managed_fields, with_managers
+from pysedna.apiserver.registry.patches import merge_patch
 from pysedna.apiserver.registry.strategic_merge import strategic_merge
 from pysedna.apiserver.store import DeleteOptions, Event, Json, ResourceType, Store, Stored, invalid
 from pysedna.apiserver.store.failures import unknown_fields, unreadable_patch
@@ -380,7 +380,7 @@ class FakeBackend:
         current = self.store.get(kind, key) if subresource else self.store.find(kind, key)
         old = None if current is None else current.object
         force = request.query.get("force") == "true"
-        obj = _object(request, kind, applied(kind, old, _body(request), self._writer(request), force=force))
+        obj = _object(request, kind, server_side_apply(kind, old, _body(request), self._writer(request), force=force))
         if current is None:
             obj["metadata"].pop("resourceVersion", None)  # a precondition only if the object exists
             return self.store.create(kind, obj, namespace=request.namespace, dry_run=dry_run)
@@ -388,7 +388,7 @@ class FakeBackend:
 
     def _tracked(self, request: Request, kind: ResourceType, key: ObjectKey, obj: Json) -> Json:
         """Return the object with the managers of its fields, if a manager has ever applied it."""
-        return tracked(kind, self.store.get(kind, key).object, obj, self._writer(request))
+        return update_managed_fields(kind, self.store.get(kind, key).object, obj, self._writer(request))
 
     def _writer(self, request: Request) -> Writer:
         return Writer(request.query.get("fieldManager", "unknown"), request.subresource, rfc3339(self._now()))

@@ -21,7 +21,7 @@ from informers.errors import (
     RequestTimeout,
     TlsError,
 )
-from pysedna.testing import ControlPlane, NotOursError, NotRunningError, Settings
+from pysedna.testing import ControlPlane, ExternalClusterError, NotRunningError, Settings
 
 pytestmark = pytest.mark.kube
 READ_PODS = {"verbs": ["get", "list"], "apiGroups": [""], "resources": ["pods"]}
@@ -215,5 +215,5 @@ def test_an_existing_cluster_is_used_and_left_without_our_users(plane: ControlPl
 def test_an_existing_cluster_is_not_ours_to_disturb(existing: ControlPlane) -> None:
     with existing:
         for disturb in (existing.freeze, existing.kill_api_server, existing.compact, existing.restart_api_server):
-            with pytest.raises(NotOursError, match="USE_EXISTING_CLUSTER"):
+            with pytest.raises(ExternalClusterError, match="USE_EXISTING_CLUSTER"):
                 disturb()

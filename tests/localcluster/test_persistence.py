@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 import urllib3
 
-from pysedna.apiserver.registry.backend import Backend
+from pysedna.apiserver.registry.backend import Registry
 from pysedna.localcluster.errors import StateFileError
 from pysedna.localcluster.state_file import StateFile
 
@@ -195,7 +195,7 @@ def test_objects_that_nothing_defines_are_refused(tmp_path: Path) -> None:
     path = sound(tmp_path / "state")
     execute(path, "INSERT INTO objects VALUES ('cats.ex.io', 'a/b', ?)", b'{"metadata": {"resourceVersion": "1"}}')
     with pytest.raises(StateFileError, match=r"contains cats.ex.io, but not their CustomResourceDefinition"):
-        Backend(state=StateFile(path), committed=lambda event: None)
+        Registry(state=StateFile(path), committed=lambda event: None)
 
 
 def test_a_directory_is_refused(tmp_path: Path) -> None:

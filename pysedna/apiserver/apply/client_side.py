@@ -26,14 +26,14 @@ def unchanged_fields(shape: Shape, live: Json) -> Fields:
     return difference(difference(applied_fields(shape, last), changed), removed)
 
 
-def annotated(obj: Json, config: Json) -> Json:
+def annotate(obj: Json, config: Json) -> Json:
     """Return `obj`, to which kubectl applied `config`, with a current annotation if it has one."""
     metadata = obj["metadata"]
     if ANNOTATION not in (metadata.get("annotations") or {}):
         return obj
     last, given = dict(config), dict(config.get("metadata") or {})
     if "annotations" in given:
-        given["annotations"] = {name: each for name, each in given["annotations"].items() if name != ANNOTATION}
+        given["annotations"] = {name: value for name, value in given["annotations"].items() if name != ANNOTATION}
     last["metadata"] = given
     text = msgspec.json.encode(last, order="sorted").decode() + "\n"
     return {**obj, "metadata": {**metadata, "annotations": {**metadata["annotations"], ANNOTATION: text}}}

@@ -22,24 +22,24 @@ FIELD: Fields = {}
 _ITSELF = {".": FIELD}
 """The same, as other trees with a field would have it."""
 ABSENT: Any = object()
-"""The value of a member that a map does not have."""
+"""The value of a field that a map does not have."""
 
 
 class ShapeError(ValueError):
     """A value does not have the shape that its type requires."""
 
     def __init__(self, path: Path, problem: str) -> None:
-        super().__init__(f"{text(path)}: {problem}" if path else problem)
+        super().__init__(f"{format_path(path)}: {problem}" if path else problem)
 
 
 # Sets
 
 
-def checked(tree: Any) -> Fields:
+def check_value(tree: Any) -> Fields:
     """Return the set in a `fieldsV1` from a client. Raises ValueError if it is none."""
     if not isinstance(tree, dict):
         raise ValueError(f"fieldsV1: expected an object, got {msgspec.json.encode(tree).decode()}")
-    found = {element: FIELD if element == "." else checked(below) for element, below in tree.items()}
+    found = {element: FIELD if element == "." else check_value(below) for element, below in tree.items()}
     return FIELD if found == _ITSELF else found
 
 
@@ -83,7 +83,7 @@ def difference(fields: Fields, others: Fields) -> Fields:
     return result
 
 
-def text(path: Path) -> str:
+def format_path(path: Path) -> str:
     """Format a path for messages: `.spec.containers[name="a"].image`."""
     return "".join(map(_element_text, path))
 
@@ -146,10 +146,10 @@ def _go_json(value: Any) -> str:
 
 def applied_fields(shape: Shape, config: Json) -> Fields:
     """Return the fields that an applied configuration sets. Raises `ShapeError`."""
-    return _applied(shape, config, (), itself=False) or {}
+    return _collect_applied(shape, config, (), itself=False) or {}
 
 
-def _applied(shape: Shape, value: Any, path: Path, *, itself: bool) -> Fields | None:
+def _collect_applied(shape: Shape, value: Any, path: Path, *, itself: bool) -> Fields | None:
     """Return the tree below a value of a configuration, or None if it sets no fields.
 
     A map or list with fields below it is `itself` a field only if its parent does not declare it, such as an item of a
@@ -168,13 +168,13 @@ def _applied(shape: Shape, value: Any, path: Path, *, itself: bool) -> Fields | 
             element, of_member = f"f:{name}", shape.member(name)
             if of_member is None:
                 raise ShapeError((*path, element), "field not declared in schema")
-            below = _applied(of_member, member, (*path, element), itself=name not in shape.fields)
+            below = _collect_applied(of_member, member, (*path, element), itself=name not in shape.fields)
             if below is not None:
                 tree[element] = below
     else:
         assert shape.items is not None
         for element, items in _by_element(shape, value, path).items():
-            below = _applied(shape.items, items[0], (*path, element), itself=True) if len(items) == 1 else FIELD
+            below = _collect_applied(shape.items, items[0], (*path, element), itself=True) if len(items) == 1 else FIELD
             tree[element] = below or FIELD
     return tree or None
 

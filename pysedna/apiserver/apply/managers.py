@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from pysedna.apiserver.apply.fields import Fields, checked, union
+from pysedna.apiserver.apply.fields import Fields, check_value, union
 from pysedna.apiserver.apply.schema import Json
 
 _MAX_UPDATERS = 10
@@ -57,14 +57,14 @@ def read(entries: Any) -> Managers:
         identity = Identity(
             entry.get("manager", ""), operation, entry.get("subresource", ""), "" if operation == "Apply" else version
         )
-        found[identity] = Entry(checked(entry.get("fieldsV1") or {}), version, entry.get("time"))
+        found[identity] = Entry(check_value(entry.get("fieldsV1") or {}), version, entry.get("time"))
     return found
 
 
-def written(managers: Managers) -> ManagedFields:
+def encode(managers: Managers) -> ManagedFields:
     """Return `metadata.managedFields`, ordered like the API server does: appliers first, then by time and name."""
     ordered = sorted(managers.items(), key=_order)
-    result = ManagedFields(_written(identity, entry) for identity, entry in ordered)
+    result = ManagedFields(_encode_entry(identity, entry) for identity, entry in ordered)
     result.managers = managers
     return result
 
@@ -74,7 +74,7 @@ def _order(item: tuple[Identity, Entry]) -> tuple[str, ...]:
     return identity.operation, entry.time or "", identity.manager, entry.version, identity.subresource
 
 
-def _written(identity: Identity, entry: Entry) -> Json:
+def _encode_entry(identity: Identity, entry: Entry) -> Json:
     result: Json = {"manager": identity.manager, "operation": identity.operation, "apiVersion": entry.version}
     if entry.time:
         result["time"] = entry.time
@@ -84,7 +84,7 @@ def _written(identity: Identity, entry: Entry) -> Json:
     return result
 
 
-def limited(managers: Managers) -> Managers:
+def cap_managers(managers: Managers) -> Managers:
     """Return at most ten managers with operation Update; the oldest of them are merged into "ancient-changes"."""
     updaters = [identity for identity in managers if identity.operation == "Update"]
     excess = len(updaters) - _MAX_UPDATERS
@@ -92,7 +92,7 @@ def limited(managers: Managers) -> Managers:
         return managers
     result = dict(managers)
     first: dict[str, Identity] = {}
-    for identity in sorted(updaters, key=lambda each: (managers[each].time or "", each)):
+    for identity in sorted(updaters, key=lambda updater: (managers[updater].time or "", updater)):
         if excess <= 0:
             break
         version = identity.version

@@ -8,7 +8,7 @@ from pysedna.apiserver.apply.fields import ABSENT, ShapeError, element_of
 from pysedna.apiserver.apply.schema import FREE, Json, Shape
 
 
-def merged(shape: Shape, live: Any, config: Any) -> Any:
+def merge(shape: Shape, live: Any, config: Any) -> Any:
     """Return `live` with all values of `config`. Raises `ShapeError` if a list has two items with the same key."""
     if config is ABSENT:
         return live
@@ -19,18 +19,18 @@ def merged(shape: Shape, live: Any, config: Any) -> Any:
     if shape.form(live) != form:
         live = None
     if form == "map":
-        return _merged_map(shape, live or {}, config or {})
-    return _merged_list(shape, live or [], config or [])
+        return _merge_map(shape, live or {}, config or {})
+    return _merge_list(shape, live or [], config or [])
 
 
-def _merged_map(shape: Shape, live: Json, config: Json) -> Json:
+def _merge_map(shape: Shape, live: Json, config: Json) -> Json:
     return {
-        name: merged(shape.member(name) or FREE, live.get(name, ABSENT), config.get(name, ABSENT))
+        name: merge(shape.member(name) or FREE, live.get(name, ABSENT), config.get(name, ABSENT))
         for name in {**live, **config}
     }
 
 
-def _merged_list(shape: Shape, live: list[Any], config: list[Any]) -> list[Any]:
+def _merge_list(shape: Shape, live: list[Any], config: list[Any]) -> list[Any]:
     """Merge the items with the same key.
 
     Applied items are in the order of `config`. Another item stays before the next item that both lists have.
@@ -54,14 +54,14 @@ def _merged_list(shape: Shape, live: list[Any], config: list[Any]) -> list[Any]:
             other, kept = rest.pop()
             if other not in applied:
                 result.append(kept)
-        result.append(merged(shape.items, present.get(element, ABSENT), item))
+        result.append(merge(shape.items, present.get(element, ABSENT), item))
         if element == following:
             del rest[-1:]
             following = next(shared, None)
     return result + [kept for other, kept in reversed(rest) if other not in applied]
 
 
-def without(shape: Shape, value: Any, fields: Json) -> Any:
+def remove_fields(shape: Shape, value: Any, fields: Json) -> Any:
     """Return `value` without `fields`, a tree like `fieldsV1`. A map or list that loses all its parts becomes None."""
     form = shape.form(value)
     if not value or shape.is_whole(form):
@@ -73,7 +73,7 @@ def without(shape: Shape, value: Any, fields: Json) -> Any:
             if below is None:
                 members[name] = member
             elif _has_fields_below(below):
-                members[name] = without(shape.member(name) or FREE, member, below)
+                members[name] = remove_fields(shape.member(name) or FREE, member, below)
         return members or None
     assert shape.items is not None
     items = []
@@ -82,7 +82,7 @@ def without(shape: Shape, value: Any, fields: Json) -> Any:
         if below is None:
             items.append(item)
         elif _has_fields_below(below):
-            items.append(without(shape.items, item, below))
+            items.append(remove_fields(shape.items, item, below))
     return items or None
 
 

@@ -20,13 +20,13 @@ from pysedna.apiserver.apply.fields import (
     applied_fields,
     compare,
     difference,
+    format_path,
     paths,
-    text,
     union,
     with_declared_parents,
 )
-from pysedna.apiserver.apply.managers import Entry, Identity, Managers, limited
-from pysedna.apiserver.apply.merging import merged, without
+from pysedna.apiserver.apply.managers import Entry, Identity, Managers, cap_managers
+from pysedna.apiserver.apply.merging import merge, remove_fields
 from pysedna.apiserver.apply.schema import Json, Shape
 
 _NEVER_OWNED = "name namespace creationTimestamp selfLink uid clusterName generation managedFields resourceVersion"
@@ -65,7 +65,7 @@ class ConflictsError(Exception):
     """An apply would change fields that other managers own. `causes` are those of the `Status` in the response."""
 
     def __init__(self, conflicts: Iterable[Conflict]) -> None:
-        found = [(each.message, text(each.path)) for each in sorted(conflicts)]
+        found = [(conflict.message, format_path(conflict.path)) for conflict in sorted(conflicts)]
         self.causes = [
             {"reason": "FieldManagerConflict", "message": message, "field": field} for message, field in found
         ]
@@ -79,7 +79,7 @@ class ConflictsError(Exception):
         super().__init__(f"Apply failed with {len(found)} conflicts: " + "\n".join(lines))
 
 
-def updated(shape: Shape, live: Json | None, new: Json, managers: Managers, writer: Writer) -> Managers:
+def update(shape: Shape, live: Json | None, new: Json, managers: Managers, writer: Writer) -> Managers:
     """Return the managers after a create (`live` is None), replace or patch.
 
     The writer takes the fields that it changes from all others.
@@ -91,21 +91,21 @@ def updated(shape: Shape, live: Json | None, new: Json, managers: Managers, writ
     scaled = writer.subresource == "scale"
     if scaled and all(difference(entry.fields, changed) is entry.fields for entry in managers.values()):
         mine = {}  # scaling does not make an owner for a field that had none
-    result = _released(managers, changed, removed)
+    result = _release(managers, changed, removed)
     if mine:
         version = new["apiVersion"]
         identity = Identity(writer.manager, "Update", writer.subresource, version)
         before = result.get(identity)
         fields = mine if before is None else union(before.fields, mine)
         result[identity] = Entry(fields, version, None if scaled else writer.now)
-    return limited(result)
+    return cap_managers(result)
 
 
 def _empty(shape: Shape, obj: Json) -> Json:
     return {**shape.empty, "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
 
 
-def _released(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, Entry]:
+def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, Entry]:
     """Return the managers without these fields; those that own nothing else are dropped."""
     result = {}
     for identity, entry in managers.items():
@@ -115,7 +115,7 @@ def _released(managers: Managers, changed: Fields, removed: Fields) -> dict[Iden
     return result
 
 
-def applied(
+def apply(
     shape: Shape, live: Json | None, config: Json, managers: Managers, writer: Writer, *, force: bool
 ) -> tuple[Json, Managers]:
     """Return what `live` becomes when the writer applies `config`, and its managers.
@@ -124,20 +124,20 @@ def applied(
     else owns, is removed. Raises `ConflictsError` unless `force` is set, and `ShapeError`.
     """
     if live is not None and not managers:
-        managers = updated(shape, None, live, {}, writer._replace(manager=BEFORE_FIRST_APPLY))
+        managers = update(shape, None, live, {}, writer._replace(manager=BEFORE_FIRST_APPLY))
     identity = Identity(writer.manager, "Apply", writer.subresource, "")
     before = managers.get(identity)
     mine = applied_fields(shape, config)
-    others = {each: entry for each, entry in managers.items() if each != identity}
+    others = {other: entry for other, entry in managers.items() if other != identity}
     old = _empty(shape, config) if live is None else live
-    new: Json = merged(shape, old, config)
+    new: Json = merge(shape, old, config)
     if before is not None:
         owned = reduce(union, (entry.fields for entry in others.values()), mine)
-        new = _pruned(shape, new, before.fields, owned)
+        new = _prune(shape, new, before.fields, owned)
     changed, removed = compare(shape, old, new)
     if not force:
         _check_conflicts(shape, live, others, changed, writer)
-    result = _released(others, changed, removed)
+    result = _release(others, changed, removed)
     mine = difference(mine, _UNOWNED)
     if mine:
         time = writer.now if old != new else before.time if before is not None else None
@@ -145,23 +145,23 @@ def applied(
     return new, result
 
 
-def _pruned(shape: Shape, new: Json, before: Fields, owned: Fields) -> Json:
+def _prune(shape: Shape, new: Json, before: Fields, owned: Fields) -> Json:
     """Return `new` without the fields that are in `before` but no longer owned."""
     if not difference(before, owned):
         return new
     gone = difference(with_declared_parents(shape, before), with_declared_parents(shape, owned))
-    result: Json = without(shape, new, gone)
+    result: Json = remove_fields(shape, new, gone)
     return result
 
 
 def _check_conflicts(shape: Shape, live: Json | None, others: Managers, changed: Fields, writer: Writer) -> None:
     conflicts = [
-        Conflict(each, path)
-        for each, entry in others.items()
+        Conflict(other, path)
+        for other, entry in others.items()
         for path in paths(difference(entry.fields, difference(entry.fields, changed)))
     ]
     if conflicts and live is not None and writer.manager == client_side.KUBECTL:
         migrated = set(paths(client_side.unchanged_fields(shape, live)))
-        conflicts = [each for each in conflicts if each.path not in migrated]
+        conflicts = [conflict for conflict in conflicts if conflict.path not in migrated]
     if conflicts:
         raise ConflictsError(conflicts)

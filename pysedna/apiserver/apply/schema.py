@@ -34,11 +34,11 @@ class Shape:
         """Whether a map is owned as a whole."""
         self.fields: dict[str, Shape] = {}
         self.rest = rest
-        """The shape of members that are not in `fields`, if a map may have any."""
+        """The shape of fields that are not in `fields`, if a map may have any."""
         self.defaults: Json = {}
-        """The defaults of the members that can be keys of a list."""
+        """The defaults of the fields that can be keys of a list."""
         self.empty: Json = {}
-        """Of an object: the members that exist even if nobody has set them."""
+        """Of an object: the fields that exist even if nobody has set them."""
 
     def form(self, value: Any) -> Form:
         """Return what a value is. Null is an empty value of the form that it should have."""
@@ -57,7 +57,7 @@ class Shape:
         return form == "scalar" or self.keys is None
 
     def member(self, name: str) -> Shape | None:
-        """Return the shape of a member of a map, or None if there is no such member."""
+        """Return the shape of a field of a map, or None if there is no such field."""
         return self.fields.get(name, self.rest)
 
 
@@ -66,13 +66,13 @@ ANY = Shape(scalar=True, is_map=True, atomic=True)
 """Any value, owned as a whole."""
 ANY.items = ANY.rest = ANY
 FREE = Shape(scalar=True, is_map=True, items=ANY)
-"""Any value: managers share the members of maps, and own lists as a whole."""
+"""Any value: managers share the fields of maps, and own lists as a whole."""
 FREE.rest = FREE
 
 
 def custom_shape(schema: Mapping[str, Any] | None, metadata: Shape) -> Shape:
     """Return the shape of a custom resource from its openAPIV3Schema, if it has one."""
-    shape = Shape(is_map=True, rest=FREE) if schema is None else _converted(schema, metadata, preserve=False)
+    shape = Shape(is_map=True, rest=FREE) if schema is None else _convert(schema, metadata, preserve=False)
     shape.is_map = True
     shape.fields |= _object_fields(metadata)
     return shape
@@ -82,7 +82,7 @@ def _object_fields(metadata: Shape) -> dict[str, Shape]:
     return {"apiVersion": SCALAR, "kind": SCALAR, "metadata": metadata}
 
 
-def _converted(schema: Mapping[str, Any], metadata: Shape, *, preserve: bool) -> Shape:
+def _convert(schema: Mapping[str, Any], metadata: Shape, *, preserve: bool) -> Shape:
     """`preserve` is whether an enclosing schema preserves unknown fields."""
     preserve = preserve or bool(schema.get("x-kubernetes-preserve-unknown-fields"))
     type_ = "" if schema.get("x-kubernetes-int-or-string") else schema.get("type", "")
@@ -91,17 +91,19 @@ def _converted(schema: Mapping[str, Any], metadata: Shape, *, preserve: bool) ->
     shape = Shape(scalar=type_ == "")
     if type_ in ("", "array"):
         items, kind = schema.get("items"), schema.get("x-kubernetes-list-type", "atomic")
-        shape.items = _converted(items, metadata, preserve=preserve) if items else ANY
+        shape.items = _convert(items, metadata, preserve=preserve) if items else ANY
         if kind != "atomic":
             shape.keys = () if kind == "set" else tuple(schema.get("x-kubernetes-list-map-keys") or ())
     if type_ in ("", "object"):
         shape.is_map = True
         shape.atomic = schema.get("x-kubernetes-map-type") == "atomic"
         properties, more = schema.get("properties") or {}, schema.get("additionalProperties")
-        shape.fields = {name: _converted(each, metadata, preserve=preserve) for name, each in properties.items()}
-        shape.defaults = {name: each["default"] for name, each in properties.items() if each.get("default") is not None}
+        shape.fields = {name: _convert(child, metadata, preserve=preserve) for name, child in properties.items()}
+        shape.defaults = {
+            name: child["default"] for name, child in properties.items() if child.get("default") is not None
+        }
         if isinstance(more, Mapping) and more:
-            shape.rest = _converted(more, metadata, preserve=preserve)
+            shape.rest = _convert(more, metadata, preserve=preserve)
         elif more or (more is None and (preserve or not properties)):
             shape.rest = FREE
         if schema.get("x-kubernetes-embedded-resource"):

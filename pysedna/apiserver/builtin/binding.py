@@ -2,7 +2,7 @@
 
 from informers.errors import BadRequestError
 from informers.objects.timestamps import rfc3339
-from pysedna.apiserver.store.failures import FieldProblem, conflict, invalid
+from pysedna.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.apiserver.store.types import Json, ResourceType, Stored
 
 __all__ = ["bound"]
@@ -15,7 +15,7 @@ def bound(resource: ResourceType, pod: Stored, binding: Json, now: float) -> Jso
         raise BadRequestError("name in URL does not match name in Binding object")
     node = (binding.get("target") or {}).get("name")
     if not node:
-        raise invalid("", "Binding", name, [FieldProblem.required("target.name")])
+        raise invalid("", "Binding", name, [FieldError.required("target.name")])
     current = obj["spec"].get("nodeName")
     if current:
         raise conflict(resource, name, f'pod {name} is already assigned to node "{current}"', word="pods/binding")

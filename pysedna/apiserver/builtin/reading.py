@@ -16,7 +16,7 @@ from typing import Any, TypeAlias
 
 from informers.errors import BadRequestError
 from pysedna.apiserver.builtin.types import fields, type_of
-from pysedna.apiserver.store.failures import quoted
+from pysedna.apiserver.store.failures import quote
 from pysedna.apiserver.store.types import Json, ResourceType
 
 __all__ = ["empty", "read"]
@@ -214,7 +214,7 @@ def _matching(value: Any, place: Place, type: str, pattern: re.Pattern[str], lay
     if not isinstance(value, str):
         raise _mismatch(value, place, "string")
     if not pattern.fullmatch(value):
-        raise _Unreadable(f'parsing time {quoted(value)} as "{layout}": cannot parse {quoted(value)}')
+        raise _Unreadable(f'parsing time {quote(value)} as "{layout}": cannot parse {quote(value)}')
     return value
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from pysedna.apiserver.builtin.addresses import SERVICES, loopback_address
 from pysedna.apiserver.builtin.defaults import completed, selecting_job
 from pysedna.apiserver.builtin.validation import spec_problems
-from pysedna.apiserver.store.failures import FieldProblem, invalid
+from pysedna.apiserver.store.failures import FieldError, invalid
 from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.apiserver.store.store import Store
 from pysedna.apiserver.store.types import Hooks, Json, ResourceType
@@ -55,7 +55,7 @@ def _check(resource: ResourceType, obj: Json, old: Json | None) -> None:
         raise invalid(resource.group, resource.kind, obj["metadata"]["name"], problems)
 
 
-def _problems(resource: ResourceType, obj: Json, old: Json | None) -> list[FieldProblem]:
+def _problems(resource: ResourceType, obj: Json, old: Json | None) -> list[FieldError]:
     return [*metadata_problems(resource, obj["metadata"]), *spec_problems(resource, obj, old)]
 
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 from informers.errors import SelectorError
 from informers.objects.selectors import LabelSelector
-from pysedna.apiserver.store.failures import FieldProblem, quoted
+from pysedna.apiserver.store.failures import FieldError, quote
 from pysedna.apiserver.store.naming import BAD_LABEL, LABEL, label_problems
 from pysedna.apiserver.store.types import Json, ResourceType
 
@@ -19,35 +19,35 @@ _POD_IMMUTABLE = (
 _CHANGEABLE = ("activeDeadlineSeconds", "schedulingGates", "tolerations")
 
 
-def spec_problems(resource: ResourceType, obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def spec_problems(resource: ResourceType, obj: Json, old: Json | None) -> Iterator[FieldError]:
     """Yield the problems with a built-in object, except those with its metadata."""
     check = _CHECKS.get(resource.qualified)
     return iter(()) if check is None else check(obj, old)
 
 
-def _pod(obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def _pod(obj: Json, old: Json | None) -> Iterator[FieldError]:
     yield from pod_spec_problems(obj["spec"], "spec")
     if old is not None:
         yield from _pod_change_problems(obj["spec"], old["spec"])
 
 
-def _pod_change_problems(new: Json, old: Json) -> Iterator[FieldProblem]:
+def _pod_change_problems(new: Json, old: Json) -> Iterator[FieldError]:
     for field in ("containers", "initContainers"):
         if len(new.get(field) or []) != len(old.get(field) or []):
-            yield FieldProblem.forbidden(f"spec.{field}", "pod updates may not add or remove containers")
+            yield FieldError.forbidden(f"spec.{field}", "pod updates may not add or remove containers")
             return
     if not _keeps_tolerations(new, old):
         text = "existing toleration can not be modified except its tolerationSeconds"
-        yield FieldProblem.forbidden("spec.tolerations", text)
+        yield FieldError.forbidden("spec.tolerations", text)
     gates = [gate.get("name") for gate in old.get("schedulingGates") or ()]
     for index, gate in enumerate(new.get("schedulingGates") or ()):
         if gate.get("name") not in gates:
             text = f"only deletion is allowed, but found new scheduling gate '{gate.get('name', '')}'"
-            yield FieldProblem.forbidden(f"spec.schedulingGates[{index}].name", text)
+            yield FieldError.forbidden(f"spec.schedulingGates[{index}].name", text)
     before, after = _fixed_part(old), _fixed_part(new)
     changed = sorted(name for name in before.keys() | after.keys() if before.get(name) != after.get(name))
     if changed:
-        yield FieldProblem.forbidden("spec", f"{_POD_IMMUTABLE}\nchanged: {', '.join(changed)}")
+        yield FieldError.forbidden("spec", f"{_POD_IMMUTABLE}\nchanged: {', '.join(changed)}")
 
 
 def _keeps_tolerations(new: Json, old: Json) -> bool:
@@ -66,94 +66,94 @@ def _fixed_part(spec: Json) -> Json:
     return fixed
 
 
-def pod_spec_problems(spec: Json, path: str) -> Iterator[FieldProblem]:
+def pod_spec_problems(spec: Json, path: str) -> Iterator[FieldError]:
     if not spec.get("containers"):
-        yield FieldProblem.required(f"{path}.containers")
+        yield FieldError.required(f"{path}.containers")
     names: list[str] = []
     for field in ("initContainers", "containers"):
         for index, container in enumerate(spec.get(field) or []):
             where = f"{path}.{field}[{index}]"
             name = container.get("name") or ""
             if not name:
-                yield FieldProblem.required(f"{where}.name")
+                yield FieldError.required(f"{where}.name")
             elif not LABEL.fullmatch(name):
-                yield FieldProblem.invalid(f"{where}.name", name, BAD_LABEL)
+                yield FieldError.invalid(f"{where}.name", name, BAD_LABEL)
             elif name in names:
-                yield FieldProblem(f"{where}.name", f'Duplicate value: "{name}"', "FieldValueDuplicate")
+                yield FieldError(f"{where}.name", f'Duplicate value: "{name}"', "FieldValueDuplicate")
             names.append(name)
             if not container.get("image"):
-                yield FieldProblem.required(f"{where}.image")
+                yield FieldError.required(f"{where}.image")
             yield from _port_problems(container.get("ports") or [], where, "containerPort")
     for index, volume in enumerate(spec.get("volumes") or []):
         name, where = volume.get("name") or "", f"{path}.volumes[{index}].name"
         if not name:
-            yield FieldProblem.required(where)
+            yield FieldError.required(where)
         elif not LABEL.fullmatch(name):
-            yield FieldProblem.invalid(where, name, BAD_LABEL)
+            yield FieldError.invalid(where, name, BAD_LABEL)
     if spec.get("restartPolicy") not in ("Always", "OnFailure", "Never"):
         choices = ["Always", "OnFailure", "Never"]
-        yield FieldProblem.unsupported(f"{path}.restartPolicy", spec.get("restartPolicy"), choices)
+        yield FieldError.unsupported(f"{path}.restartPolicy", spec.get("restartPolicy"), choices)
 
 
-def _port_problems(ports: list[Json], path: str, field: str) -> Iterator[FieldProblem]:
+def _port_problems(ports: list[Json], path: str, field: str) -> Iterator[FieldError]:
     for index, port in enumerate(ports):
         number, where = port.get(field), f"{path}.ports[{index}].{field}"
         if not number:
-            yield FieldProblem.required(where)
+            yield FieldError.required(where)
         elif not 0 < number < 65536:
-            yield FieldProblem.invalid(where, number, "must be between 1 and 65535, inclusive")
+            yield FieldError.invalid(where, number, "must be between 1 and 65535, inclusive")
 
 
-def _workload(obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def _workload(obj: Json, old: Json | None) -> Iterator[FieldError]:
     spec = obj["spec"]
     if spec["replicas"] < 0:
-        yield FieldProblem.invalid("spec.replicas", spec["replicas"], "must be greater than or equal to 0")
+        yield FieldError.invalid("spec.replicas", spec["replicas"], "must be greater than or equal to 0")
     strategy = spec.get("strategy") or {}
     if strategy.get("type") == "Recreate" and strategy.get("rollingUpdate"):
         text = "may not be specified when strategy `type` is 'Recreate'"
-        yield FieldProblem.forbidden("spec.strategy.rollingUpdate", text)
+        yield FieldError.forbidden("spec.strategy.rollingUpdate", text)
     template = spec.get("template") or {}
     labels = (template.get("metadata") or {}).get("labels") or {}
     selector = spec.get("selector")
     if not selector:
-        yield FieldProblem.required("spec.selector")
+        yield FieldError.required("spec.selector")
     else:
         yield from _selection_problems(selector, labels)
     yield from label_problems(labels, "spec.template.metadata.labels")
     yield from pod_spec_problems(template.get("spec") or {"restartPolicy": "Always"}, "spec.template.spec")
     policy = (template.get("spec") or {}).get("restartPolicy", "Always")
     if policy in ("OnFailure", "Never"):
-        yield FieldProblem.unsupported("spec.template.spec.restartPolicy", policy, ["Always"])
+        yield FieldError.unsupported("spec.template.spec.restartPolicy", policy, ["Always"])
     if old is not None and old["spec"].get("selector") != selector:
-        yield FieldProblem("spec.selector", f"Invalid value: {quoted(selector or None)}: field is immutable")
+        yield FieldError("spec.selector", f"Invalid value: {quote(selector or None)}: field is immutable")
 
 
-def _job(obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def _job(obj: Json, old: Json | None) -> Iterator[FieldError]:
     spec = obj["spec"]
     for name in ("parallelism", "completions", "backoffLimit", "activeDeadlineSeconds", "ttlSecondsAfterFinished"):
         if spec.get(name, 0) < 0:
-            yield FieldProblem.invalid(f"spec.{name}", spec[name], "must be greater than or equal to 0")
+            yield FieldError.invalid(f"spec.{name}", spec[name], "must be greater than or equal to 0")
     if spec["completionMode"] not in ("NonIndexed", "Indexed"):
-        yield FieldProblem.unsupported("spec.completionMode", spec["completionMode"], ["Indexed", "NonIndexed"])
+        yield FieldError.unsupported("spec.completionMode", spec["completionMode"], ["Indexed", "NonIndexed"])
     if spec["completionMode"] == "Indexed" and "completions" not in spec:
-        yield FieldProblem.required("spec.completions")
+        yield FieldError.required("spec.completions")
     template = spec["template"]
     labels = (template.get("metadata") or {}).get("labels") or {}
     yield from _selection_problems(spec.get("selector") or {}, labels)
     yield from label_problems(labels, "spec.template.metadata.labels")
     yield from pod_spec_problems(template["spec"], "spec.template.spec")
     if template["spec"]["restartPolicy"] == "Always":
-        yield FieldProblem.required("spec.template.spec.restartPolicy", 'valid values: "OnFailure", "Never"')
+        yield FieldError.required("spec.template.spec.restartPolicy", 'valid values: "OnFailure", "Never"')
     if old is not None:
         yield from _job_change_problems(spec, old["spec"])
 
 
-def _job_change_problems(new: Json, old: Json) -> Iterator[FieldProblem]:
+def _job_change_problems(new: Json, old: Json) -> Iterator[FieldError]:
     completions = new.get("completions")
     indexed = new["completionMode"] == "Indexed"
     if indexed and completions != old.get("completions") and completions != new["parallelism"]:
         text = "can only be modified in tandem with spec.parallelism"
-        yield FieldProblem.invalid("spec.completions", completions, text)
+        yield FieldError.invalid("spec.completions", completions, text)
     changed = [name for name in ("completionMode", "managedBy", "selector") if new.get(name) != old.get(name)]
     if not indexed and completions != old.get("completions"):
         changed.append("completions")
@@ -161,7 +161,7 @@ def _job_change_problems(new: Json, old: Json) -> Iterator[FieldProblem]:
     if part(new["template"]) != part(old["template"]):
         changed.append("template")
     for name in changed:
-        yield FieldProblem(f"spec.{name}", f"Invalid value: {quoted(new.get(name))}: field is immutable")
+        yield FieldError(f"spec.{name}", f"Invalid value: {quote(new.get(name))}: field is immutable")
 
 
 def _lasting(template: Json) -> Json:
@@ -172,70 +172,70 @@ def _lasting(template: Json) -> Json:
     return {**{name: value for name, value in spec.items() if name not in free}, "containers": containers}
 
 
-def _autoscaler(obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def _autoscaler(obj: Json, old: Json | None) -> Iterator[FieldError]:
     spec = obj["spec"]
     least, most = spec["minReplicas"], spec.get("maxReplicas", 0)
     if most < 1:
-        yield FieldProblem.invalid("spec.maxReplicas", most, "must be greater than 0")
+        yield FieldError.invalid("spec.maxReplicas", most, "must be greater than 0")
     if most < least:
-        yield FieldProblem.invalid("spec.maxReplicas", most, "must be greater than or equal to `minReplicas`")
+        yield FieldError.invalid("spec.maxReplicas", most, "must be greater than or equal to `minReplicas`")
     for name in ("kind", "name"):
         if not (spec.get("scaleTargetRef") or {}).get(name):
-            yield FieldProblem.required(f"spec.scaleTargetRef.{name}")
+            yield FieldError.required(f"spec.scaleTargetRef.{name}")
 
 
-def _selection_problems(selector: Json, labels: Json) -> Iterator[FieldProblem]:
+def _selection_problems(selector: Json, labels: Json) -> Iterator[FieldError]:
     """Check that a workload's selector matches its pod template."""
     try:
         matches = LabelSelector.from_dict(selector).matches(labels)
     except SelectorError as error:
-        yield FieldProblem.invalid("spec.selector", selector, str(error))
+        yield FieldError.invalid("spec.selector", selector, str(error))
         return
     if not matches:
         text = "`selector` does not match template `labels`"
-        yield FieldProblem("spec.template.metadata.labels", f"Invalid value: {quoted(labels or None)}: {text}")
+        yield FieldError("spec.template.metadata.labels", f"Invalid value: {quote(labels or None)}: {text}")
 
 
-def _service(obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def _service(obj: Json, old: Json | None) -> Iterator[FieldError]:
     spec = obj["spec"]
     ports = spec.get("ports") or []
     if not ports and spec["type"] != "ExternalName" and spec.get("clusterIP") != "None":
-        yield FieldProblem.required("spec.ports")
+        yield FieldError.required("spec.ports")
     for index, port in enumerate(ports):
         if len(ports) > 1 and not port.get("name"):
-            yield FieldProblem.required(f"spec.ports[{index}].name")
+            yield FieldError.required(f"spec.ports[{index}].name")
     yield from _port_problems(ports, "spec", "port")
     before = ((old or {}).get("spec") or {}).get("clusterIP")
     if before and spec.get("clusterIP") != before:
-        yield FieldProblem.invalid("spec.clusterIPs[0]", spec.get("clusterIP"), "may not change once set")
+        yield FieldError.invalid("spec.clusterIPs[0]", spec.get("clusterIP"), "may not change once set")
 
 
-def _data(obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def _data(obj: Json, old: Json | None) -> Iterator[FieldError]:
     if old is not None and old.get("type") != obj.get("type"):
-        yield FieldProblem.invalid("type", obj.get("type"), "field is immutable")
+        yield FieldError.invalid("type", obj.get("type"), "field is immutable")
     if old is not None and old.get("immutable"):
         for field in ("data", "binaryData", "immutable"):
             if old.get(field) != obj.get(field):
-                yield FieldProblem.forbidden(field, "field is immutable when `immutable` is set")
+                yield FieldError.forbidden(field, "field is immutable when `immutable` is set")
 
 
-def _lease(obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def _lease(obj: Json, old: Json | None) -> Iterator[FieldError]:
     spec = obj.get("spec") or {}
     if spec.get("leaseDurationSeconds", 1) <= 0:
         text = "must be greater than 0"
-        yield FieldProblem.invalid("spec.leaseDurationSeconds", spec["leaseDurationSeconds"], text)
+        yield FieldError.invalid("spec.leaseDurationSeconds", spec["leaseDurationSeconds"], text)
     if spec.get("leaseTransitions", 0) < 0:
         text = "must be greater than or equal to 0"
-        yield FieldProblem.invalid("spec.leaseTransitions", spec["leaseTransitions"], text)
+        yield FieldError.invalid("spec.leaseTransitions", spec["leaseTransitions"], text)
 
 
-def _event(obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+def _event(obj: Json, old: Json | None) -> Iterator[FieldError]:
     about, namespace = (obj.get("involvedObject") or {}).get("namespace", ""), obj["metadata"]["namespace"]
     if about != namespace and (about or namespace != "default"):
-        yield FieldProblem.invalid("involvedObject.namespace", about, "does not match event.namespace")
+        yield FieldError.invalid("involvedObject.namespace", about, "does not match event.namespace")
 
 
-_CHECKS: dict[str, Callable[[Json, Json | None], Iterator[FieldProblem]]] = {
+_CHECKS: dict[str, Callable[[Json, Json | None], Iterator[FieldError]]] = {
     "configmaps": _data,
     "deployments.apps": _workload,
     "horizontalpodautoscalers.autoscaling": _autoscaler,

@@ -20,10 +20,10 @@ from pysedna.apiserver.builtin.rules import hooks
 from pysedna.apiserver.registry import crd, unsupported
 from pysedna.apiserver.registry.admission import configurations
 from pysedna.apiserver.registry.kinds import SERVED, Kind, Kinds, built_in
-from pysedna.apiserver.registry.managed_fields import Writer, applied, tracked
+from pysedna.apiserver.registry.managed_fields import Writer, server_side_apply, update_managed_fields
 from pysedna.apiserver.store import (
     Event,
-    FieldProblem,
+    FieldError,
     Hooks,
     Json,
     Store,
@@ -69,7 +69,7 @@ class SavedState(Protocol):
         """Raise the error that says why the objects cannot be restored."""
 
 
-class Backend:
+class Registry:
     """The state of the cluster and the rules for changing it. `committed` is called after each write."""
 
     def __init__(
@@ -124,7 +124,7 @@ class Backend:
         found = (str(body.get("apiVersion") or default), str(body.get("kind") or name))
         if found != (api_version, name):
             if kind.custom is not None and found[0] == api_version:
-                problem = FieldProblem.invalid("kind", found[1], f"must be {name}")
+                problem = FieldError.invalid("kind", found[1], f"must be {name}")
                 raise invalid(kind.resource.group, found[1], str(metadata_of(body).get("name", "")), [problem])
             version = found[0].rpartition("/")[2]
             if kind.custom is not None and found[1] == name:
@@ -169,17 +169,19 @@ class Backend:
 
     # Who owns a field
 
-    def tracked(self, kind: Kind, old: Json | None, obj: Json, subresource: str | None, options: WriteOptions) -> Json:
+    def update_managed_fields(
+        self, kind: Kind, old: Json | None, obj: Json, subresource: str | None, options: WriteOptions
+    ) -> Json:
         """Return a decoded object with the managers of its fields after this write."""
-        return tracked(kind.resource, old, obj, _writer(subresource, options))
+        return update_managed_fields(kind.resource, old, obj, _writer(subresource, options))
 
-    def applied(
+    def server_side_apply(
         self, kind: Kind, old: Json | None, config: Json, subresource: str | None, options: WriteOptions
     ) -> Json:
         """Return what an object becomes by server-side apply. Raises `ConflictError` for fields of other managers."""
         resource = replace(kind.resource, version=kind.version)
-        with readable(kind.resource.kind):
-            obj = applied(resource, old, config, _writer(subresource, options), force=options.force)
+        with decoding(kind.resource.kind):
+            obj = server_side_apply(resource, old, config, _writer(subresource, options), force=options.force)
         problems = kind.custom.schema.null_problems(obj) if kind.custom is not None else []
         if problems:
             raise invalid(kind.resource.group, kind.resource.kind, obj["metadata"].get("name", ""), problems)
@@ -195,7 +197,7 @@ class Backend:
 
         def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
             if subresource is None:
-                with readable(kind.resource.kind):
+                with decoding(kind.resource.kind):
                     obj = crd.prepare(obj, old, now=rfc3339(time.time()))
                     crd.kinds(obj)  # raises an error for what could not be served
             return obj
@@ -241,7 +243,7 @@ class Backend:
         if served:
             resource = served[0].resource
             self.store.register(resource, self._custom_hooks(served))
-            self.store.restore(resource, _reread(served, [each.object for each in self.store.list(resource).items]))
+            self.store.restore(resource, _reread(served, [stored.object for stored in self.store.list(resource).items]))
 
     def _withdraw(self, definition: Json) -> None:
         served = self.kinds.named(definition["metadata"]["name"])
@@ -259,7 +261,9 @@ class Backend:
                 if self.store.count(served[0].resource):
                     continue
             metadata = definition.object["metadata"]
-            finalizers = [each for each in metadata.get("finalizers") or [] if each != crd.CLEANUP_FINALIZER]
+            finalizers = [
+                finalizer for finalizer in metadata.get("finalizers") or [] if finalizer != crd.CLEANUP_FINALIZER
+            ]
             if finalizers != metadata.get("finalizers"):
                 changed = {**definition.object, "metadata": {**metadata, "finalizers": finalizers}}
                 self.store.update(self._definitions.resource, key, changed)
@@ -296,7 +300,7 @@ def _new_uid() -> str:
 
 
 @contextmanager
-def readable(kind: str) -> Iterator[None]:
+def decoding(kind: str) -> Iterator[None]:
     """Turn exceptions caused by values of a wrong type into a 400, as a typed decoder would."""
     try:
         yield

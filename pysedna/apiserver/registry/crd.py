@@ -11,8 +11,8 @@ from pysedna.apiserver.builtin.shapes import lazy_shape
 from pysedna.apiserver.registry.jsonpath import JSONPath
 from pysedna.apiserver.registry.kinds import SERVED, Column, CustomVersion, Kind, Scale
 from pysedna.apiserver.registry.rules import definition_problems
-from pysedna.apiserver.registry.schema import INT_OR_STRING, JUNCTORS, PRESERVE, Schema
-from pysedna.apiserver.store import FieldProblem, Json, ResourceType, invalid
+from pysedna.apiserver.registry.schema import INT_OR_STRING, JUNCTORS, PRESERVE, StructuralSchema
+from pysedna.apiserver.store import FieldError, Json, ResourceType, invalid
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 _GROUP = "apiextensions.k8s.io"
@@ -107,7 +107,7 @@ def _custom(version: Json) -> CustomVersion:
     paths = None
     if scale is not None:
         paths = Scale(*(scale.get(name, "").lstrip(".") for name in _SCALE_PATHS))
-    return CustomVersion(Schema(openapi), openapi, tuple(columns), paths)
+    return CustomVersion(StructuralSchema(openapi), openapi, tuple(columns), paths)
 
 
 def _conditions(now: str) -> list[Json]:
@@ -121,92 +121,92 @@ def _conditions(now: str) -> list[Json]:
     ]
 
 
-def _problems(crd: Json) -> Iterator[FieldProblem]:
+def _problems(crd: Json) -> Iterator[FieldError]:
     spec, name = crd["spec"], crd["metadata"].get("name", "")
     names, versions = spec["names"], spec.get("versions") or []
     if name != f"{names.get('plural')}.{spec.get('group')}":
-        yield FieldProblem.invalid("metadata.name", name, 'must be spec.names.plural+"."+spec.group')
+        yield FieldError.invalid("metadata.name", name, 'must be spec.names.plural+"."+spec.group')
     for field in ("plural", "kind"):
         if not names.get(field):
-            yield FieldProblem.required(f"spec.names.{field}")
+            yield FieldError.required(f"spec.names.{field}")
     if any(spec.get("group") == kind.resource.group for kind in SERVED):
-        yield FieldProblem.invalid("spec.group", spec.get("group"), "is a group of built-in kinds")
+        yield FieldError.invalid("spec.group", spec.get("group"), "is a group of built-in kinds")
     if spec.get("scope") not in ("Cluster", "Namespaced"):
-        yield FieldProblem.unsupported("spec.scope", spec.get("scope", ""), ["Cluster", "Namespaced"])
+        yield FieldError.unsupported("spec.scope", spec.get("scope", ""), ["Cluster", "Namespaced"])
     if (spec["conversion"] or {}).get("strategy") != "None":
-        yield FieldProblem.invalid("spec.conversion.strategy", spec["conversion"].get("strategy"), _REAL)
+        yield FieldError.invalid("spec.conversion.strategy", spec["conversion"].get("strategy"), _REAL)
     for index, version in enumerate(versions):
         yield from _version_problems(version, f"spec.versions[{index}]")
     if not any(version.get("served") for version in versions):
-        yield FieldProblem("spec.versions", f"Invalid value: no version is served: {_REAL}")
+        yield FieldError("spec.versions", f"Invalid value: no version is served: {_REAL}")
     if sum(bool(version.get("storage")) for version in versions) != 1:
-        yield FieldProblem("spec.versions", "Invalid value: must have exactly one version marked as storage version")
+        yield FieldError("spec.versions", "Invalid value: must have exactly one version marked as storage version")
 
 
-def _version_problems(version: Json, path: str) -> Iterator[FieldProblem]:
+def _version_problems(version: Json, path: str) -> Iterator[FieldError]:
     if not re.fullmatch(r"[a-z]([-a-z0-9]*[a-z0-9])?", str(version.get("name", ""))):
-        yield FieldProblem.invalid(f"{path}.name", version.get("name", ""), "a DNS-1035 label must be given")
+        yield FieldError.invalid(f"{path}.name", version.get("name", ""), "a DNS-1035 label must be given")
     version.setdefault("storage", False)
     openapi = (version.get("schema") or {}).get("openAPIV3Schema")
     where = f"{path}.schema.openAPIV3Schema"
     if not isinstance(openapi, dict):
-        yield FieldProblem.required(where)
+        yield FieldError.required(where)
         return
     if openapi.get("type") != "object":
-        yield FieldProblem.invalid(f"{where}.type", openapi.get("type", ""), "must be object at the root")
+        yield FieldError.invalid(f"{where}.type", openapi.get("type", ""), "must be object at the root")
     unusable = [*_value_problems(openapi, where)]
     yield from unusable or _structure_problems(openapi, where)
     for index, column in enumerate(version.get("additionalPrinterColumns") or ()):
         column_path = f"{path}.additionalPrinterColumns[{index}]"
         for field in ("name", "type", "jsonPath"):
             if not column.get(field):
-                yield FieldProblem.required(f"{column_path}.{field}")
+                yield FieldError.required(f"{column_path}.{field}")
         text = str(column.get("jsonPath", ""))
         try:
             JSONPath(text)
         except ValueError as error:
-            yield FieldProblem.invalid(f"{column_path}.jsonPath", text, str(error))
+            yield FieldError.invalid(f"{column_path}.jsonPath", text, str(error))
         if not text.startswith("."):
-            yield FieldProblem.invalid(f"{column_path}.jsonPath", text, "must be a simple json path starting with .")
+            yield FieldError.invalid(f"{column_path}.jsonPath", text, "must be a simple json path starting with .")
 
 
-def _value_problems(schema: Json, path: str) -> Iterator[FieldProblem]:
+def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
     """Check what the validator of objects relies on: the names of types, and regular expressions."""
     if schema.get("type") and schema["type"] not in _TYPES:
-        yield FieldProblem.unsupported(f"{path}.type", schema["type"], _TYPES)
+        yield FieldError.unsupported(f"{path}.type", schema["type"], _TYPES)
     try:
         re.compile(schema.get("pattern") or "")
     except re.error as error:
         text = f"must be a valid regular expression, but isn't: {error}"
-        yield FieldProblem.invalid(f"{path}.pattern", schema["pattern"], text)
+        yield FieldError.invalid(f"{path}.pattern", schema["pattern"], text)
     if schema.get("multipleOf") == 0:
-        yield FieldProblem.invalid(f"{path}.multipleOf", 0, "must be greater than 0")
-    members = _members(schema)
-    members |= {f"{word}[{index}]": each for word in JUNCTORS for index, each in enumerate(schema.get(word) or ())}
+        yield FieldError.invalid(f"{path}.multipleOf", 0, "must be greater than 0")
+    members = _children(schema)
+    members |= {f"{word}[{index}]": branch for word in JUNCTORS for index, branch in enumerate(schema.get(word) or ())}
     if schema.get("not"):
         members["not"] = schema["not"]
     for name, member in members.items():
         yield from _value_problems(member, f"{path}.{name}")
 
 
-def _structure_problems(schema: Json, path: str) -> Iterator[FieldProblem]:
+def _structure_problems(schema: Json, path: str) -> Iterator[FieldError]:
     """Check that every value has a type, unless it may have any, and that defaults are valid."""
     for word in ("$ref", "uniqueItems"):
         if schema.get(word):
-            yield FieldProblem.forbidden(f"{path}.{word}", _REAL)
+            yield FieldError.forbidden(f"{path}.{word}", _REAL)
     yield from definition_problems(schema, path)
     if schema.get("type") == "array" and "items" not in schema:
-        yield FieldProblem.required(f"{path}.items", "must be specified")
+        yield FieldError.required(f"{path}.items", "must be specified")
     if "default" in schema:
-        for problem in Schema(schema).problems(schema["default"]):
-            yield FieldProblem(f"{path}.default", problem.message)
+        for problem in StructuralSchema(schema).problems(schema["default"]):
+            yield FieldError(f"{path}.default", problem.message)
     if not any(schema.get(word) for word in ("type", INT_OR_STRING, PRESERVE)):
-        yield FieldProblem.required(f"{path}.type", "must not be empty for specified object fields")
-    for name, member in _members(schema).items():
+        yield FieldError.required(f"{path}.type", "must not be empty for specified object fields")
+    for name, member in _children(schema).items():
         yield from _structure_problems(member, f"{path}.{name}")
 
 
-def _members(schema: Json) -> dict[str, Json]:
+def _children(schema: Json) -> dict[str, Json]:
     """The schemas of the values below an object or array, with their paths."""
     members = {f"properties[{name}]": member for name, member in (schema.get("properties") or {}).items()}
     return members | {
@@ -214,10 +214,10 @@ def _members(schema: Json) -> dict[str, Json]:
     }
 
 
-def _changes(old: Json, new: Json) -> Iterator[FieldProblem]:
+def _changes(old: Json, new: Json) -> Iterator[FieldError]:
     for field in ("group", "scope"):
         if old[field] != new.get(field):
-            yield FieldProblem.invalid(f"spec.{field}", new.get(field), "field is immutable")
+            yield FieldError.invalid(f"spec.{field}", new.get(field), "field is immutable")
     for field in ("plural", "kind"):
         if old["names"][field] != new["names"].get(field):
-            yield FieldProblem.invalid(f"spec.names.{field}", new["names"].get(field), "field is immutable")
+            yield FieldError.invalid(f"spec.names.{field}", new["names"].get(field), "field is immutable")

@@ -24,7 +24,7 @@ class Expressions:
         )
         self._compiled = lru_cache(maxsize=1000)(environment.compile)
 
-    def mistake(self, expression: str, *types: cel.Type) -> str:
+    def compile_error(self, expression: str, *types: cel.Type) -> str:
         """Return what is wrong with an expression that must have one of these types, or ""."""
         try:
             found = self._compiled(expression).return_type()

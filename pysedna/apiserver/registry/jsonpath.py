@@ -38,7 +38,7 @@ class JSONPath:
     def find(self, value: Any) -> list[Any]:
         found = [value]
         for step in self._steps:
-            found = [child for each in found for child in step(each)]
+            found = [child for element in found for child in step(element)]
         return found
 
 
@@ -47,7 +47,9 @@ def _step(match: re.Match[str]) -> Step:
         inner, negated = JSONPath("." + match["filter"]), match["op"] == "!="
         wanted = match["value"]
         return lambda value: (
-            item for item in _elements(value) if any(_text(each) == wanted for each in inner.find(item)) is not negated
+            item
+            for item in _elements(value)
+            if any(_text(finalizer) == wanted for finalizer in inner.find(item)) is not negated
         )
     if match["index"] == "*":
         return _elements

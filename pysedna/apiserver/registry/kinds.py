@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from pysedna.apiserver.builtin.kinds import BUILT_IN, BuiltIn, plural_of
 from pysedna.apiserver.registry.jsonpath import JSONPath
-from pysedna.apiserver.registry.schema import Schema
+from pysedna.apiserver.registry.schema import StructuralSchema
 from pysedna.apiserver.store import Json, ResourceType
 
 READ_VERBS = ("get", "list", "watch")
@@ -168,7 +168,7 @@ class Scale:
 class CustomVersion:
     """The schema, printer columns and scale subresource of one version of a CustomResourceDefinition."""
 
-    schema: Schema
+    schema: StructuralSchema
     openapi: Json
     columns: tuple[Column, ...]
     scale: Scale | None

@@ -7,19 +7,19 @@ from typing import Any
 from informers.errors import BadRequestError, ConflictError, InternalError
 from pysedna.apiserver.apply import client_side, ownership
 from pysedna.apiserver.apply.fields import ShapeError
-from pysedna.apiserver.apply.managers import ManagedFields, Managers, read, written
+from pysedna.apiserver.apply.managers import ManagedFields, Managers, encode, read
 from pysedna.apiserver.apply.ownership import ConflictsError, Writer
 from pysedna.apiserver.builtin.shapes import shape_of
 from pysedna.apiserver.store.types import Json, ResourceType
 
-__all__ = ["Writer", "applied", "tracked", "with_managers"]
+__all__ = ["Writer", "server_side_apply", "update_managed_fields", "with_managers"]
 
 logger = logging.getLogger(__name__)
 
 _FIELD = "managedFields"
 
 
-def tracked(resource: ResourceType, old: Json | None, new: Json, writer: Writer) -> Json:
+def update_managed_fields(resource: ResourceType, old: Json | None, new: Json, writer: Writer) -> Json:
     """Return `new` with its managers after a create (`old` is None), replace or patch. `new` has its defaults.
 
     An object without managers stays without them, until a manager applies a configuration. If the managers cannot be
@@ -28,10 +28,10 @@ def tracked(resource: ResourceType, old: Json | None, new: Json, writer: Writer)
     before = None if old is None else old["metadata"].get(_FIELD)
     entries = before
     try:
-        managers = _given(resource, before, new, writer)
+        managers = _initial_managers(resource, before, new, writer)
         if managers or old is None:
             live = None if old is None else _written_part(resource, old, writer)
-            managers = ownership.updated(
+            managers = ownership.update(
                 shape_of(resource), live, _written_part(resource, new, writer), managers, writer
             )
         entries = _entries(managers, before)
@@ -50,7 +50,7 @@ def with_managers(obj: Json, entries: list[Json] | None) -> Json:
     return {**obj, "metadata": metadata}
 
 
-def applied(resource: ResourceType, old: Json | None, config: Json, writer: Writer, *, force: bool) -> Json:
+def server_side_apply(resource: ResourceType, old: Json | None, config: Json, writer: Writer, *, force: bool) -> Json:
     """Return what an object (None if it does not exist) becomes by server-side apply, before defaults are added.
 
     Raises `ConflictError` for fields of other managers unless `force` is set, `BadRequestError` if the configuration is
@@ -68,7 +68,7 @@ def applied(resource: ResourceType, old: Json | None, config: Json, writer: Writ
     managers = read(None if old is None else old["metadata"].get(_FIELD))
     part = _written_part(resource, config, writer)
     try:
-        new, managers = ownership.applied(shape_of(resource), live, part, managers, writer, force=force)
+        new, managers = ownership.apply(shape_of(resource), live, part, managers, writer, force=force)
     except ConflictsError as error:
         raise ConflictError(str(error), details={"causes": error.causes}) from error
     except ShapeError as error:
@@ -76,11 +76,11 @@ def applied(resource: ResourceType, old: Json | None, config: Json, writer: Writ
         kind = f"{resource.group}/{resource.version}, Kind={resource.kind}"
         text = f"failed to create typed patch object ({name}; {kind}): {error}"
         raise InternalError(text) from error
-    result = with_managers(_with_other_part(resource, old, new, writer), written(managers))
-    return client_side.annotated(result, config) if writer.manager == client_side.KUBECTL else result
+    result = with_managers(_with_other_part(resource, old, new, writer), encode(managers))
+    return client_side.annotate(result, config) if writer.manager == client_side.KUBECTL else result
 
 
-def _given(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Managers:
+def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Managers:
     """Return the managers before a write. A writer may replace them; an empty list removes those of built-in kinds."""
     given = new["metadata"].get(_FIELD)
     if given is None or writer.subresource or given == before:
@@ -96,14 +96,14 @@ def _given(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Ma
 def _entries(managers: Managers, before: Any) -> list[Json] | None:
     if isinstance(before, ManagedFields) and managers is before.managers:
         return before
-    return written(managers)
+    return encode(managers)
 
 
 # Parts of an object
 
 
-def _not_written(resource: ResourceType, writer: Writer) -> tuple[Collection[str], Collection[str]]:
-    """Return the members of an object, and those of its metadata, that the endpoint of a write does not change."""
+def _reset_fields(resource: ResourceType, writer: Writer) -> tuple[Collection[str], Collection[str]]:
+    """Return the fields of an object, and those of its metadata, that the endpoint of a write does not change."""
     if writer.subresource != "status":
         return (("status",) if "status" in resource.subresources else ()), (_FIELD,)
     if not resource.status_metadata:
@@ -112,7 +112,7 @@ def _not_written(resource: ResourceType, writer: Writer) -> tuple[Collection[str
 
 
 def _written_part(resource: ResourceType, obj: Json, writer: Writer) -> Json:
-    members, metadata = _not_written(resource, writer)
+    members, metadata = _reset_fields(resource, writer)
     part = _without(obj, members)
     if "metadata" in part:
         part["metadata"] = _without(part["metadata"], metadata)
@@ -130,7 +130,7 @@ def _with_other_part(resource: ResourceType, old: Json | None, part: Json, write
     """Return the written part of an object together with the rest of the old one."""
     if old is None:
         return part
-    members, metadata = _not_written(resource, writer)
+    members, metadata = _reset_fields(resource, writer)
     result = {**{name: value for name, value in old.items() if name in members}, **part}
     kept = {name: value for name, value in old["metadata"].items() if name in metadata}
     return {**result, "metadata": {**result["metadata"], **kept}}

@@ -14,7 +14,6 @@ from informers import yaml
 from informers.errors import BadRequestError, InvalidError, UnsupportedMediaTypeError
 from pysedna.apiserver import documents
 from pysedna.apiserver.apply.schema import Shape
-from pysedna.apiserver.registry.merge_patch import merge_patch
 from pysedna.apiserver.registry.strategic_merge import strategic_merge
 from pysedna.apiserver.store import Json
 
@@ -43,7 +42,7 @@ def apply(media_type: str, patch: Any, target: Json, shape: Shape) -> Json:
     """
     if media_type == JSON:
         try:
-            return json_patched(patch, target)
+            return json_patch(patch, target)
         except InvalidError as error:
             text = f"the server rejected our request due to an error in our request: {error.message}"
             raise InvalidError(text) from error
@@ -63,12 +62,12 @@ def read(media_type: str, body: bytes) -> Any:
         if media_type != APPLY:
             raise BadRequestError(f"error decoding patch: {error}") from error
     try:
-        return documents.normalized(yaml.load(body))
+        return documents.normalize(yaml.load(body))
     except ValueError as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error
 
 
-def json_patched(patch: Any, target: Json) -> Json:
+def json_patch(patch: Any, target: Json) -> Json:
     """Return a copy of `target` changed by a JSON patch. Raises 400 for a malformed one, 422 if it does not apply."""
     if not isinstance(patch, list) or any(not isinstance(operation, dict) for operation in patch):
         raise BadRequestError("error decoding patch: json: cannot unmarshal, expected a list of operations")
@@ -83,11 +82,24 @@ def json_patched(patch: Any, target: Json) -> Json:
                 if copied > _MAX_COPIED:
                     raise InvalidError(f"the copy operations of a JSON patch may add at most {_MAX_COPIED} bytes")
             result = jsonpatch.apply_patch(result, [operation], in_place=True)
-        result = documents.normalized(result)  # each operation can add levels
+        result = documents.normalize(result)  # each operation can add levels
     except (jsonpatch.JsonPatchException, jsonpointer.JsonPointerException, KeyError, TypeError) as error:
         raise InvalidError(str(error)) from error
     except (RecursionError, ValueError) as error:
         raise BadRequestError(f"error applying patch: {error}") from error
     if not isinstance(result, dict):
         raise BadRequestError("error decoding patch: the result is not an object")
+    return result
+
+
+def merge_patch(target: Any, patch: Any) -> Any:
+    """Apply a JSON merge patch (RFC 7386). The result may share parts with `target`."""
+    if not isinstance(patch, dict):
+        return patch
+    result = dict(target) if isinstance(target, dict) else {}
+    for name, value in patch.items():
+        if value is None:
+            result.pop(name, None)
+        else:
+            result[name] = merge_patch(result.get(name), value)
     return result

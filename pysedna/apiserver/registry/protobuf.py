@@ -143,7 +143,7 @@ def _field(field: Field, message: Message) -> Any:
     if values is None and (field.pointer or type == "[]uint8"):
         return None
     if type.startswith(_LIST) and type != "[]uint8":
-        return [_reader(type.removeprefix(_LIST))(each) for each in values or ()] or None
+        return [_reader(type.removeprefix(_LIST))(element) for element in values or ()] or None
     if type.startswith(_MAP):
         entries = map(_message, values or ())
         read = _reader(type.removeprefix(_MAP))
@@ -179,19 +179,19 @@ def _json(value: Value) -> Any:
     return documents.read(text) if text else None
 
 
-def _moment(value: Value) -> tuple[int, int] | None:
+def _timestamp(value: Value) -> tuple[int, int] | None:
     """Seconds and nanoseconds since 1970, or None for Go's zero time."""
     message = _message(value)
     return (_integer(_last(message, 1)), _integer(_last(message, 2))) if message else None
 
 
 def _time(value: Value) -> str | None:
-    moment = _moment(value)
+    moment = _timestamp(value)
     return None if moment is None else rfc3339(moment[0])
 
 
 def _micro_time(value: Value) -> str | None:
-    moment = _moment(value)
+    moment = _timestamp(value)
     return None if moment is None else format_micro_time(moment[0] * 1_000_000 + moment[1] // 1000)
 
 
@@ -222,11 +222,11 @@ _SPECIAL: dict[str, Reader] = {
     **_SCALARS,
     "apiextensions.v1.JSON": _json,
     "apiextensions.v1.JSONSchemaPropsOrArray": _schema_or(
-        lambda message: [_reader(_SCHEMA)(each) for each in message.get(2, ())] or None, schema=1
+        lambda message: [_reader(_SCHEMA)(element) for element in message.get(2, ())] or None, schema=1
     ),
     "apiextensions.v1.JSONSchemaPropsOrBool": _schema_or(lambda message: bool(_integer(_last(message, 1))), schema=2),
     "apiextensions.v1.JSONSchemaPropsOrStringArray": _schema_or(
-        lambda message: [_string(each) for each in message.get(2, ())] or None, schema=1
+        lambda message: [_string(element) for element in message.get(2, ())] or None, schema=1
     ),
     "intstr.IntOrString": _int_or_string,
     "meta.v1.FieldsV1": _json,

@@ -22,6 +22,6 @@ _STATUS: dict[str, Json] = {
 }
 
 
-def answered(review: Json) -> Json:
+def evaluate(review: Json) -> Json:
     """Return a review with its answer in `status`."""
     return {**review, "status": _STATUS[review["kind"]]}

@@ -11,10 +11,10 @@ from contextlib import suppress
 from typing import Any, TypeAlias
 
 from pysedna.apiserver.registry.expressions import BOOL, STRING, UNKNOWN, Expressions
-from pysedna.apiserver.store import FieldProblem, Json
+from pysedna.apiserver.store import FieldError, Json
 
 RULES = "x-kubernetes-validations"
-UNCHECKED = FieldProblem.invalid(
+UNCHECKED = FieldError.invalid(
     "<nil>",
     None,
     "some validation rules were not checked because the object was invalid; "
@@ -23,7 +23,7 @@ UNCHECKED = FieldProblem.invalid(
 """Reported instead of evaluating rules if an object violates its schema in a way that rules do not expect."""
 
 _SUPPORTED = frozenset({"rule", "message", "messageExpression"})
-_EACH = None  # a step to all items of a list, or to all members of a map
+_EACH = None  # a step to all items of a list, or to all fields of a map
 _Steps: TypeAlias = tuple[str | None, ...]
 _ROOT = {name: {"type": "string"} for name in ("apiVersion", "kind")} | {
     "metadata": {"properties": {name: {"type": "string"} for name in ("name", "generateName")}}
@@ -35,21 +35,21 @@ _ESCAPES = {"__": "__underscores__", ".": "__dot__", "-": "__dash__", "/": "__sl
 _EXPRESSIONS = Expressions("self", "oldSelf")
 
 
-def definition_problems(schema: Json, path: str) -> Iterator[FieldProblem]:
+def definition_problems(schema: Json, path: str) -> Iterator[FieldError]:
     """What is wrong with the rules of one part of a schema, which is at `path` in the definition."""
     for index, rule in enumerate(schema.get(RULES) or ()):
         where = f"{path}.{RULES}[{index}]"
         for word in sorted(rule.keys() - _SUPPORTED):
-            yield FieldProblem.forbidden(f"{where}.{word}", "not supported by the embedded cluster")
+            yield FieldError.forbidden(f"{where}.{word}", "not supported by the embedded cluster")
         if not rule.get("rule"):
-            yield FieldProblem.required(f"{where}.rule", "rule is not specified")
+            yield FieldError.required(f"{where}.rule", "rule is not specified")
         elif _is_transition(rule) and ".items" in path:
             text = "oldSelf is not supported in lists by the embedded cluster"
-            yield FieldProblem.invalid(f"{where}.rule", rule["rule"], text)
+            yield FieldError.invalid(f"{where}.rule", rule["rule"], text)
         for word, type_ in (("rule", BOOL), ("messageExpression", STRING)):
-            text = _EXPRESSIONS.mistake(rule[word], type_, UNKNOWN) if rule.get(word) else ""
+            text = _EXPRESSIONS.compile_error(rule[word], type_, UNKNOWN) if rule.get(word) else ""
             if text:
-                yield FieldProblem.invalid(f"{where}.{word}", rule[word], text)
+                yield FieldError.invalid(f"{where}.{word}", rule[word], text)
 
 
 class Rules:
@@ -62,17 +62,17 @@ class Rules:
     def __bool__(self) -> bool:
         return bool(self._places)
 
-    def problems(self, obj: Json, old: Json | None) -> Iterator[FieldProblem]:
+    def problems(self, obj: Json, old: Json | None) -> Iterator[FieldError]:
         """Yield the rules that an object breaks. Like a real API server, it accepts what an update does not change."""
         for steps, schema in self._places:
             for path, value, before in _values(obj, old, steps, ""):
                 rules = [rule for rule in schema[RULES] if _applies(rule, value, before)]
-                variables = {"self": _seen(value, schema), "oldSelf": _seen(before, schema)} if rules else {}
-                for text in filter(None, (_broken(rule, variables) for rule in rules)):
+                variables = {"self": _to_cel(value, schema), "oldSelf": _to_cel(before, schema)} if rules else {}
+                for text in filter(None, (_violation(rule, variables) for rule in rules)):
                     if isinstance(value, dict | list):
-                        yield FieldProblem(path or "<nil>", f"Invalid value: {text}")
+                        yield FieldError(path or "<nil>", f"Invalid value: {text}")
                     else:
-                        yield FieldProblem.invalid(path, value, text)
+                        yield FieldError.invalid(path, value, text)
 
 
 def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
@@ -105,25 +105,25 @@ def _values(value: Any, old: Any, steps: _Steps, path: str) -> Iterator[tuple[st
         yield from _values(value[step], before.get(step), rest, f"{path}.{step}" if path else str(step))
 
 
-def _seen(value: Any, schema: Mapping[str, Any]) -> Any:
+def _to_cel(value: Any, schema: Mapping[str, Any]) -> Any:
     """The value as rules see it: the fields that the schema lists, under names that CEL allows."""
     if isinstance(value, list):
-        return [_seen(item, schema.get("items") or {}) for item in value]
+        return [_to_cel(item, schema.get("items") or {}) for item in value]
     if isinstance(value, dict):
         if properties := schema.get("properties"):
-            return {_escaped(name): _seen(value[name], properties[name]) for name in value if name in properties}
+            return {_escape(name): _to_cel(value[name], properties[name]) for name in value if name in properties}
         members = schema.get("additionalProperties")
-        return {name: _seen(member, members if isinstance(members, dict) else {}) for name, member in value.items()}
+        return {name: _to_cel(member, members if isinstance(members, dict) else {}) for name, member in value.items()}
     return float(value) if schema.get("type") == "number" and value is not None else value
 
 
-def _escaped(name: str) -> str:
+def _escape(name: str) -> str:
     if _RESERVED.fullmatch(name):
         return f"__{name}__"
     return re.sub(r"__|[./-]", lambda found: _ESCAPES[found[0]], name)
 
 
-def _broken(rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
+def _violation(rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
     """What to say about the value, or nothing if it keeps the rule."""
     try:
         if _EXPRESSIONS.evaluate(rule["rule"], variables) is True:

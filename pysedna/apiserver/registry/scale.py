@@ -4,13 +4,13 @@ from typing import Any
 
 from informers.objects.selectors import LabelSelector
 from pysedna.apiserver.registry.kinds import Kind, Scale
-from pysedna.apiserver.store import FieldProblem, Json, invalid
+from pysedna.apiserver.store import FieldError, Json, invalid
 
 _BUILT_IN = Scale("spec.replicas", "status.replicas", "")
 _COPIED = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
 
 
-def of(kind: Kind, obj: Json) -> Json:
+def from_object(kind: Kind, obj: Json) -> Json:
     """The Scale of an object."""
     paths = _paths(kind)
     status: Json = {"replicas": _value(obj, paths.status) or 0}
@@ -25,17 +25,17 @@ def of(kind: Kind, obj: Json) -> Json:
     return {"kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": metadata, "spec": spec, "status": status}
 
 
-def applied(kind: Kind, obj: Json, scale: Json) -> Json:
+def set_replicas(kind: Kind, obj: Json, scale: Json) -> Json:
     """The object with the replicas of a Scale, whose resourceVersion becomes the precondition. Raises 422."""
     name = obj["metadata"]["name"]
     replicas = (scale.get("spec") or {}).get("replicas", 0)
     if isinstance(replicas, bool) or not isinstance(replicas, int) or replicas < 0:
-        problem = FieldProblem.invalid("spec.replicas", replicas, "must be greater than or equal to 0")
+        problem = FieldError.invalid("spec.replicas", replicas, "must be greater than or equal to 0")
         raise invalid("autoscaling", "Scale", name, [problem])
     given = scale.get("metadata") or {}
     version = given.get("resourceVersion") or obj["metadata"]["resourceVersion"]
     metadata = {**obj["metadata"], "resourceVersion": version, "name": given.get("name")}
-    changed = _replaced(obj, _paths(kind).spec.split("."), replicas)
+    changed = _set_value(obj, _paths(kind).spec.split("."), replicas)
     return {**changed, "apiVersion": kind.api_version, "metadata": metadata}
 
 
@@ -50,6 +50,6 @@ def _value(obj: Any, path: str) -> Any:
     return obj if path else None
 
 
-def _replaced(obj: Json, path: list[str], value: object) -> Json:
+def _set_value(obj: Json, path: list[str], value: object) -> Json:
     first, *rest = path
-    return {**obj, first: _replaced(obj.get(first) or {}, rest, value) if rest else value}
+    return {**obj, first: _set_value(obj.get(first) or {}, rest, value) if rest else value}

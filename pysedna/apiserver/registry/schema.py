@@ -14,7 +14,7 @@ from jsonschema import Draft4Validator, FormatChecker
 from jsonschema.exceptions import ValidationError
 
 from pysedna.apiserver.registry.rules import UNCHECKED, Rules
-from pysedna.apiserver.store import FieldProblem, Json
+from pysedna.apiserver.store import FieldError, Json
 
 PRESERVE = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"
@@ -54,7 +54,7 @@ def _is_int32(value: object) -> bool:
     return not isinstance(value, int) or -(1 << 31) <= value < 1 << 31
 
 
-class Schema:
+class StructuralSchema:
     """A compiled openAPIV3Schema."""
 
     def __init__(self, schema: Json) -> None:
@@ -65,38 +65,38 @@ class Schema:
     def prune(self, obj: Json) -> tuple[Json, list[str]]:
         """A copy without the fields that the schema does not specify, and the paths of these fields."""
         dropped: list[str] = []
-        return _pruned_object(obj, self._schema, "", dropped, root=True), sorted(dropped)
+        return _prune_object(obj, self._schema, "", dropped, root=True), sorted(dropped)
 
     def default(self, obj: Json) -> Json:
         """A copy with the defaults of missing fields, and without nulls that are not allowed."""
-        result: Json = _defaulted(obj, self._schema)
+        result: Json = _set_defaults(obj, self._schema)
         return result
 
-    def problems(self, obj: Json, old: Json | None = None) -> list[FieldProblem]:
+    def problems(self, obj: Json, old: Json | None = None) -> list[FieldError]:
         """The validation errors of an object, ordered by field. `old` is the object that it replaces."""
-        found = [problem for error in self._validator.iter_errors(obj) for problem in _reworded(error)]
+        found = [problem for error in self._validator.iter_errors(obj) for problem in _field_errors(error)]
         if self._rules and any(problem.reason in _BLOCKING for problem in found):
             found.append(UNCHECKED)
         elif self._rules:
             found += self._rules.problems(obj, old)
         return sorted(dict.fromkeys(found), key=lambda problem: problem.field)
 
-    def null_problems(self, obj: Json) -> list[FieldProblem]:
+    def null_problems(self, obj: Json) -> list[FieldError]:
         """The validation errors about nulls. `default` removes nulls, so these errors must be found before."""
         errors = (error for error in self._validator.iter_errors(obj) if error.instance is None)
-        return [problem for error in errors for problem in _reworded(error)]
+        return [problem for error in errors for problem in _field_errors(error)]
 
 
-def _pruned(value: Any, schema: Json, path: str, dropped: list[str]) -> Any:
+def _prune(value: Any, schema: Json, path: str, dropped: list[str]) -> Any:
     if isinstance(value, dict):
-        return _pruned_object(value, schema, path, dropped, root=bool(schema.get(EMBEDDED)))
+        return _prune_object(value, schema, path, dropped, root=bool(schema.get(EMBEDDED)))
     if isinstance(value, list):
         items = schema.get("items") or {}
-        return [_pruned(item, items, f"{path}[{index}]", dropped) for index, item in enumerate(value)]
+        return [_prune(item, items, f"{path}[{index}]", dropped) for index, item in enumerate(value)]
     return value
 
 
-def _pruned_object(value: Json, schema: Json, path: str, dropped: list[str], *, root: bool) -> Json:
+def _prune_object(value: Json, schema: Json, path: str, dropped: list[str], *, root: bool) -> Json:
     properties = schema.get("properties") or {}
     additional = schema.get("additionalProperties")
     kept: Json = {}
@@ -105,9 +105,9 @@ def _pruned_object(value: Json, schema: Json, path: str, dropped: list[str], *, 
         if root and name in _OBJECT_FIELDS:
             kept[name] = member
         elif name in properties:
-            kept[name] = _pruned(member, properties[name], where, dropped)
+            kept[name] = _prune(member, properties[name], where, dropped)
         elif isinstance(additional, Mapping):
-            kept[name] = _pruned(member, dict(additional), where, dropped)
+            kept[name] = _prune(member, dict(additional), where, dropped)
         elif schema.get(PRESERVE) or additional is True:
             kept[name] = member
         else:
@@ -115,7 +115,7 @@ def _pruned_object(value: Json, schema: Json, path: str, dropped: list[str], *, 
     return kept
 
 
-def _defaulted(value: Any, schema: Mapping[str, Any]) -> Any:
+def _set_defaults(value: Any, schema: Mapping[str, Any]) -> Any:
     if isinstance(value, dict):
         properties = schema.get("properties") or {}
         additional = schema.get("additionalProperties")
@@ -124,14 +124,14 @@ def _defaulted(value: Any, schema: Mapping[str, Any]) -> Any:
             of_member = properties.get(name) or (additional if isinstance(additional, Mapping) else {})
             if member is None and of_member and not of_member.get("nullable") and not of_member.get(PRESERVE):
                 continue
-            filled[name] = _defaulted(member, of_member)
+            filled[name] = _set_defaults(member, of_member)
         for name, of_member in properties.items():
             if name not in filled and "default" in of_member:
-                filled[name] = _defaulted(copy.deepcopy(of_member["default"]), of_member)
+                filled[name] = _set_defaults(copy.deepcopy(of_member["default"]), of_member)
         return filled
     if isinstance(value, list):
         items = schema.get("items") or {}
-        return [_defaulted(item, items) for item in value]
+        return [_set_defaults(item, items) for item in value]
     return value
 
 
@@ -163,7 +163,7 @@ def _rewrite(schema: Json) -> Json:
     return result
 
 
-def _reworded(error: ValidationError) -> Iterator[FieldProblem]:
+def _field_errors(error: ValidationError) -> Iterator[FieldError]:
     path = _path(error)
     limit: Any = error.validator_value
     value: Any = error.instance
@@ -173,29 +173,29 @@ def _reworded(error: ValidationError) -> Iterator[FieldProblem]:
         case "required":
             for name in limit:
                 if name not in value:
-                    yield FieldProblem.required(f"{path}.{name}" if path else name)
+                    yield FieldError.required(f"{path}.{name}" if path else name)
         case "type":
-            wanted = [limit] if isinstance(limit, str) else [each for each in limit if each != "null"]
+            wanted = [limit] if isinstance(limit, str) else [choice for choice in limit if choice != "null"]
             found = _type_name(value)
             text = f'{where} in body must be of type {",".join(wanted)}: "{found}"'
-            yield FieldProblem(where, f'Invalid value: "{found}": {text}', "FieldValueTypeInvalid")
+            yield FieldError(where, f'Invalid value: "{found}": {text}', "FieldValueTypeInvalid")
         case "enum":
-            yield FieldProblem.unsupported(where, value, [each for each in limit if each is not None])
+            yield FieldError.unsupported(where, value, [choice for choice in limit if choice is not None])
         case "format":
             text = f'{where} in body must be of type {limit}: "{value}"'
-            yield FieldProblem(where, f'Invalid value: "{value}": {text}', "FieldValueTypeInvalid")
+            yield FieldError(where, f'Invalid value: "{value}": {text}', "FieldValueTypeInvalid")
         case "maxLength":
-            yield FieldProblem(where, f"Too long: may not be more than {limit} bytes", "FieldValueTooLong")
+            yield FieldError(where, f"Too long: may not be more than {limit} bytes", "FieldValueTooLong")
         case "maxItems" | "maxProperties":
             text = f"Too many: {len(value)}: must have at most {limit} items"
-            yield FieldProblem(where, text, "FieldValueTooMany")
+            yield FieldError(where, text, "FieldValueTooMany")
         case "minItems" | "minProperties":
             what = "items" if rule == "minItems" else "properties"
-            yield FieldProblem.invalid(where, len(value), f"{where} in body should have at least {limit} {what}")
+            yield FieldError.invalid(where, len(value), f"{where} in body should have at least {limit} {what}")
         case "anyOf" | "oneOf" | "not":
-            yield FieldProblem("<nil>", f'Invalid value: "": "{where}" {_JUNCTOR_TEXTS[rule]}')
+            yield FieldError("<nil>", f'Invalid value: "": "{where}" {_JUNCTOR_TEXTS[rule]}')
         case _:
-            yield FieldProblem.invalid(where, value, f"{where} in body {_rule_text(str(rule), limit, error)}")
+            yield FieldError.invalid(where, value, f"{where} in body {_rule_text(str(rule), limit, error)}")
 
 
 def _rule_text(rule: str, limit: object, error: ValidationError) -> str:

@@ -21,7 +21,7 @@ def strategic_merge(target: Json, patch: Json, shape: Shape) -> Json:
     """Return the patched copy of `target`. Raises `BadRequestError` for an invalid directive."""
     directive = patch.get("$patch")
     if directive == "replace":
-        return {name: _plain(value, _member(shape, name)) for name, value in patch.items() if name != "$patch"}
+        return {name: _plain(value, _field_schema(shape, name)) for name, value in patch.items() if name != "$patch"}
     if directive == "delete":
         return {}
     if directive not in (None, "merge"):
@@ -39,27 +39,29 @@ def strategic_merge(target: Json, patch: Json, shape: Shape) -> Json:
             result.pop(name, None)
         elif isinstance(value, dict):
             current = result.get(name)
-            result[name] = strategic_merge(current if isinstance(current, dict) else {}, value, _member(shape, name))
+            result[name] = strategic_merge(
+                current if isinstance(current, dict) else {}, value, _field_schema(shape, name)
+            )
             if value.get("$patch") == "delete":
                 del result[name]
         elif isinstance(value, list):
-            result[name] = _merged_list(_member(shape, name), result.get(name) or [], value)
+            result[name] = _merge_list(_field_schema(shape, name), result.get(name) or [], value)
         else:
             result[name] = value
     for name, order in patch.items():
         field = name.removeprefix(_ORDER)
         if field != name and field in result:
-            result[field] = _ordered(_member(shape, field), result[field], order, target.get(field) or [])
+            result[field] = _reorder(_field_schema(shape, field), result[field], order, target.get(field) or [])
     return result
 
 
-def _member(shape: Shape, name: str) -> Shape:
+def _field_schema(shape: Shape, name: str) -> Shape:
     return shape.member(name) or FREE
 
 
-def _merged_list(shape: Shape, current: list[Any], patch: list[Any]) -> list[Any]:
+def _merge_list(shape: Shape, current: list[Any], patch: list[Any]) -> list[Any]:
     if shape.keys == ():
-        return _ordered(shape, [*current, *(item for item in patch if item not in current)], patch, current)
+        return _reorder(shape, [*current, *(item for item in patch if item not in current)], patch, current)
     item_shape = shape.items or FREE
     if not shape.keys or any(not isinstance(item, dict) for item in patch):
         return [_plain(item, item_shape) for item in patch]
@@ -69,17 +71,17 @@ def _merged_list(shape: Shape, current: list[Any], patch: list[Any]) -> list[Any
     for item in patch:
         if key not in item:
             raise BadRequestError(f"map: {item} does not contain declared merge key: {key}")
-        matching = [index for index, each in enumerate(result) if each.get(key) == item[key]]
+        matching = [index for index, element in enumerate(result) if element.get(key) == item[key]]
         if item.get("$patch") == "delete":
-            result = [each for index, each in enumerate(result) if index not in matching]
+            result = [element for index, element in enumerate(result) if index not in matching]
         elif matching:
             result[matching[0]] = strategic_merge(result[matching[0]], item, item_shape)
         else:
             result.append(_plain(item, item_shape))
-    return _ordered(shape, result, patch, current)
+    return _reorder(shape, result, patch, current)
 
 
-def _ordered(shape: Shape, items: list[Any], patch: list[Any], server: list[Any]) -> list[Any]:
+def _reorder(shape: Shape, items: list[Any], patch: list[Any], server: list[Any]) -> list[Any]:
     """Sort merged items like the API server.
 
     The items of the patch keep its order. Another item is put before one of them only if it was there on the server.

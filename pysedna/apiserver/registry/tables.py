@@ -29,7 +29,8 @@ def headings(kind: Kind) -> list[Json]:
     """The column definitions for a kind."""
     if kind.custom is not None:
         custom = [
-            Heading(each.name, each.type, each.format, each.priority, each.description) for each in kind.custom.columns
+            Heading(column.name, column.type, column.format, column.priority, column.description)
+            for column in kind.custom.columns
         ]
         return [heading._asdict() for heading in (_NAME, *custom)]
     columns = _TABLES.get(kind.resource.kind, _PLAIN)[0]
@@ -40,7 +41,7 @@ def cells(kind: Kind, obj: Json, *, now: float) -> Cells:
     """The cells of an object's row."""
     name = obj["metadata"]["name"]
     if kind.custom is not None:
-        return [name, *(_column_value(each.type, each.path.find(obj), now) for each in kind.custom.columns)]
+        return [name, *(_column_value(column.type, column.path.find(obj), now) for column in kind.custom.columns)]
     columns, row = _TABLES.get(kind.resource.kind, _PLAIN)
     rest = iter(row(obj, now))
     common = {"Name": name, "+Name": name, "Age": age(obj, now)}
@@ -111,12 +112,12 @@ def _two(first: int, unit: str, second: int, smaller: str) -> str:
 def _pod(pod: Json, now: float) -> Cells:
     metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status") or {}
     containers = status.get("containerStatuses") or []
-    ready = sum(bool(each.get("ready")) for each in containers)
-    restarts = sum(each.get("restartCount", 0) for each in containers)
+    ready = sum(bool(container.get("ready")) for container in containers)
+    restarts = sum(container.get("restartCount", 0) for container in containers)
     last = [
         finished
-        for each in containers
-        if (finished := ((each.get("lastState") or {}).get("terminated") or {}).get("finishedAt"))
+        for container in containers
+        if (finished := ((container.get("lastState") or {}).get("terminated") or {}).get("finishedAt"))
     ]
     restarted = f"{restarts} ({_since(max(last), now)} ago)" if restarts and last else str(restarts)
     ratio = f"{ready}/{len(spec['containers'])}"
@@ -151,7 +152,7 @@ def _pod_status(metadata: Json, status: Json) -> str:
 def _template(spec: Json) -> Cells:
     containers = ((spec.get("template") or {}).get("spec") or {}).get("containers") or []
     selector = str(LabelSelector.from_dict(spec.get("selector") or {})) or "<none>"
-    names, images = (",".join(str(each.get(field, "")) for each in containers) for field in ("name", "image"))
+    names, images = (",".join(str(container.get(field, "")) for container in containers) for field in ("name", "image"))
     return [names, images, selector]
 
 
@@ -179,7 +180,7 @@ def _job(obj: Json, now: float) -> Cells:
 
 def _job_status(obj: Json) -> str:
     conditions = (obj.get("status") or {}).get("conditions") or ()
-    true = {one["type"] for one in conditions if one["status"] == "True"}
+    true = {condition["type"] for condition in conditions if condition["status"] == "True"}
     if "deletionTimestamp" in obj["metadata"] and not true & {"Complete", "Failed"}:
         return "Terminating"
     order = ("Complete", "Failed", "Suspended", "FailureTarget", "SuccessCriteriaMet")
@@ -189,7 +190,7 @@ def _job_status(obj: Json) -> str:
 def _autoscaler(obj: Json, now: float) -> Cells:
     spec, status = obj["spec"], obj.get("status") or {}
     target = spec["scaleTargetRef"]
-    metrics = ", ".join(_metric(each) for each in spec["metrics"])
+    metrics = ", ".join(_metric(metric) for metric in spec["metrics"])
     counts = [str(spec["minReplicas"]), str(spec["maxReplicas"]), str(status.get("currentReplicas", 0))]
     return [f"{target['kind']}/{target['name']}", metrics, *counts]
 
@@ -219,14 +220,17 @@ def _service(obj: Json, now: float) -> Cells:
 
 def _node(obj: Json, now: float) -> Cells:
     status, labels = obj.get("status") or {}, obj["metadata"].get("labels") or {}
-    ready = next((each.get("status") for each in status.get("conditions") or [] if each.get("type") == "Ready"), None)
+    ready = next(
+        (condition.get("status") for condition in status.get("conditions") or [] if condition.get("type") == "Ready"),
+        None,
+    )
     state = {"True": "Ready", None: "Unknown"}.get(ready, "NotReady")
     if (obj.get("spec") or {}).get("unschedulable"):
         state += ",SchedulingDisabled"
     prefix = "node-role.kubernetes.io/"
     roles = sorted(label.removeprefix(prefix) for label in labels if label.startswith(prefix))
     info = status.get("nodeInfo") or {}
-    addresses = {each.get("type"): each.get("address", "") for each in status.get("addresses") or []}
+    addresses = {address.get("type"): address.get("address", "") for address in status.get("addresses") or []}
     internal, external = (addresses.get(type, "<none>") for type in ("InternalIP", "ExternalIP"))
     fields = ("osImage", "kernelVersion", "containerRuntimeVersion")
     wide = [internal, external, *(info.get(field) or "<unknown>" for field in fields)]
@@ -248,7 +252,7 @@ def _event(obj: Json, now: float) -> Cells:
         obj.get("reason", ""),
         f"{kind}/{about['name']}" if about.get("name") else kind,
         about.get("fieldPath", ""),
-        ", ".join(each for each in (component, source.get("host")) if each),
+        ", ".join(part for part in (component, source.get("host")) if part),
         (obj.get("message") or "").strip(),
         _since(first, now),
         str(count),

@@ -2,7 +2,7 @@
 
 from informers.errors import NotFoundError
 from pysedna.apiserver.builtin.kinds import BUILT_IN
-from pysedna.apiserver.store import FieldProblem, Json, invalid
+from pysedna.apiserver.store import FieldError, Json, invalid
 
 _USE_REAL = "not supported by the embedded cluster, use a real API server"
 _JOB_FIELDS = ("backoffLimitPerIndex", "manualSelector", "maxFailedIndexes", "podFailurePolicy", "successPolicy")
@@ -18,6 +18,6 @@ def check_kind(group: str, version: str, plural: str) -> None:
 def check_job(job: Json) -> None:
     """Raise InvalidError for the fields that the Job controller would ignore."""
     spec = job.get("spec") or {}
-    problems = [FieldProblem.forbidden(f"spec.{name}", _USE_REAL) for name in _JOB_FIELDS if spec.get(name)]
+    problems = [FieldError.forbidden(f"spec.{name}", _USE_REAL) for name in _JOB_FIELDS if spec.get(name)]
     if problems:
         raise invalid("batch", "Job", str(job["metadata"].get("name", "")), problems)

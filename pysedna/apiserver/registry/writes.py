@@ -18,12 +18,12 @@ from pysedna.apiserver.builtin.binding import bound
 from pysedna.apiserver.builtin.reading import read
 from pysedna.apiserver.builtin.shapes import shape_of
 from pysedna.apiserver.registry import patches, scale
-from pysedna.apiserver.registry.admission.webhooks import Call, Review, may_ask
-from pysedna.apiserver.registry.backend import Backend, WriteOptions, metadata_of, readable
+from pysedna.apiserver.registry.admission.webhooks import Call, Review, has_webhooks
+from pysedna.apiserver.registry.backend import Registry, WriteOptions, decoding, metadata_of
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.registry.reviews import USER
-from pysedna.apiserver.store import DeleteOptions, Deletion, FieldProblem, Json, Listing, ResourceType, Stored, invalid
-from pysedna.apiserver.store.failures import modified, unreadable_patch
+from pysedna.apiserver.store import DeleteOptions, Deletion, FieldError, Json, Listing, ResourceType, Stored, invalid
+from pysedna.apiserver.store.failures import unreadable_patch, version_conflict
 
 _ATTEMPTS = 5
 """How often a write starts again because its object changed while webhooks were asked."""
@@ -39,13 +39,13 @@ class Writes:
     :param call_webhook: sends a review to a webhook, and returns the body of its response or raises `CallError`.
     """
 
-    def __init__(self, backend: Backend, call_webhook: Call) -> None:
+    def __init__(self, backend: Registry, call_webhook: Call) -> None:
         self._backend = backend
         self._store = backend.store
         self._call_webhook = call_webhook
 
     async def create(self, kind: Kind, namespace: str, body: Json, options: WriteOptions) -> Stored:
-        return await self._create(kind, namespace, self._decoded(kind, None, body, None, options), options)
+        return await self._create(kind, namespace, self._decode(kind, None, body, None, options), options)
 
     async def _create(self, kind: Kind, namespace: str, obj: Json, options: WriteOptions) -> Stored:
         if kind.resource.namespaced:
@@ -58,7 +58,7 @@ class Writes:
             return stored
         if kind.resource.namespaced:
             obj["metadata"].setdefault("namespace", namespace)
-        obj = await self._mutated(review, kind, obj, None)
+        obj = await self._mutate(review, kind, obj, None)
         draft = self._store.create(kind.resource, obj, namespace=namespace, dry_run=True)
         await review.validate(self._backend.as_served(kind, draft), None)
         if options.dry_run:
@@ -72,39 +72,39 @@ class Writes:
     async def replace(
         self, kind: Kind, key: ObjectKey, body: Json, subresource: str | None, options: WriteOptions
     ) -> Stored:
-        def replaced(old: Json) -> Json:
-            return body if subresource == "scale" else self._decoded(kind, old, body, subresource, options)
+        def change(old: Json) -> Json:
+            return body if subresource == "scale" else self._decode(kind, old, body, subresource, options)
 
-        return await self._update(kind, key, subresource, options, replaced)
+        return await self._update(kind, key, subresource, options, change)
 
     async def patch(
         self, kind: Kind, key: ObjectKey, media_type: str, patch: Any, subresource: str | None, options: WriteOptions
     ) -> Stored:
-        def patched(old: Json) -> Json:
-            with readable(kind.resource.kind):
+        def change(old: Json) -> Json:
+            with decoding(kind.resource.kind):
                 new = patches.apply(media_type, patch, old, shape_of(kind.resource))
             uid = metadata_of(new).get("uid")
             if uid and uid != old["metadata"]["uid"]:
-                problem = FieldProblem.invalid("metadata.uid", uid, "field is immutable")
+                problem = FieldError.invalid("metadata.uid", uid, "field is immutable")
                 raise invalid(kind.resource.group, kind.resource.kind, key.name, [problem])
             try:
-                return new if subresource == "scale" else self._decoded(kind, old, new, subresource, options)
+                return new if subresource == "scale" else self._decode(kind, old, new, subresource, options)
             except BadRequestError as error:
                 raise unreadable_patch(new, error) from error
 
-        return await self._update(kind, key, subresource, options, patched)
+        return await self._update(kind, key, subresource, options, change)
 
     async def apply(
         self, kind: Kind, key: ObjectKey, config: Json, subresource: str | None, options: WriteOptions
     ) -> tuple[Stored, bool]:
         """Server-side apply. The result also tells whether it created the object."""
 
-        def applied(old: Json | None) -> Json:
-            return self._backend.applied(kind, old, config, subresource, options)
+        def change(old: Json | None) -> Json:
+            return self._backend.server_side_apply(kind, old, config, subresource, options)
 
         if subresource is not None or self._store.find(kind.resource, key) is not None:
-            return await self._update(kind, key, subresource, options, applied), False
-        obj = applied(None)
+            return await self._update(kind, key, subresource, options, change), False
+        obj = change(None)
         obj["metadata"].pop("resourceVersion", None)  # a precondition only if the object exists
         if obj["metadata"].setdefault("name", key.name) != key.name:
             text = f"the name of the object ({obj['metadata']['name']}) does not match the name on the URL ({key.name})"
@@ -130,7 +130,7 @@ class Writes:
                 deleted = self._store.delete(kind.resource, key, deletion, dry_run=options.dry_run)
                 self._backend.settle()
                 return deleted
-        raise modified(kind.resource, key.name)
+        raise version_conflict(kind.resource, key.name)
 
     async def delete_collection(
         self, kind: Kind, deletion: DeleteOptions, options: WriteOptions, **selection: Any
@@ -152,7 +152,7 @@ class Writes:
             binding["metadata"] = {**metadata_of(binding), "name": key.name, "namespace": key.namespace}
             binding = await review.mutate(_binding(binding), None, _binding)
             await review.validate(binding, None)
-        with readable("Binding"):
+        with decoding("Binding"):
             pod = bound(kind.resource, self._store.get(kind.resource, key), binding, time.time())
         self._store.update(kind.resource, key, pod, subresource="binding", dry_run=options.dry_run)
 
@@ -171,41 +171,39 @@ class Writes:
         scaled = subresource == "scale"
         review = self._review("UPDATE", kind, key, subresource, options)
 
-        def seen(stored: Stored) -> Json:
-            return scale.of(kind, stored.object) if scaled else self._backend.as_served(kind, stored)
+        def view(stored: Stored) -> Json:
+            return scale.from_object(kind, stored.object) if scaled else self._backend.as_served(kind, stored)
 
         for _ in range(_ATTEMPTS):
             current = self._store.get(kind.resource, key)
-            old = seen(current)
+            old = view(current)
             new = _scale(change(old)) if scaled else change(old)
             if review is not None:
-                new = await (review.mutate(new, old, _scale) if scaled else self._mutated(review, kind, new, old))
+                new = await (review.mutate(new, old, _scale) if scaled else self._mutate(review, kind, new, old))
                 if self._store.find(kind.resource, key) is not current:
                     continue
             if scaled:
-                with readable("Scale"):
-                    new = scale.applied(kind, current.object, new)
-                new = self._decoded(kind, self._backend.as_served(kind, current), new, subresource, options)
+                with decoding("Scale"):
+                    new = scale.set_replicas(kind, current.object, new)
+                new = self._decode(kind, self._backend.as_served(kind, current), new, subresource, options)
             store = partial(self._store.update, kind.resource, key, new, subresource=None if scaled else subresource)
             if review is not None:
-                await review.validate(seen(store(dry_run=True)), old)
+                await review.validate(view(store(dry_run=True)), old)
                 if self._store.find(kind.resource, key) is not current:
                     continue
             stored = store(dry_run=options.dry_run)
             self._backend.settle()
             return stored
-        raise modified(kind.resource, key.name)
+        raise version_conflict(kind.resource, key.name)
 
-    def _decoded(
-        self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions
-    ) -> Json:
+    def _decode(self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions) -> Json:
         """Return the object in a body with its defaults and the managers of its fields."""
         obj = self._backend.decode(kind, old, body, subresource, options)
-        return self._backend.tracked(kind, old, obj, subresource, options)
+        return self._backend.update_managed_fields(kind, old, obj, subresource, options)
 
     # Webhooks
 
-    async def _mutated(self, review: Review, kind: Kind, new: Json, old: Json | None) -> Json:
+    async def _mutate(self, review: Review, kind: Kind, new: Json, old: Json | None) -> Json:
         """Return an object as the mutating webhooks want it. It may still be invalid."""
 
         def complete(patched: Json) -> Json:
@@ -217,7 +215,7 @@ class Writes:
         self, operation: Operation, kind: Kind, key: ObjectKey, subresource: str | None, options: WriteOptions
     ) -> Review | None:
         """Return what asks the webhooks about a write, or None if there are none."""
-        if not may_ask(self._store, kind.resource):
+        if not has_webhooks(self._store, kind.resource):
             return None
         name = f"{operation.capitalize()}Options"
         request = Request(
@@ -232,7 +230,7 @@ class Writes:
             dry_run=options.dry_run,
             options={"kind": name, "apiVersion": "meta.k8s.io/v1", **({"dryRun": ["All"]} if options.dry_run else {})},
         )
-        versions = [each.version for each in self._backend.kinds.named(kind.resource.qualified)]
+        versions = [served.version for served in self._backend.kinds.named(kind.resource.qualified)]
         return Review(self._store, self._call_webhook, request, versions, options.warnings)
 
 

@@ -14,7 +14,7 @@ It uses no I/O, clock, lock or thread. The embedded cluster (`pysedna.localclust
 The caller must serialize all calls (with a lock or an event loop). `now` returns the time in epoch seconds.
 """
 
-from pysedna.apiserver.store.failures import FieldProblem, conflict, invalid
+from pysedna.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.apiserver.store.selection import Listing
 from pysedna.apiserver.store.store import Store
 from pysedna.apiserver.store.types import DeleteOptions, Deletion, Event, Hooks, Json, ResourceType, Stored
@@ -24,7 +24,7 @@ __all__ = [
     "DeleteOptions",
     "Deletion",
     "Event",
-    "FieldProblem",
+    "FieldError",
     "Hooks",
     "Json",
     "Listing",

@@ -5,7 +5,7 @@ finalizers `orphan` and `foregroundDeletion` instruct.
 """
 
 from informers.objects.timestamps import rfc3339, unix_time
-from pysedna.apiserver.store.failures import FieldProblem, conflict, invalid
+from pysedna.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.apiserver.store.history import Table
 from pysedna.apiserver.store.types import DeleteOptions, Json, Stored
 
@@ -18,7 +18,7 @@ def check(table: Table, old: Stored, options: DeleteOptions) -> None:
     """Raise an error if an option is invalid or a precondition does not hold."""
     if options.propagation not in (None, "", "Background", "Foreground", "Orphan"):
         supported = ["Foreground", "Background", "Orphan", "nil"]
-        problem = FieldProblem.unsupported("propagationPolicy", options.propagation, supported)
+        problem = FieldError.unsupported("propagationPolicy", options.propagation, supported)
         raise invalid("meta.k8s.io", "DeleteOptions", "", [problem])
     uid = old.object["metadata"]["uid"]
     if options.uid and options.uid != uid:
@@ -35,15 +35,15 @@ def check(table: Table, old: Stored, options: DeleteOptions) -> None:
         raise conflict(table.resource, old.key.name, text, word=table.resource.kind)
 
 
-def marked(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | None:
+def mark(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | None:
     """Return the object marked for deletion, or None if it can be removed immediately.
 
-    A pod is always marked, though it may be removed right after that (see `finished`).
+    A pod is always marked, though it may be removed right after that (see `is_finished`).
     """
     metadata = dict(old["metadata"])
     finalizers = _finalizers(metadata.get("finalizers") or [], options.propagation)
     grace = _grace(table, old, options)
-    held = bool(finalizers) or _held_otherwise(table, old)
+    held = bool(finalizers) or _has_other_holds(table, old)
     if not held and not table.resource.graceful:
         return None
     if finalizers:
@@ -65,19 +65,19 @@ def marked(table: Table, old: Json, options: DeleteOptions, now: float) -> Json 
     return {**old, "metadata": metadata}
 
 
-def finished(table: Table, new: Json) -> bool:
+def is_finished(table: Table, new: Json) -> bool:
     """Whether a marked object can be removed now."""
     metadata = new["metadata"]
     waiting = "deletionTimestamp" not in metadata or metadata.get("deletionGracePeriodSeconds", 0) != 0
-    return not waiting and not metadata.get("finalizers") and not _held_otherwise(table, new)
+    return not waiting and not metadata.get("finalizers") and not _has_other_holds(table, new)
 
 
 def _finalizers(finalizers: list[str], propagation: str | None) -> list[str]:
     if not propagation:
         return finalizers
     wanted = {"Orphan": [ORPHAN], "Foreground": [FOREGROUND]}.get(propagation, [])
-    kept = [each for each in finalizers if each not in (ORPHAN, FOREGROUND) or each in wanted]
-    return kept + [each for each in wanted if each not in kept]
+    kept = [finalizer for finalizer in finalizers if finalizer not in (ORPHAN, FOREGROUND) or finalizer in wanted]
+    return kept + [finalizer for finalizer in wanted if finalizer not in kept]
 
 
 def _grace(table: Table, old: Json, options: DeleteOptions) -> int:
@@ -94,6 +94,6 @@ def _grace(table: Table, old: Json, options: DeleteOptions) -> int:
     return 1 if grace < 0 else int(grace)
 
 
-def _held_otherwise(table: Table, obj: Json) -> bool:
+def _has_other_holds(table: Table, obj: Json) -> bool:
     pending = table.hooks.pending
     return pending is not None and pending(obj)

@@ -19,7 +19,7 @@ from pysedna.apiserver.store.types import ResourceType
 
 
 @dataclass(frozen=True, slots=True)
-class FieldProblem:
+class FieldError:
     """One problem with one field. `reason` is the type of the cause (FieldValueInvalid, FieldValueRequired, ...)."""
 
     field: str
@@ -27,25 +27,25 @@ class FieldProblem:
     reason: str = "FieldValueInvalid"
 
     @classmethod
-    def invalid(cls, field: str, value: object, text: str) -> "FieldProblem":
-        return cls(field, f"Invalid value: {quoted(value)}: {text}")
+    def invalid(cls, field: str, value: object, text: str) -> "FieldError":
+        return cls(field, f"Invalid value: {quote(value)}: {text}")
 
     @classmethod
-    def required(cls, field: str, text: str = "") -> "FieldProblem":
+    def required(cls, field: str, text: str = "") -> "FieldError":
         return cls(field, f"Required value: {text}" if text else "Required value", "FieldValueRequired")
 
     @classmethod
-    def forbidden(cls, field: str, text: str) -> "FieldProblem":
+    def forbidden(cls, field: str, text: str) -> "FieldError":
         return cls(field, f"Forbidden: {text}", "FieldValueForbidden")
 
     @classmethod
-    def unsupported(cls, field: str, value: object, supported: Iterable[object]) -> "FieldProblem":
-        choices = ", ".join(quoted(each) for each in supported)
-        message = f"Unsupported value: {quoted(value)}: supported values: {choices}"
+    def unsupported(cls, field: str, value: object, supported: Iterable[object]) -> "FieldError":
+        choices = ", ".join(quote(choice) for choice in supported)
+        message = f"Unsupported value: {quote(value)}: supported values: {choices}"
         return cls(field, message, "FieldValueNotSupported")
 
 
-def quoted(value: object) -> str:
+def quote(value: object) -> str:
     """Format a value like Go's field errors."""
     return msgspec.json.encode(value, order="sorted").decode()
 
@@ -75,12 +75,12 @@ def conflict(resource: ResourceType, name: str, text: str, *, word: str = "") ->
     return ConflictError(message, details=_details(resource, name, word))
 
 
-def modified(resource: ResourceType, name: str) -> ConflictError:
+def version_conflict(resource: ResourceType, name: str) -> ConflictError:
     text = "the object has been modified; please apply your changes to the latest version and try again"
     return conflict(resource, name, text)
 
 
-def invalid(group: str, kind: str, name: str, problems: Sequence[FieldProblem]) -> InvalidError:
+def invalid(group: str, kind: str, name: str, problems: Sequence[FieldError]) -> InvalidError:
     """Return the 422 error for an object of `kind`, listing all problems."""
     texts = [f"{problem.field}: {problem.message}" for problem in problems]
     joined = texts[0] if len(texts) == 1 else "[" + ", ".join(texts) + "]"
@@ -95,7 +95,7 @@ def invalid(group: str, kind: str, name: str, problems: Sequence[FieldProblem]) 
 
 def unreadable_patch(patched: Any, error: BadRequestError) -> InvalidError:
     """Return the 422 error for a patch whose result is not a valid object of the kind."""
-    return invalid("", "", "", [FieldProblem.invalid("patch", patched, error.message)])
+    return invalid("", "", "", [FieldError.invalid("patch", patched, error.message)])
 
 
 def unknown_fields(resource: ResourceType, paths: Iterable[str]) -> BadRequestError:
@@ -107,7 +107,7 @@ def unknown_fields(resource: ResourceType, paths: Iterable[str]) -> BadRequestEr
 
 def invalid_options(field: str, text: str) -> InvalidError:
     """Return the 422 error for list options that cannot be combined."""
-    return invalid("meta.k8s.io", "ListOptions", "", [FieldProblem.forbidden(field, text)])
+    return invalid("meta.k8s.io", "ListOptions", "", [FieldError.forbidden(field, text)])
 
 
 def too_old(version: int, compacted: int) -> ExpiredError:
@@ -146,7 +146,7 @@ def parse_version(text: str | None) -> int | None:
     if not text:
         return None
     if not text.isascii() or not text.isdigit():
-        problem = f"{quoted(text)}: strconv.ParseUint: parsing {quoted(text)}: invalid syntax"
+        problem = f"{quote(text)}: strconv.ParseUint: parsing {quote(text)}: invalid syntax"
         raise BadRequestError(f"invalid resource version: resourceVersion: Invalid value: {problem}")
     return int(text)
 

@@ -11,7 +11,7 @@ import msgspec
 from informers.errors import ApiError, BadRequestError
 from informers.key import ObjectKey
 from informers.objects.timestamps import rfc3339
-from pysedna.apiserver.store.failures import FieldProblem, conflict, invalid, modified, parse_version
+from pysedna.apiserver.store.failures import FieldError, conflict, invalid, parse_version, version_conflict
 from pysedna.apiserver.store.types import Json, ResourceType, Stored
 
 _IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
@@ -28,7 +28,7 @@ def for_create(resource: ResourceType, obj: Json, namespace: str) -> Json:
     for field in ("selfLink", "deletionTimestamp", "deletionGracePeriodSeconds", "resourceVersion", "generation"):
         metadata.pop(field, None)
     if not metadata.get("name") and not metadata.get("generateName"):
-        problem = FieldProblem.required("metadata.name", "name or generateName is required")
+        problem = FieldError.required("metadata.name", "name or generateName is required")
         raise invalid(resource.group, resource.kind, "", [problem])
     if resource.namespaced:
         metadata["namespace"] = namespace
@@ -42,13 +42,13 @@ def for_create(resource: ResourceType, obj: Json, namespace: str) -> Json:
     return created
 
 
-def identified(obj: Json, *, name: str, uid: str, now: float) -> Json:
+def set_identity(obj: Json, *, name: str, uid: str, now: float) -> Json:
     """Return a new object with its final name, uid and creation time."""
     metadata = {**obj["metadata"], "name": name, "uid": uid, "creationTimestamp": rfc3339(now)}
     return {**obj, "metadata": metadata}
 
 
-def generated_name(prefix: str, suffix: str) -> str:
+def generate_name(prefix: str, suffix: str) -> str:
     return prefix[:_GENERATED_NAME_BASE] + suffix
 
 
@@ -106,13 +106,13 @@ def same(old: Any, new: Any) -> bool:
     return msgspec.json.encode(old, order="sorted") == msgspec.json.encode(new, order="sorted")
 
 
-def unchanged(old: Json, new: Json) -> bool:
+def is_unchanged(old: Json, new: Json) -> bool:
     """Whether two objects are equal, apart from the times in `managedFields`."""
     rest = {"metadata": None}
-    return {**old, **rest} == {**new, **rest} and same(_timeless(old), _timeless(new))
+    return {**old, **rest} == {**new, **rest} and same(_without_times(old), _without_times(new))
 
 
-def _timeless(obj: Json) -> Json:
+def _without_times(obj: Json) -> Json:
     entries = obj["metadata"].get("managedFields")
     if not entries:
         return obj
@@ -144,10 +144,10 @@ def _check_preconditions(resource: ResourceType, old: Stored, metadata: Json) ->
     if not version:
         if resource.unconditional_update:
             return
-        problem = FieldProblem.invalid("metadata.resourceVersion", 0, "must be specified for an update")
+        problem = FieldError.invalid("metadata.resourceVersion", 0, "must be specified for an update")
         raise invalid(resource.group, resource.plural, name, [problem])
     if version != old.version:
-        raise modified(resource, name)
+        raise version_conflict(resource, name)
 
 
 def _next_metadata(resource: ResourceType, old: Json, new: Json) -> Json:
@@ -157,15 +157,15 @@ def _next_metadata(resource: ResourceType, old: Json, new: Json) -> Json:
     kept = {field: old[field] for field in (*_IMMUTABLE, "generation", "resourceVersion") if field in old}
     for field in ("deletionTimestamp", "deletionGracePeriodSeconds"):
         if new.pop(field, None) not in (None, old.get(field)):
-            problem = FieldProblem(f"metadata.{field}", "Invalid value: field is immutable")
+            problem = FieldError(f"metadata.{field}", "Invalid value: field is immutable")
             raise invalid(resource.group, resource.kind, old["name"], [problem])
     if "deletionTimestamp" in old:
         added = sorted(set(new.get("finalizers") or []) - set(old.get("finalizers") or []))
         if added:
-            listed = ", ".join(f'"{each}"' for each in added)
+            listed = ", ".join(f'"{finalizer}"' for finalizer in added)
             text = "no new finalizers can be added if the object is being deleted, "
             text += f"found new finalizers []string{{{listed}}}"
-            problem = FieldProblem.forbidden("metadata.finalizers", text)
+            problem = FieldError.forbidden("metadata.finalizers", text)
             raise invalid(resource.group, resource.kind, old["name"], [problem])
     if not new.get("finalizers"):
         new.pop("finalizers", None)
@@ -173,7 +173,7 @@ def _next_metadata(resource: ResourceType, old: Json, new: Json) -> Json:
 
 
 def _subresource(old: Json, new: Json, subresource: str) -> Json:
-    """Return `old` with the members that the subresource updates."""
+    """Return `old` with the fields that the subresource updates."""
     updated = dict(old)
     for member in _SUBRESOURCES[subresource]:
         _keep(updated, new, member)

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from pysedna.apiserver.store.failures import FieldProblem
+from pysedna.apiserver.store.failures import FieldError
 from pysedna.apiserver.store.types import Json, ResourceType
 
 LABEL = re.compile("[a-z0-9]([-a-z0-9]*[a-z0-9])?")
@@ -35,34 +35,34 @@ _LABEL_NAMES = frozenset({"namespaces", "services", "statefulsets.apps"})
 _PATH_GROUPS = frozenset({"rbac.authorization.k8s.io", "certificates.k8s.io"})
 
 
-def metadata_problems(resource: ResourceType, metadata: Json) -> Iterator[FieldProblem]:
+def metadata_problems(resource: ResourceType, metadata: Json) -> Iterator[FieldError]:
     """Yield the problems with the metadata of an object that has a name."""
     problem = _name_problem(resource, metadata["name"])
     if problem:
-        yield FieldProblem.invalid("metadata.name", metadata["name"], problem)
+        yield FieldError.invalid("metadata.name", metadata["name"], problem)
     prefix = metadata.get("generateName")
     if prefix and resource.group not in _PATH_GROUPS and not _SUBDOMAIN.fullmatch(f"{prefix}a"):
-        yield FieldProblem.invalid("metadata.generateName", prefix, _BAD_SUBDOMAIN)
+        yield FieldError.invalid("metadata.generateName", prefix, _BAD_SUBDOMAIN)
     yield from label_problems(metadata.get("labels"), "metadata.labels")
     annotations = metadata.get("annotations") or {}
     for key in annotations:
         if not _is_qualified(key.lower()):
-            yield FieldProblem.invalid("metadata.annotations", key, _BAD_KEY)
+            yield FieldError.invalid("metadata.annotations", key, _BAD_KEY)
     if annotations and sum(len(text.encode()) for entry in annotations.items() for text in entry) > _ANNOTATIONS_SIZE:
         text = f"Too long: may not be more than {_ANNOTATIONS_SIZE} bytes"
-        yield FieldProblem("metadata.annotations", text, "FieldValueTooLong")
+        yield FieldError("metadata.annotations", text, "FieldValueTooLong")
     owners = metadata.get("ownerReferences") or []
     for index, owner in enumerate(owners):
         for field in ("apiVersion", "kind", "name", "uid"):
             if not owner.get(field):
-                yield FieldProblem.required(f"metadata.ownerReferences[{index}].{field}", "must not be empty")
+                yield FieldError.required(f"metadata.ownerReferences[{index}].{field}", "must not be empty")
     if len(owners) > 1 and sum(bool(owner.get("controller")) for owner in owners) > 1:
         text = "Only one reference can have Controller set to true"
-        yield FieldProblem("metadata.ownerReferences", f"Invalid value: {text}")
+        yield FieldError("metadata.ownerReferences", f"Invalid value: {text}")
     for index, finalizer in enumerate(metadata.get("finalizers") or []):
         if "/" not in finalizer and "." not in finalizer and finalizer not in _STANDARD_FINALIZERS:
             text = "name is neither a standard finalizer name nor is it fully qualified"
-            yield FieldProblem.invalid(f"metadata.finalizers[{index}]", finalizer, text)
+            yield FieldError.invalid(f"metadata.finalizers[{index}]", finalizer, text)
 
 
 def _name_problem(resource: ResourceType, name: str) -> str | None:
@@ -86,14 +86,14 @@ def subdomain_problem(name: str) -> str | None:
     return "must be no more than 253 characters" if len(name) > 253 else None
 
 
-def label_problems(labels: Json | None, path: str) -> Iterator[FieldProblem]:
+def label_problems(labels: Json | None, path: str) -> Iterator[FieldError]:
     for key, value in (labels or {}).items():
         if not _is_qualified(key):
-            yield FieldProblem.invalid(path, key, _BAD_KEY)
+            yield FieldError.invalid(path, key, _BAD_KEY)
         if value and not _QUALIFIED.fullmatch(value):
-            yield FieldProblem.invalid(path, value, _BAD_VALUE)
+            yield FieldError.invalid(path, value, _BAD_VALUE)
         elif len(value) > 63:
-            yield FieldProblem.invalid(path, value, "must be no more than 63 bytes")
+            yield FieldError.invalid(path, value, "must be no more than 63 bytes")
 
 
 def _is_qualified(key: str) -> bool:

@@ -12,7 +12,7 @@ from pysedna.apiserver.store import deletion, failures, metadata
 from pysedna.apiserver.store.history import Table
 from pysedna.apiserver.store.selection import Listing, Selection, decode_continue, encode_continue
 from pysedna.apiserver.store.types import DeleteOptions, Deletion, Event, EventType, Hooks, Json, ResourceType, Stored
-from pysedna.apiserver.store.watch import Watch, departed
+from pysedna.apiserver.store.watch import Watch, last_state
 
 _NAME_ATTEMPTS = 8
 
@@ -150,7 +150,7 @@ class Store:
         from_present = send_initial_events or (not asked and send_initial_events is None)
         if from_present:
             asked = None
-            initial = [each for each in table.walk("", selection.namespace, {}) if selection.matches(each)]
+            initial = [stored for stored in table.walk("", selection.namespace, {}) if selection.matches(stored)]
         return Watch(
             table,
             selection,
@@ -169,7 +169,7 @@ class Store:
         for _ in range(_NAME_ATTEMPTS):
             name = draft["metadata"].get("name")
             if not name:
-                name = metadata.generated_name(draft["metadata"]["generateName"], self._new_suffix())
+                name = metadata.generate_name(draft["metadata"]["generateName"], self._new_suffix())
             taken = table.get(resource.key(namespace, name))
             if taken is None:
                 break
@@ -177,7 +177,7 @@ class Store:
                 raise failures.already_exists(resource, name, deleting="deletionTimestamp" in taken.object["metadata"])
         else:
             raise failures.already_exists(resource, name)
-        new = metadata.identified(draft, name=name, uid=self._new_uid(), now=self._now())
+        new = metadata.set_identity(draft, name=name, uid=self._new_uid(), now=self._now())
         new = _prepare(table, new, None, None)
         return self._commit("ADDED", table, resource.key(namespace, name), new, None, dry_run)
 
@@ -209,10 +209,10 @@ class Store:
         new = _prepare(table, new, old.object, subresource)
         if subresource is None:
             new = metadata.with_generation(resource, old.object, new)
-        if deletion.finished(table, new):
+        if deletion.is_finished(table, new):
             self._remove(table, old, dry_run)
             return Stored(key, new, old.version)
-        if metadata.unchanged(old.object, new):
+        if metadata.is_unchanged(old.object, new):
             return old
         return self._commit("MODIFIED", table, key, new, old, dry_run)
 
@@ -224,12 +224,12 @@ class Store:
         options = options or DeleteOptions()
         old = self.get(resource, key)
         deletion.check(table, old, options)
-        marked = deletion.marked(table, old.object, options, self._now())
+        marked = deletion.mark(table, old.object, options, self._now())
         if marked is None:
             return Deletion(self._remove(table, old, dry_run), gone=True)
         if not metadata.same(old.object, marked):
             old = self._commit("MODIFIED", table, key, marked, old, dry_run)
-        if deletion.finished(table, marked):
+        if deletion.is_finished(table, marked):
             return Deletion(self._remove(table, old, dry_run), gone=True)
         return Deletion(old, gone=False)
 
@@ -274,7 +274,7 @@ class Store:
     def _remove(self, table: Table, old: Stored, dry_run: bool) -> Stored:
         if dry_run:
             return old
-        return self._record(table, Event("DELETED", table.resource, departed(old, self.version + 1), old))
+        return self._record(table, Event("DELETED", table.resource, last_state(old, self.version + 1), old))
 
     def _record(self, table: Table, event: Event) -> Stored:
         if self._journal is not None:
@@ -340,7 +340,7 @@ def _check_match(asked: int | None, match: str | None, continue_: str | None) ->
         text = "resourceVersionMatch is forbidden unless resourceVersion is provided"
         raise failures.invalid_options("resourceVersionMatch", text)
     if match not in ("Exact", "NotOlderThan"):
-        problem = failures.FieldProblem.unsupported("resourceVersionMatch", match, ["Exact", "NotOlderThan", ""])
+        problem = failures.FieldError.unsupported("resourceVersionMatch", match, ["Exact", "NotOlderThan", ""])
         raise failures.invalid("meta.k8s.io", "ListOptions", "", [problem])
     if match == "Exact" and asked == 0:
         text = 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"'

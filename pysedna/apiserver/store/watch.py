@@ -58,7 +58,7 @@ class Watch:
         self._begun = True
         events = self._table.events_after(self.version, limit)
         self.version = events[-1].version if limit is not None and len(events) == limit else max(current, self.version)
-        return [item for item in map(self._seen, events) if item is not None]
+        return [item for item in map(self._filter, events) if item is not None]
 
     def _poll_initial(self, limit: int | None) -> list[WatchItem]:
         taken = self._initial if limit is None else self._initial[:limit]
@@ -81,7 +81,7 @@ class Watch:
         obj = {"kind": resource.kind, "apiVersion": resource.api_version, "metadata": metadata}
         return WatchItem("BOOKMARK", Stored(resource.key("", ""), obj, self.version))
 
-    def _seen(self, event: Event) -> WatchItem | None:
+    def _filter(self, event: Event) -> WatchItem | None:
         """Return the event as this watch sees it: an object that starts to match is ADDED, one that no longer matches
         DELETED.
         """
@@ -96,11 +96,11 @@ class Watch:
         if selection.matches(event.stored):
             return WatchItem("MODIFIED" if before else "ADDED", event.stored)
         if before and event.previous is not None:
-            return WatchItem("DELETED", departed(event.previous, event.version))
+            return WatchItem("DELETED", last_state(event.previous, event.version))
         return None
 
 
-def departed(last: Stored, version: int) -> Stored:
+def last_state(last: Stored, version: int) -> Stored:
     """Return the last state of an object, with the version of the event that removed it."""
     metadata = {**last.object["metadata"], "resourceVersion": str(version)}
     return Stored(last.key, {**last.object, "metadata": metadata}, version)

@@ -9,10 +9,10 @@ from aiohttp import web
 from informers.errors import ApiError, BadRequestError, MethodNotAllowedError, UnsupportedMediaTypeError
 from informers.key import ObjectKey
 from pysedna.apiserver.registry import patches, protobuf, reviews, scale, unsupported
-from pysedna.apiserver.registry.backend import Backend, WriteOptions, read_json, readable
+from pysedna.apiserver.registry.backend import Registry, WriteOptions, decoding, read_json
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.registry.writes import Writes
-from pysedna.apiserver.store import DeleteOptions, FieldProblem, Json, Stored, Watch, invalid
+from pysedna.apiserver.store import DeleteOptions, FieldError, Json, Stored, Watch, invalid
 from pysedna.apiserver.store.failures import invalid_options, no_such_resource
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.representations import View, negotiate
@@ -48,7 +48,7 @@ class Handlers:
 
     def __init__(
         self,
-        backend: Backend,
+        backend: Registry,
         hub: Hub,
         *,
         bookmark_interval: float = 10.0,
@@ -162,7 +162,7 @@ class Handlers:
         if kind.resource.namespaced and not target.namespace:
             raise _not_allowed()
         if kind.review:
-            review = reviews.answered(self._backend.decode(kind, None, decoded, None, options))
+            review = reviews.evaluate(self._backend.decode(kind, None, decoded, None, options))
             return _answer(msgspec.json.encode(review), status=201)
         stored = await self._writes.create(kind, target.namespace, decoded, options)
         return _answer(view.one(stored), status=201)
@@ -204,7 +204,7 @@ class Handlers:
             raise _not_allowed()
         query = request.query
         given = _decoded(request, body, "DeleteOptions") if body.strip() else {}
-        with readable("DeleteOptions"):
+        with decoding("DeleteOptions"):
             conditions, grace = given.get("preconditions") or {}, given.get("gracePeriodSeconds")
             if given.get("orphanDependents") is not None:
                 raise BadRequestError("orphanDependents is not supported, use propagationPolicy")
@@ -255,7 +255,7 @@ class Handlers:
     def _rendered(self, target: Target, view: View, stored: Stored) -> bytes:
         if target.subresource != "scale":
             return view.one(stored)
-        return msgspec.json.encode(scale.of(target.kind, stored.object))
+        return msgspec.json.encode(scale.from_object(target.kind, stored.object))
 
 
 def _view(request: web.BaseRequest, kind: Kind) -> View:
@@ -302,17 +302,17 @@ def _write_options(request: web.BaseRequest, warnings: list[str]) -> WriteOption
     applies = request.content_type == patches.APPLY
     problems = []
     if dry_run not in ("", "All"):
-        problems.append(FieldProblem.unsupported("dryRun", [dry_run], ["All"]))
+        problems.append(FieldError.unsupported("dryRun", [dry_run], ["All"]))
     validation = query.get("fieldValidation", "")
     choices = ("", "Ignore", "Strict", "Warn")
     if validation not in choices:
-        problems.append(FieldProblem.unsupported("fieldValidation", validation, choices))
+        problems.append(FieldError.unsupported("fieldValidation", validation, choices))
     if applies and not manager:
-        problems.append(FieldProblem.required("fieldManager", "is required for apply patch"))
+        problems.append(FieldError.required("fieldManager", "is required for apply patch"))
     if "force" in query and not applies:
-        problems.append(FieldProblem.forbidden("force", "may not be specified for non-apply patch"))
+        problems.append(FieldError.forbidden("force", "may not be specified for non-apply patch"))
     if len(manager) > _MAX_MANAGER:
-        problems.append(FieldProblem("fieldManager", f"Too long: may not be more than {_MAX_MANAGER} bytes"))
+        problems.append(FieldError("fieldManager", f"Too long: may not be more than {_MAX_MANAGER} bytes"))
     if problems:
         raise invalid("meta.k8s.io", f"{_VERBS[request.method]}Options", "", problems)
     return WriteOptions(

@@ -11,7 +11,7 @@ import msgspec
 from aiohttp import web
 
 from informers.errors import ApiError, ForbiddenError, InternalError
-from pysedna.apiserver.registry.backend import Backend
+from pysedna.apiserver.registry.backend import Registry
 from pysedna.localcluster.errors import NotRunningError, StartError
 from pysedna.localcluster.http import discovery, openapi
 from pysedna.localcluster.http.handlers import MAX_BODY, Handlers
@@ -31,7 +31,7 @@ _REASONS = {413: "RequestEntityTooLarge", 415: "UnsupportedMediaType"}
 
 
 class ApiServer:
-    """An HTTP API server on top of a `Backend`.
+    """An HTTP API server on top of a `Registry`.
 
     `first_version` is the first resource version of a new cluster. `pod_access`: for nodes that run processes; with it,
     other users of this machine are refused. The constructor opens the state file, and raises `StateFileError` if it
@@ -54,7 +54,7 @@ class ApiServer:
         self._port = port
         self._hub = Hub()
         self._state = StateFile(state, first_version=first_version) if state is not None else None
-        self.backend = Backend(
+        self.backend = Registry(
             state=self._state,
             committed=self._hub.committed,
             history_limit=history_limit,

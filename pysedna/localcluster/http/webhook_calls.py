@@ -13,7 +13,7 @@ from informers import Object
 from informers.key import ObjectKey
 from informers.objects.selectors import LabelSelector
 from pysedna.admission.certificate import client_context
-from pysedna.apiserver.registry.admission.answers import CallError
+from pysedna.apiserver.registry.admission.responses import CallError
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.store import Json, Store
 from pysedna.localcluster.processes.services import targets

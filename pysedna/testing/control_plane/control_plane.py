@@ -18,7 +18,7 @@ from pysedna.testing.control_plane.install import install_crds, install_webhooks
 from pysedna.testing.control_plane.servers import CONTROLLERS, Servers
 from pysedna.testing.control_plane.settings import PROGRAMS, Settings
 from pysedna.testing.control_plane.users import Rule, User, create_user, delete_user
-from pysedna.testing.errors import BinariesMissingError, NotOursError, NotRunningError
+from pysedna.testing.errors import BinariesMissingError, ExternalClusterError, NotRunningError
 
 
 class ControlPlane:
@@ -29,7 +29,7 @@ class ControlPlane:
     servers are killed, and the temporary folder is removed, when the process that started them exits, even by SIGKILL.
 
     With ``USE_EXISTING_CLUSTER=true`` it uses the cluster of the current kubeconfig instead, and starts nothing. Calls
-    that would disrupt that cluster raise NotOursError. `stop` removes the users that were added.
+    that would disrupt that cluster raise ExternalClusterError. `stop` removes the users that were added.
     Not thread-safe; `client` is.
     """
 
@@ -240,7 +240,7 @@ class ControlPlane:
     def log(self, server: str = "kube-apiserver", *, lines: int = 50) -> str:
         """The last lines of the log of ``etcd``, ``kube-apiserver`` or ``kube-controller-manager``."""
         servers = self._own("read logs")
-        return {one.name: one for one in (servers.etcd, servers.api_server, servers.controller_manager)}[
+        return {server.name: server for server in (servers.etcd, servers.api_server, servers.controller_manager)}[
             server
         ].log_tail(lines)
 
@@ -256,5 +256,5 @@ class ControlPlane:
         if self._servers is not None:
             return self._servers
         if self._settings.use_existing_cluster:
-            raise NotOursError(action)
+            raise ExternalClusterError(action)
         raise NotRunningError("the control plane is not running")

@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pysedna.apiserver.apply import managers, ownership
-from pysedna.apiserver.apply.fields import Fields, Path, ShapeError, difference, paths, text, union
+from pysedna.apiserver.apply.fields import Fields, Path, ShapeError, difference, format_path, paths, union
 from pysedna.apiserver.apply.ownership import ConflictsError, Writer
 from pysedna.apiserver.apply.schema import FREE, Shape, custom_shape
 
@@ -53,7 +53,7 @@ class Shared:
 
     def apply(self, manager: str, *, force: bool = False, **spec: Any) -> Shared:
         writer = self._writer(manager, "")
-        self.object, self.managers = ownership.applied(
+        self.object, self.managers = ownership.apply(
             self.shape, self.object, _widget(spec), self.managers, writer, force=force
         )
         return self
@@ -63,7 +63,7 @@ class Shared:
         spec = {**(self.object or {}).get("spec", {}), **spec}
         new = _widget({name: value for name, value in spec.items() if value is not None})
         writer = self._writer(manager, subresource)
-        self.managers = ownership.updated(self.shape, self.object, new, self.managers, writer)
+        self.managers = ownership.update(self.shape, self.object, new, self.managers, writer)
         self.object = new
         return self
 
@@ -77,7 +77,7 @@ class Shared:
     def owners(self) -> dict[str, set[str]]:
         """The owned fields below `spec`, by manager."""
         return {
-            identity.manager: {text(path).removeprefix(".spec.") for path in paths(entry.fields)} - {".spec"}
+            identity.manager: {format_path(path).removeprefix(".spec.") for path in paths(entry.fields)} - {".spec"}
             for identity, entry in self.managers.items()
         }
 
@@ -165,7 +165,7 @@ def test_the_first_apply_records_who_wrote_before() -> None:
 
 def test_an_applier_that_changes_nothing_has_no_time() -> None:
     shared = Shared().apply("a", size="1").apply("b", size="1")
-    first, second = managers.written(shared.managers)
+    first, second = managers.encode(shared.managers)
     assert ("time" in first, "time" in second) == (False, True)
     assert first["manager"] == "b"
 

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from informers.errors import ApiError
 from pysedna.apiserver.registry import tables
-from pysedna.apiserver.registry.backend import Backend, WriteOptions
+from pysedna.apiserver.registry.backend import Registry, WriteOptions
 from pysedna.apiserver.registry.patches import MERGE, STRATEGIC
 from pysedna.apiserver.registry.writes import Writes
 from pysedna.localcluster.http.webhook_calls import Caller
@@ -113,7 +113,7 @@ def attempt(write: Any) -> None:
 @settings(max_examples=30)
 @given(data=st.data())
 def test_built_in_objects(plural: str, data: st.DataObject) -> None:
-    backend = Backend(state=None, committed=lambda event: None)
+    backend = Registry(state=None, committed=lambda event: None)
     writes = Writes(backend, Caller(backend.store).call)
     [kind] = [kind for kind in backend.kinds if kind.resource.plural == plural]
     good = {"metadata": METADATA, **OBJECTS[plural]}
@@ -135,7 +135,7 @@ def test_built_in_objects(plural: str, data: st.DataObject) -> None:
 def test_definitions_and_their_objects(
     data: st.DataObject,
 ) -> None:
-    backend = Backend(state=None, committed=lambda event: None)
+    backend = Registry(state=None, committed=lambda event: None)
     writes = Writes(backend, Caller(backend.store).call)
     [definitions] = [kind for kind in backend.kinds if kind.resource.kind == "CustomResourceDefinition"]
     attempt(lambda: writes.create(definitions, "", twist(widget_definition(), data), WriteOptions()))

@@ -8,8 +8,7 @@ import pytest
 
 from informers.errors import BadRequestError, InvalidError
 from pysedna.apiserver.apply.schema import FREE, Shape, custom_shape
-from pysedna.apiserver.registry.merge_patch import merge_patch
-from pysedna.apiserver.registry.patches import json_patched
+from pysedna.apiserver.registry.patches import json_patch, merge_patch
 from pysedna.apiserver.registry.strategic_merge import strategic_merge
 
 
@@ -145,7 +144,7 @@ def test_the_target_is_left_alone() -> None:
 def test_a_json_patch_cannot_multiply_an_object_without_limit() -> None:
     target = {"data": {"a": "x" * 1000}}
     copies = [{"op": "copy", "from": "/data", "path": f"/data/{number}"} for number in range(40)]  # each doubles it
-    assert len(json_patched(copies[:3], target)["data"]) == 4
+    assert len(json_patch(copies[:3], target)["data"]) == 4
     with pytest.raises(InvalidError, match="may add at most 3145728 bytes"):
-        json_patched(copies, target)
+        json_patch(copies, target)
     assert target == {"data": {"a": "x" * 1000}}

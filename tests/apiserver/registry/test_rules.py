@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from pysedna.apiserver.registry.rules import RULES, UNCHECKED, definition_problems
-from pysedna.apiserver.registry.schema import Schema
+from pysedna.apiserver.registry.schema import StructuralSchema
 
 Json = dict[str, Any]
 LIMITS = {
@@ -22,12 +22,12 @@ LIMITS = {
 }
 
 
-def schema(rule: str, part: Json = LIMITS, **more: str) -> Schema:
+def schema(rule: str, part: Json = LIMITS, **more: str) -> StructuralSchema:
     """Of an object whose `spec` has a rule."""
-    return Schema({"type": "object", "properties": {"spec": {**part, RULES: [{"rule": rule, **more}]}}})
+    return StructuralSchema({"type": "object", "properties": {"spec": {**part, RULES: [{"rule": rule, **more}]}}})
 
 
-def said(schema: Schema, spec: Any, old: Any = None) -> list[str]:
+def said(schema: StructuralSchema, spec: Any, old: Any = None) -> list[str]:
     problems = schema.problems({"spec": spec}, None if old is None else {"spec": old})
     return [f"{problem.field}: {problem.message}" for problem in problems]
 
@@ -64,7 +64,9 @@ def test_the_message_is_the_most_precise_one_that_there_is(texts: dict[str, str]
 def test_a_rule_applies_to_each_item_and_each_member() -> None:
     even = {"type": "integer", RULES: [{"rule": "self % 2 == 0", "message": "odd"}]}
     properties = {"list": {"type": "array", "items": even}, "map": {"type": "object", "additionalProperties": even}}
-    problems = Schema({"type": "object", "properties": properties}).problems({"list": [2, 3], "map": {"a": 5, "b": 4}})
+    problems = StructuralSchema({"type": "object", "properties": properties}).problems(
+        {"list": [2, 3], "map": {"a": 5, "b": 4}}
+    )
     assert [(problem.field, problem.message) for problem in problems] == [
         ("list[1]", "Invalid value: 3: odd"),
         ("map[a]", "Invalid value: 5: odd"),
@@ -72,7 +74,7 @@ def test_a_rule_applies_to_each_item_and_each_member() -> None:
 
 
 def test_a_rule_of_the_whole_object_sees_its_name() -> None:
-    named = Schema({"type": "object", RULES: [{"rule": "self.metadata.name.size() < 3", "message": "long"}]})
+    named = StructuralSchema({"type": "object", RULES: [{"rule": "self.metadata.name.size() < 3", "message": "long"}]})
     assert named.problems({"metadata": {"name": "ab", "labels": {"a": "b"}}}) == []
     assert [problem.message for problem in named.problems({"metadata": {"name": "abc"}})] == ["Invalid value: long"]
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pysedna.apiserver.registry.schema import Schema
+from pysedna.apiserver.registry.schema import StructuralSchema
 from tests.support.widgets import widget_schema
 
 Json = dict[str, Any]
@@ -23,7 +23,7 @@ def spec(**members: Any) -> Json:
 
 def test_unknown_fields_are_dropped_at_every_depth(schema: Json) -> None:
     obj = spec(size=1, extra=1, list=[{"when": "x", "other": 1}], map={"a": 1}, raw={"any": {"thing": 1}}) | {"top": 1}
-    pruned, dropped = Schema(schema).prune(obj)
+    pruned, dropped = StructuralSchema(schema).prune(obj)
     assert dropped == ["spec.extra", "spec.list[0].other", "top"]
     assert pruned == spec(size=1, list=[{"when": "x"}], map={"a": 1}, raw={"any": {"thing": 1}})
 
@@ -31,7 +31,7 @@ def test_unknown_fields_are_dropped_at_every_depth(schema: Json) -> None:
 def test_known_fields_below_preserved_ones_are_pruned_by_their_own_schema() -> None:
     inner = {"type": "object", "properties": {"a": {"type": "string"}}}
     kept = {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": {"inner": inner}}
-    pruned, dropped = Schema({"type": "object", "properties": {"spec": kept}}).prune(
+    pruned, dropped = StructuralSchema({"type": "object", "properties": {"spec": kept}}).prune(
         {"spec": {"other": {"x": 1}, "inner": {"a": "1", "b": "2"}}}
     )
     assert (pruned, dropped) == ({"spec": {"other": {"x": 1}, "inner": {"a": "1"}}}, ["spec.inner.b"])
@@ -40,24 +40,24 @@ def test_known_fields_below_preserved_ones_are_pruned_by_their_own_schema() -> N
 def test_embedded_resources_keep_kind_and_metadata() -> None:
     embedded = {"type": "object", "x-kubernetes-embedded-resource": True, "properties": {"spec": {"type": "object"}}}
     obj = {"template": {"apiVersion": "v1", "kind": "Pod", "metadata": {"labels": {"a": "b"}}, "spec": {}, "x": 1}}
-    pruned, dropped = Schema({"type": "object", "properties": {"template": embedded}}).prune(obj)
+    pruned, dropped = StructuralSchema({"type": "object", "properties": {"template": embedded}}).prune(obj)
     assert dropped == ["template.x"]
     assert pruned["template"]["metadata"] == {"labels": {"a": "b"}}
 
 
 def test_defaults_fill_what_is_absent_also_inside_lists(schema: Json) -> None:
-    filled = Schema(schema).default(spec(size=1, list=[{"when": "x"}, {"when": "y", "count": 5}]))
+    filled = StructuralSchema(schema).default(spec(size=1, list=[{"when": "x"}, {"when": "y", "count": 5}]))
     assert filled["spec"] == {"size": 1, "mode": "a", "list": [{"when": "x", "count": 3}, {"when": "y", "count": 5}]}
 
 
 def test_a_null_is_absent_unless_the_field_is_nullable(schema: Json) -> None:
-    filled = Schema(schema).default(spec(size=1, mode=None, name=None, nothing=None))
+    filled = StructuralSchema(schema).default(spec(size=1, mode=None, name=None, nothing=None))
     assert filled["spec"] == {"size": 1, "mode": "a", "nothing": None}
 
 
 def test_a_default_is_not_shared_between_objects() -> None:
     default = {"type": "object", "default": {"list": []}, "x-kubernetes-preserve-unknown-fields": True}
-    compiled = Schema({"type": "object", "properties": {"spec": default}})
+    compiled = StructuralSchema({"type": "object", "properties": {"spec": default}})
     first, second = compiled.default({}), compiled.default({})
     first["spec"]["list"].append(1)
     assert second == {"spec": {"list": []}}
@@ -73,7 +73,7 @@ def test_a_default_is_not_shared_between_objects() -> None:
     ],
 )
 def test_good_objects_have_no_problems(schema: Json, members: Json) -> None:
-    assert Schema(schema).problems(spec(**members)) == []
+    assert StructuralSchema(schema).problems(spec(**members)) == []
 
 
 @pytest.mark.parametrize(
@@ -147,12 +147,12 @@ def test_good_objects_have_no_problems(schema: Json, members: Json) -> None:
 def test_a_fault_is_told_in_the_api_servers_words(
     schema: Json, members: Json, field: str, message: str, reason: str
 ) -> None:
-    [problem] = Schema(schema).problems(spec(**members))
+    [problem] = StructuralSchema(schema).problems(spec(**members))
     assert (problem.field, problem.message, problem.reason) == (field, message, reason)
 
 
 def test_all_faults_are_told_at_once(schema: Json) -> None:
-    problems = Schema(schema).problems(spec(mode="c", port=[], map={"a": "b"}))
+    problems = StructuralSchema(schema).problems(spec(mode="c", port=[], map={"a": "b"}))
     assert [problem.field for problem in problems] == ["spec.map.a", "spec.mode", "spec.port", "spec.size"]
 
 
@@ -173,10 +173,10 @@ def test_all_faults_are_told_at_once(schema: Json) -> None:
     ],
 )
 def test_every_rule_of_a_schema_is_held(rule: Json, value: object, text: str) -> None:
-    [problem] = Schema({"type": "object", "properties": {"x": rule}}).problems({"x": value})
+    [problem] = StructuralSchema({"type": "object", "properties": {"x": rule}}).problems({"x": value})
     assert text in problem.message
 
 
 def test_a_nullable_enum_takes_null() -> None:
     rule = {"type": "string", "nullable": True, "enum": ["a"]}
-    assert Schema({"type": "object", "properties": {"x": rule}}).problems({"x": None}) == []
+    assert StructuralSchema({"type": "object", "properties": {"x": rule}}).problems({"x": None}) == []

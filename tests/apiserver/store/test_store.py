@@ -18,7 +18,7 @@ from informers.errors import (
     ServerTimeoutError,
 )
 from pysedna.apiserver.store import DeleteOptions, Hooks, Json, ResourceType, Store, invalid
-from pysedna.apiserver.store.failures import FieldProblem
+from pysedna.apiserver.store.failures import FieldError
 
 NOW = 1_000_000_000.0
 CONFIG_MAPS = ResourceType("", "v1", "ConfigMap", "configmaps")
@@ -142,7 +142,7 @@ def test_create_refuses(store: Store, metadata: Json, error: type[ApiError], mes
 def test_hooks_default_and_refuse_before_anything_is_stored(store: Store) -> None:
     def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
         if obj.get("bad"):
-            raise invalid("", "ConfigMap", obj["metadata"]["name"], [FieldProblem.required("data.x")])
+            raise invalid("", "ConfigMap", obj["metadata"]["name"], [FieldError.required("data.x")])
         return {**obj, "data": obj.get("data", {"default": "yes"})}
 
     store.register(CONFIG_MAPS, Hooks(prepare))

@@ -14,8 +14,8 @@ from click.testing import CliRunner
 from informers import yaml
 from informers.errors import ApiError, InternalError
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
-from pysedna.apiserver.registry.admission.answers import CallError, read
-from pysedna.apiserver.registry.admission.webhooks import patched
+from pysedna.apiserver.registry.admission.responses import CallError, read
+from pysedna.apiserver.registry.admission.webhooks import apply_patch
 from pysedna.cli.webhook import command, handler
 from pysedna.testing import self_signed
 from qrm.qos import ENHANCEMENT_KEY
@@ -168,7 +168,7 @@ def test_a_malformed_scale_or_binding_is_refused_before_webhooks_see_it(
 @pytest.mark.parametrize("operations", [[{"op": "add", "path": "", "value": 5}], [{"op": "remove"}], [{"op": 5}]])
 def test_a_patch_that_cannot_be_applied_is_an_internal_error(operations: list[Json]) -> None:
     with pytest.raises(InternalError, match="Internal error occurred: "):
-        patched({"metadata": {}}, operations, dict)
+        apply_patch({"metadata": {}}, operations, dict)
 
 
 def test_the_printed_configuration_of_pysedna_webhook_can_be_tried(

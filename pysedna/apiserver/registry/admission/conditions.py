@@ -6,32 +6,32 @@ import re
 from collections.abc import Iterator
 
 from pysedna.apiserver.registry.expressions import BOOL, Expressions
-from pysedna.apiserver.store import FieldProblem, Json
+from pysedna.apiserver.store import FieldError, Json
 from pysedna.apiserver.store.naming import label_problems
 
 _LIMIT = 64
 _EXPRESSIONS = Expressions("object", "oldObject", "request")
 
 
-def condition_problems(conditions: list[Json], path: str) -> Iterator[FieldProblem]:
+def condition_problems(conditions: list[Json], path: str) -> Iterator[FieldError]:
     """Yield what is wrong with the match conditions of one webhook."""
     if len(conditions) > _LIMIT:
         text = f"Too many: {len(conditions)}: must have at most {_LIMIT} items"
-        yield FieldProblem(path, text, "FieldValueTooMany")
+        yield FieldError(path, text, "FieldValueTooMany")
     names = [condition.get("name") or "" for condition in conditions]
     for index, (name, condition) in enumerate(zip(names, conditions, strict=True)):
         where, expression = f"{path}[{index}]", condition.get("expression") or ""
         if not expression.strip():
-            yield FieldProblem.required(f"{where}.expression")
+            yield FieldError.required(f"{where}.expression")
         elif re.search(r"\bauthorizer\b", expression):
             text = "authorizer is not supported by the embedded cluster"
-            yield FieldProblem.invalid(f"{where}.expression", expression, text)
-        elif mistake := _EXPRESSIONS.mistake(expression, BOOL):
-            yield FieldProblem.invalid(f"{where}.expression", expression, mistake)
+            yield FieldError.invalid(f"{where}.expression", expression, text)
+        elif mistake := _EXPRESSIONS.compile_error(expression, BOOL):
+            yield FieldError.invalid(f"{where}.expression", expression, mistake)
         if not name:
-            yield FieldProblem.required(f"{where}.name")
+            yield FieldError.required(f"{where}.name")
         elif name in names[:index]:
-            yield FieldProblem(f"{where}.name", f'Duplicate value: "{name}"', "FieldValueDuplicate")
+            yield FieldError(f"{where}.name", f'Duplicate value: "{name}"', "FieldValueDuplicate")
         yield from label_problems({name: ""} if name else None, f"{where}.name")
 
 

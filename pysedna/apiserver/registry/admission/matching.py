@@ -31,7 +31,9 @@ def wanted_version(
     if webhook["matchPolicy"] == "Equivalent":
         candidates += [version for version in versions if version != request.resource.version]
     rules = [rule for rule in webhook.get("rules") or () if _matches(rule, request)]
-    return next((each for each in candidates if any(_names(rule["apiVersions"], each) for rule in rules)), None)
+    return next(
+        (version for version in candidates if any(_names(rule["apiVersions"], version) for rule in rules)), None
+    )
 
 
 def _matches(rule: Json, request: Request) -> bool:

@@ -16,12 +16,12 @@ import msgspec
 from informers.errors import ApiError, ForbiddenError
 from informers.key import ObjectKey
 from pysedna.admission import Request
-from pysedna.apiserver.registry.admission.answers import Answer, CallError, internal, read
 from pysedna.apiserver.registry.admission.conditions import are_met
 from pysedna.apiserver.registry.admission.configurations import GROUP
 from pysedna.apiserver.registry.admission.matching import wanted_version
+from pysedna.apiserver.registry.admission.responses import CallError, Verdict, internal_error, read
 from pysedna.apiserver.registry.kinds import built_in
-from pysedna.apiserver.registry.patches import json_patched
+from pysedna.apiserver.registry.patches import json_patch
 from pysedna.apiserver.store import Json, ResourceType, Store
 from pysedna.apiserver.store.metadata import same
 
@@ -31,7 +31,7 @@ _MUTATING, _VALIDATING = (built_in(f"{type}WebhookConfiguration").resource for t
 _log = logging.getLogger(__name__)
 
 
-def may_ask(store: Store, resource: ResourceType) -> bool:
+def has_webhooks(store: Store, resource: ResourceType) -> bool:
     """Whether webhooks may have to be asked about a resource. Their own configurations are exempt."""
     return resource.group != GROUP and bool(store.count(_MUTATING) or store.count(_VALIDATING))
 
@@ -59,13 +59,13 @@ class Review:
         asked: set[str] = set()
         for round in (1, 2):
             changed = False
-            for name, webhook in self._configured(_MUTATING):
+            for name, webhook in self._webhooks(_MUTATING):
                 if round == 2 and name not in again:
                     continue
-                answer = await self._ask(webhook, new, old, mutating=True)
-                if answer is None:
+                verdict = await self._send(webhook, new, old, mutating=True)
+                if verdict is None:
                     continue
-                wanted = patched(new, answer.patch, complete) if answer.patch else new
+                wanted = apply_patch(new, verdict.patch, complete) if verdict.patch else new
                 if not same(new, wanted):
                     new, changed = wanted, True
                     again, asked = again | asked, set()
@@ -77,28 +77,30 @@ class Review:
 
     async def validate_deletion(self, old: Json) -> None:
         """Ask all webhooks about a deletion, which none of them can change."""
-        for _, webhook in self._configured(_MUTATING):
-            answer = await self._ask(webhook, None, old, mutating=True)
-            if answer is not None and answer.patch:
+        for _, webhook in self._webhooks(_MUTATING):
+            verdict = await self._send(webhook, None, old, mutating=True)
+            if verdict is not None and verdict.patch:
                 name = f'admission webhook "{webhook["name"]}"'
-                raise internal(f"{name} attempted to modify the object, which is not supported for this operation")
+                raise internal_error(
+                    f"{name} attempted to modify the object, which is not supported for this operation"
+                )
         await self.validate(None, old)
 
     async def validate(self, new: Json | None, old: Json | None) -> None:
         """Ask all validating webhooks at once. Raises the error of the first one that denies the request."""
-        questions = [self._ask(webhook, new, old, mutating=False) for _, webhook in self._configured(_VALIDATING)]
-        for outcome in await asyncio.gather(*questions, return_exceptions=True):
+        calls = [self._send(webhook, new, old, mutating=False) for _, webhook in self._webhooks(_VALIDATING)]
+        for outcome in await asyncio.gather(*calls, return_exceptions=True):
             if isinstance(outcome, BaseException):
                 raise outcome
 
-    def _configured(self, kind: ResourceType) -> Iterator[tuple[str, Json]]:
+    def _webhooks(self, kind: ResourceType) -> Iterator[tuple[str, Json]]:
         """All webhooks with a unique name, in the order of their configurations' names."""
         for configuration in self._store.list(kind).items:
             for webhook in configuration.object.get("webhooks") or ():
                 yield f"{configuration.key.name}/{webhook['name']}", webhook
 
-    async def _ask(self, webhook: Json, new: Json | None, old: Json | None, *, mutating: bool) -> Answer | None:
-        """Return the answer of a webhook, or None if it is not asked or its failure is ignored. Raises ApiError."""
+    async def _send(self, webhook: Json, new: Json | None, old: Json | None, *, mutating: bool) -> Verdict | None:
+        """Return the verdict of a webhook, or None if it is not asked or its failure is ignored. Raises ApiError."""
         uid, name = str(uuid.uuid4()), webhook["name"]
         request = msgspec.structs.replace(self._request, uid=uid, object=new, old_object=old)
         if not request.name and new is not None:  # generated since the request came
@@ -110,17 +112,17 @@ class Review:
         if webhook.get("matchConditions") and not _conditions_met(webhook, msgspec.json.decode(body)["request"]):
             return None
         try:
-            answer = read(name, uid, await self._call(webhook, body), mutating=mutating)
+            verdict = read(name, uid, await self._call(webhook, body), mutating=mutating)
         except CallError as error:
             problem = f'failed calling webhook "{name}": {error}'
             if webhook["failurePolicy"] == "Ignore":
                 _log.warning("%s; it is ignored", problem)
                 return None
-            raise internal(problem) from error
-        self._warnings += answer.warnings
-        if answer.error is not None:
-            raise answer.error
-        return answer
+            raise internal_error(problem) from error
+        self._warnings += verdict.warnings
+        if verdict.error is not None:
+            raise verdict.error
+        return verdict
 
     def _namespace_labels(self, request: Request) -> dict[str, str]:
         obj = request.object
@@ -130,12 +132,12 @@ class Review:
         return (obj["metadata"].get("labels") if obj is not None else None) or {}
 
 
-def patched(obj: Json, patch: list[Json], complete: Complete) -> Json:
+def apply_patch(obj: Json, patch: list[Json], complete: Complete) -> Json:
     """Return a changed copy of an object. Raises InternalError if the patch cannot be applied."""
     try:
-        return complete(json_patched(patch, obj))
+        return complete(json_patch(patch, obj))
     except ApiError as error:
-        raise internal(error.message) from error
+        raise internal_error(error.message) from error
 
 
 def _conditions_met(webhook: Json, request: Json) -> bool:
@@ -160,7 +162,7 @@ def _body(request: Request, version: str) -> bytes:
     body["resource"] = {**body["resource"], "version": version}
     if version != request.resource.version and request.kind.group == request.resource.group:  # not a Scale
         body["kind"] = {**body["kind"], "version": version}
-        for member in ("object", "oldObject"):
-            if body[member] is not None:
-                body[member]["apiVersion"] = f"{request.kind.group}/{version}"
+        for field in ("object", "oldObject"):
+            if body[field] is not None:
+                body[field]["apiVersion"] = f"{request.kind.group}/{version}"
     return msgspec.json.encode({"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1", "request": body})

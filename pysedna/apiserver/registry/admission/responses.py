@@ -17,7 +17,7 @@ class CallError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Verdict:
     """What a webhook said. `error` is set if it denied the request."""
 
     error: ApiError | None = None
@@ -47,15 +47,15 @@ class _Review(msgspec.Struct, rename="camel"):
     response: _Response | None = None
 
 
-def read(name: str, uid: str, body: bytes, *, mutating: bool) -> Answer:
+def read(name: str, uid: str, body: bytes, *, mutating: bool) -> Verdict:
     """Read the answer of the webhook `name` to the review `uid`. Raises CallError."""
     try:
-        return _answer(name, uid, msgspec.json.decode(body, type=_Review), mutating=mutating)
+        return _verdict(name, uid, msgspec.json.decode(body, type=_Review), mutating=mutating)
     except (ValueError, RecursionError) as error:
         raise CallError(f"received invalid webhook response: {error}") from error
 
 
-def _answer(name: str, uid: str, review: _Review, *, mutating: bool) -> Answer:
+def _verdict(name: str, uid: str, review: _Review, *, mutating: bool) -> Verdict:
     response = review.response
     if response is None:
         raise ValueError("webhook response was absent")
@@ -72,11 +72,11 @@ def _answer(name: str, uid: str, review: _Review, *, mutating: bool) -> Answer:
         raise ValueError(f"webhook returned response.{present} but not response.{absent}")
     warnings = response.warnings or []
     if not response.allowed:
-        return Answer(error=_denied(name, response.status or _Status()), warnings=warnings)
-    return Answer(patch=msgspec.json.decode(patch, type=list[Json]) if patch else [], warnings=warnings)
+        return Verdict(error=_denial(name, response.status or _Status()), warnings=warnings)
+    return Verdict(patch=msgspec.json.decode(patch, type=list[Json]) if patch else [], warnings=warnings)
 
 
-def _denied(name: str, status: _Status) -> ApiError:
+def _denial(name: str, status: _Status) -> ApiError:
     said = f'admission webhook "{name}" denied the request'
     reason = status.message or status.reason
     said = f"{said}: {reason}" if reason else f"{said} without explanation"
@@ -84,6 +84,6 @@ def _denied(name: str, status: _Status) -> ApiError:
     return ApiError.from_status({**msgspec.to_builtins(status), "message": said, "code": code}, http_status=400)
 
 
-def internal(problem: object) -> InternalError:
+def internal_error(problem: object) -> InternalError:
     """The 500 with which an API server reports an unexpected error."""
     return InternalError(f"Internal error occurred: {problem}", details={"causes": [{"message": str(problem)}]})
