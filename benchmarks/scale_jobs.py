@@ -10,11 +10,11 @@ from contextlib import suppress
 from typing import Any
 
 from informers import Client, Event, EventType, NotFoundError, Object, ObjectKey, SharedInformerFactory
+from informers.kinds import DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import labels
 
 SEDNA, NAMESPACE, NODE = "sedna.io/v1alpha1", "bench-scale", "node-1"
 KINDS = ("FederatedLearningJob", "ReidJob", "VideoAnalyticsJob", "FeatureExtractionService", "ObjectSearchService")
-POD, SERVICE, DEPLOYMENT = ("v1", "Pod"), ("v1", "Service"), ("apps/v1", "Deployment")
 PODS = 5
 """How many pods each job has."""
 
@@ -52,7 +52,7 @@ class Jobs:
         self._running: dict[tuple[str, str], tuple[str, str]] = {}  # the uid and image of each job
         self._random = random.Random(count)
         self._factory = SharedInformerFactory(client, namespace=NAMESPACE)
-        self._children = {kind: self._factory.informer(*kind) for kind in (POD, SERVICE, DEPLOYMENT)}
+        self._children = {kind: self._factory.informer(kind) for kind in (POD, SERVICE, DEPLOYMENT)}
         self._jobs = [self._factory.informer(SEDNA, kind) for kind in KINDS]
         self._deleted: set[str] = set()
         self._by_worker: dict[tuple[Any, ...], set[str]] = {}

@@ -34,17 +34,17 @@ def reconcile(key: ObjectKey, context: Context) -> None:
         config_map["data"] = {"index.html": f"<h1>{spec.title}</h1><p>{spec.text}</p>"}
 
     config_map = {"metadata": {"name": key.name, "namespace": key.namespace}}
-    _, outcome = create_or_update(context.client.resource(*CONFIG_MAP), config_map, render, owner=page)
+    _, outcome = create_or_update(context.client.resource(CONFIG_MAP), config_map, render, owner=page)
     print(f"{key}: {outcome}", flush=True)
 
 
 with LocalCluster() as cluster:
     cluster.install_crds([crd(Page, "example.com/v1")])
     welcome = {"metadata": {"name": "welcome", "namespace": "default"}, "spec": {"title": "Hello"}}
-    cluster.client.resource(*PAGE).create(welcome)
+    cluster.client.resource(PAGE).create(welcome)
     print(f"try: kubectl --kubeconfig {cluster.kubeconfig} delete configmap welcome", flush=True)
 
     manager = Manager(cluster.client, name="pages")
-    pages = manager.informers.informer(*PAGE).indexer
+    pages = manager.informers.informer(PAGE).indexer
     manager.controller("pages", PAGE, reconcile, owns=[CONFIG_MAP])
     manager.run()  # until Ctrl-C

@@ -58,6 +58,7 @@ from informers.errors import (
     YAMLError,
 )
 from informers.key import ObjectKey
+from informers.kinds import GroupVersionKind
 from informers.list_watch import ListWatch, ObjectList, WatchEvent, WatchStream
 from informers.objects.object import Object, OwnerReference
 from informers.objects.selectors import FieldSelector, LabelSelector
@@ -93,6 +94,7 @@ __all__ = [
     "FieldSelector",
     "ForbiddenError",
     "GoneError",
+    "GroupVersionKind",
     "HandlerStatistics",
     "Impersonation",
     "IndexFunction",

@@ -34,7 +34,7 @@ def named(name):
 @pytest.fixture
 def cluster():
     with LocalCluster(controllers=False) as cluster:
-        cluster.client.resource(*KIND).create(named("a"))
+        cluster.client.resource(KIND).create(named("a"))
         yield cluster
 
 
@@ -105,7 +105,7 @@ def run_in_child_while_locked(root, function):
 
 
 def test_each_process_gets_the_responses_to_its_own_requests(cluster):
-    maps = cluster.client.resource(*KIND)
+    maps = cluster.client.resource(KIND)
     maps.create(named("b"))
 
     def read(name):
@@ -119,11 +119,11 @@ def test_a_client_works_whatever_locks_were_held(cluster):
     def use():
         assert maps.get("default/a").metadata == obj.metadata
         with SharedInformerFactory(client) as factory:
-            factory.informer(*KIND).wait_for_sync(TIMEOUT)
+            factory.informer(KIND).wait_for_sync(TIMEOUT)
         client.close()
 
     with Client.from_kubeconfig(cluster.kubeconfig, qps=1000) as client:
-        maps = client.resource(*KIND)
+        maps = client.resource(KIND)
         obj = maps.get("default/a")
         run_in_child_while_locked([client, maps, obj], use)
 
@@ -134,7 +134,7 @@ def test_a_child_can_neither_read_nor_close_a_watch_of_its_parent(cluster):
             next(watch)
         watch.close()
 
-    maps = cluster.client.resource(*KIND)
+    maps = cluster.client.resource(KIND)
     with maps.watch(resource_version=maps.list().resource_version) as watch:
         run_in_child(use)
         assert maps.create(named("b")) == next(watch).object
@@ -153,19 +153,19 @@ def test_an_inherited_cache_says_that_it_is_not_updated(cluster):
         assert factory.stop()
 
     with SharedInformerFactory(cluster.client) as factory:
-        informer = factory.informer(*KIND)
+        informer = factory.informer(KIND)
         registration = informer.add_event_handler(on_event=repr)
         registration.wait_for_sync(TIMEOUT)
         run_in_child_while_locked(factory, use)
-        informer.wait_for(cluster.client.resource(*KIND).create(named("b")), TIMEOUT)
+        informer.wait_for(cluster.client.resource(KIND).create(named("b")), TIMEOUT)
 
 
 def test_an_informer_can_be_created_before_the_fork_and_started_after_it(cluster):
     def use():
         informer.start()
-        informer.wait_for(cluster.client.resource(*KIND).create(named("b")), TIMEOUT)
+        informer.wait_for(cluster.client.resource(KIND).create(named("b")), TIMEOUT)
 
-    informer = SharedInformerFactory(cluster.client).informer(*KIND)
+    informer = SharedInformerFactory(cluster.client).informer(KIND)
     run_in_child(use)
 
 
@@ -194,7 +194,7 @@ def test_the_child_of_a_leader_neither_leads_nor_releases(cluster):
 def test_a_child_does_not_stop_the_cluster(cluster):
     run_in_child(cluster.stop)
     with Client.from_kubeconfig(cluster.kubeconfig) as client:
-        assert client.resource(*KIND).get("default/a")
+        assert client.resource(KIND).get("default/a")
 
 
 def test_a_child_does_not_keep_ports_open(cluster):
@@ -227,7 +227,7 @@ def test_sigterm_ends_a_child_at_once_and_still_reaches_the_parent():
 def test_a_reconcile_can_use_processes(cluster, pool):
     def reconcile(key, context):
         try:
-            maps = context.client.resource(*KIND)
+            maps = context.client.resource(KIND)
             run_in_child(lambda: maps.delete(maps.create(named("b")).key))
             with pool(2) as workers:
                 results.extend(workers.map(itemgetter("metadata"), [maps.get("default/a")]))

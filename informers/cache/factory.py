@@ -15,6 +15,7 @@ from informers.cache.shared_informer import SharedInformer
 from informers.cache.status import MetricsProvider
 from informers.cache.wait_for_sync import wait_for_sync
 from informers.errors import InformerStopped
+from informers.kinds import as_kind
 from informers.list_watch import ListWatch
 from informers.objects.selectors import FieldSelector, LabelSelector
 from workqueue.clock import Clock, Deadline
@@ -101,8 +102,8 @@ class SharedInformerFactory:
 
     def informer(
         self,
-        api_version: str,
-        kind: str,
+        api_version: tuple[str, str] | str,
+        kind: str | None = None,
         *,
         namespace: Namespaces | _Default = _FACTORY,
         label_selector: Labels | _Default = _FACTORY,
@@ -117,6 +118,7 @@ class SharedInformerFactory:
         only the metadata of the objects. Later calls add missing `indexers`; a `transform` that differs from the first
         call's raises ValueError, because both would share one cache. Raises `InformerStopped` after `stop`.
         """
+        api_version, kind = as_kind(api_version, kind)
         key = _Key(
             api_version,
             kind,

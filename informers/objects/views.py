@@ -10,7 +10,12 @@ from __future__ import annotations
 from collections.abc import ItemsView, Iterator, KeysView, Mapping, Sequence
 from typing import Any, TypeVar, overload
 
-__all__ = ["ListView", "MappingView", "plain", "thaw", "view"]
+__all__ = ["Json", "JsonView", "ListView", "MappingView", "plain", "thaw", "view"]
+
+Json = dict[str, Any]
+"""A decoded JSON object."""
+JsonView = Mapping[str, Any]
+"""A JSON object that is only read: a dict, an `Object` or a `MappingView`."""
 
 V = TypeVar("V")
 

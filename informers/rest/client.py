@@ -12,6 +12,7 @@ from collections.abc import Callable, Mapping
 from types import TracebackType
 from typing import TYPE_CHECKING, Self, TypedDict, Unpack
 
+from informers.kinds import as_kind
 from informers.objects.compression import Compression
 from informers.objects.source import MemberCache
 from informers.rest.http_backend import HttpBackend
@@ -184,8 +185,9 @@ class Client:
         """
         return self._backend.namespace
 
-    def resource(self, api_version: str, kind: str) -> Resource:
+    def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> Resource:
         """Return access to a kind. Does no I/O: the first call asks the server how it serves the kind."""
+        api_version, kind = as_kind(api_version, kind)
         return self._resource(api_version, kind=kind)
 
     def resource_by_plural(self, api_version: str, plural: str) -> Resource:

@@ -11,6 +11,7 @@ import jsonpatch
 import msgspec
 
 from informers.errors import ApiError
+from informers.objects.views import Json
 from informers.redaction import brief_repr
 
 __all__ = [
@@ -28,7 +29,6 @@ __all__ = [
     "patch",
 ]
 
-Json = dict[str, Any]
 _MAX_FIELD = 128  # bytes of the uid and of the operation
 _MAX_TEXT = 16 << 10  # characters of a message or a warning, which often quote the request
 

@@ -15,8 +15,9 @@ from typing import NoReturn
 
 import msgspec
 
+from informers.objects.views import Json
 from informers.private_files import trusted_path
-from pysedna.apiserver.store import Event, Json
+from pysedna.apiserver.store import Event
 from pysedna.localcluster.errors import StateFileError
 
 _APPLICATION_ID = 0x70736C63

@@ -15,6 +15,7 @@ from typing import Any
 
 from informers import Object, YAMLError, yaml
 from informers.errors import ApiError, KindNotFoundError
+from informers.objects.views import Json
 from informers.redaction import redact
 from pysedna.apiserver.registry.rules import UNCHECKED
 from pysedna.apiserver.registry.schema import StructuralSchema
@@ -26,7 +27,6 @@ from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import FakeClient
 
-Json = dict[str, Any]
 Found = Iterator[tuple[str, str]]
 """Paths of fields, and what is wrong with them."""
 

@@ -27,6 +27,7 @@ from informers.errors import (
 from informers.key import ObjectKey
 from informers.list_watch import Outage, StreamedLists, WatchStream
 from informers.objects.timestamps import rfc3339
+from informers.objects.views import Json
 from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Request, ResourceInfo
@@ -40,7 +41,7 @@ from pysedna.apiserver.builtin.shapes import shape_of
 from pysedna.apiserver.registry.managed_fields import Writer, server_side_apply, update_managed_fields, with_managers
 from pysedna.apiserver.registry.patches import merge_patch
 from pysedna.apiserver.registry.strategic_merge import strategic_merge
-from pysedna.apiserver.store import DeleteOptions, Event, Json, ResourceType, Store, Stored, invalid
+from pysedna.apiserver.store import DeleteOptions, Event, ResourceType, Store, Stored, invalid
 from pysedna.apiserver.store.failures import unknown_fields, unreadable_patch
 from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.testing.fake_stream import FakeStream

@@ -57,7 +57,7 @@ def controller(kind: Any = POD, reconcile: Any = nothing, **options: Any) -> Any
 
 
 def pods() -> Any:
-    return FakeClient().resource(*POD)
+    return FakeClient().resource(POD)
 
 
 WRONG: dict[str, tuple[Callable[[], object], str]] = {

@@ -104,7 +104,7 @@ def test_the_finalizer_of_the_tutorial_removes_a_deleted_plan_from_the_inventory
     stop = threading.Event()
     with LocalCluster() as cluster, ThreadPoolExecutor(1) as pool:
         cluster.install_crds([controller.CRD])
-        config_maps, plans = cluster.client.resource("v1", "ConfigMap"), cluster.client.resource(*controller.PLAN)
+        config_maps, plans = cluster.client.resource("v1", "ConfigMap"), cluster.client.resource(controller.PLAN)
         config_maps.create(inventory)
         plans.create(plan)
         manager = Manager(cluster.client, name="test", http=None)

@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from informers import Client, NotFoundError, Object, ObjectKey, yaml
+from informers.kinds import GroupVersionKind
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.stages import put
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.children.kinds import Kind
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import gather, references
 from pysedna.sedna.jobs.children.worker import Input
@@ -155,7 +155,7 @@ def lost(ours: Any, stored: Any, path: str = "$") -> Iterator[str]:
 
 @pytest.mark.parametrize("definition", crds(), ids=lambda definition: definition["spec"]["names"]["kind"])
 def test_a_definition_is_accepted_and_kept_as_it_is(client: Client, definition: Json) -> None:
-    resource = client.resource(*CRD)
+    resource = client.resource(CRD)
     stored = resource.get(definition["metadata"]["name"]).to_dict()
     conditions = {condition["type"]: condition["status"] for condition in stored["status"]["conditions"]}
     assert conditions["NamesAccepted"] == conditions["Established"] == "True"
@@ -220,9 +220,9 @@ class Player:
     def inputs(self, job: Job[Any]) -> list[Input]:
         return [source for worker in self.kind.workers(job, JobOptions()) for source in worker.inputs]
 
-    def read(self, kind: Kind, name: str) -> Object | None:
+    def read(self, kind: GroupVersionKind, name: str) -> Object | None:
         try:
-            return self.client.resource(*kind).get(ObjectKey(self.namespace, name))
+            return self.client.resource(kind).get(ObjectKey(self.namespace, name))
         except NotFoundError:
             return None
 
@@ -236,7 +236,7 @@ class Player:
         return {
             kind: {
                 obj.name: obj
-                for obj in self.client.resource(*kind).list(namespace=self.namespace).items
+                for obj in self.client.resource(kind).list(namespace=self.namespace).items
                 if self.owns(obj)
             }
             for kind in CHILDREN
@@ -259,7 +259,7 @@ class Player:
         raise AssertionError(f"it never comes to an end: {done}")
 
     def carry_out(self, action: Create | Replace | Patch | Delete) -> None:
-        resource = self.client.resource(*action.kind)
+        resource = self.client.resource(action.kind)
         if isinstance(action, Delete):
             resource.delete(action.key, uid=action.uid, grace_period=0)
         elif isinstance(action, Patch):

@@ -52,7 +52,7 @@ class Election:
         self._stack = ExitStack()
 
     def __enter__(self) -> Election:
-        leases = self._plane.client.resource(*LEASE)
+        leases = self._plane.client.resource(LEASE)
         lease = leases.create({"metadata": {"namespace": self.key.namespace, "name": self.key.name}})
         only = f"metadata.name={self.key.name}"
         watch = leases.watch(namespace=self.key.namespace, field_selector=only, resource_version=lease.resource_version)
@@ -183,7 +183,7 @@ def own_namespace(control_plane: ControlPlane) -> Iterator[str]:
     namespaces.create({"metadata": {"name": name}})
     yield name
     with suppress(NotFoundError):
-        control_plane.client.resource(*WEBHOOK).delete(name)
+        control_plane.client.resource(WEBHOOK).delete(name)
     namespaces.delete(name)
 
 

@@ -42,16 +42,16 @@ def undone(plane: ControlPlane, snapshot: Path) -> Iterator[None]:
 
 def test_a_manager_follows_a_cluster_that_was_restored(own_control_plane: ControlPlane, tmp_path: Path) -> None:
     client = own_control_plane.client
-    owners, children = client.resource(*OWNER), client.resource(*CHILD)
+    owners, children = client.resource(OWNER), client.resource(CHILD)
     manager = Manager(client, name="m", namespaces=["default"], http=None)
-    informer = manager.informers.informer(*OWNER)
+    informer = manager.informers.informer(OWNER)
 
     def named(name: str) -> dict[str, object]:
         return {"metadata": {"name": name, "namespace": "default"}}
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         if owner := informer.indexer.get(key):
-            apply_child(context.client.resource(*CHILD), named(key.name), owner=owner, field_manager="test")
+            apply_child(context.client.resource(CHILD), named(key.name), owner=owner, field_manager="test")
 
     def expect_child(name: str) -> None:
         children.wait_until(f"default/{name}", lambda child: child is not None, WAIT)

@@ -54,7 +54,7 @@ class Writer:
                 self.failed += 1
 
     def _step(self) -> None:
-        resource = self._client.resource(*self._random.choice(self._kinds))
+        resource = self._client.resource(self._random.choice(self._kinds))
         namespace, name = self._random.choice(self._namespaces), f"m{self._random.randrange(8)}"
         labels = {"app": self._random.choice("xy"), "step": str(self.done)}
         what = self._random.random()
@@ -80,7 +80,7 @@ class Watched:
     """An informer of one scope with three handlers, and how the same is read from the server."""
 
     def __init__(self, client: Client, kind: tuple[str, str], protocol: ProtocolConfig, **scope: Any) -> None:
-        resource = client.resource(*kind)
+        resource = client.resource(kind)
         self.informer = SharedInformer(resource.list_watch(**scope), protocol=protocol)
         scope.pop("metadata_only", None)
         self.wanted: Callable[[], list[Object]] = lambda: list(resource.list(**scope).items)

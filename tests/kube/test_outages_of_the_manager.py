@@ -139,16 +139,16 @@ class Job:
         for manifest in (*objects.models(NAMESPACE), *objects.datasets(NAMESPACE, NODES)):
             client.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
         body = objects.federated_learning_job(NAMESPACE, NODES, batch_size="32", pin=True)
-        client.resource(*JOB).create(body)
+        client.resource(JOB).create(body)
 
     def workers(self) -> dict[str, Object]:
-        return {pod.name: pod for pod in self.client.resource(*POD).list(namespace=NAMESPACE).items}
+        return {pod.name: pod for pod in self.client.resource(POD).list(namespace=NAMESPACE).items}
 
     def whole(self) -> dict[str, Object]:
         """Its workers, once all of them run and the status says so."""
 
         def look() -> dict[str, Object] | None:
-            status = self.client.resource(*JOB).get(ObjectKey(NAMESPACE, objects.JOB)).get("status") or {}
+            status = self.client.resource(JOB).get(ObjectKey(NAMESPACE, objects.JOB)).get("status") or {}
             pods = self.workers()
             running = [
                 pod for pod in pods.values() if pod["status"]["phase"] == "Running" and not pod.deletion_timestamp
@@ -160,7 +160,7 @@ class Job:
 
     def lose(self, index: int) -> Object:
         pod = self.workers()[f"{objects.JOB}-train-{index}"]
-        self.client.resource(*POD).delete(pod.key, uid=pod.uid)
+        self.client.resource(POD).delete(pod.key, uid=pod.uid)
         return pod
 
     def has_back(self, lost: Object) -> None:

@@ -186,7 +186,7 @@ def nodes(plane: ControlPlane) -> Iterator[None]:
 
 
 def limits_come_and_go(told: demo.Story) -> str:
-    scalers, services = told.client.resource(*AUTOSCALER), told.resource("JointInferenceService")
+    scalers, services = told.client.resource(AUTOSCALER), told.resource("JointInferenceService")
     key = told.key(f"hpa-{demo.SERVICE}-deployment-cloud")
 
     def limit(value: Any, holds: Callable[[Object | None], bool]) -> None:

@@ -90,7 +90,7 @@ def install(
             said = kubectl("create", "--dry-run=server", "-f", "-", stdin=json.dumps(pod("probe", priority=-1)))
 
     yield install
-    control_plane.client.resource(*CONFIGURATION).delete("pysedna-webhook")
+    control_plane.client.resource(CONFIGURATION).delete("pysedna-webhook")
 
 
 def pod(name: str, *, level: str | None = None, priority: int | None = None) -> dict[str, Any]:

@@ -42,7 +42,7 @@ def step(text: str) -> Callable[[dict[str, Any]], None]:
 
 
 def test_the_first_write_creates_the_object_and_marks_it_with_the_term() -> None:
-    maps = FakeClient().resource(*MAP)
+    maps = FakeClient().resource(MAP)
     made = fenced_update(term(7), maps, KEY, step("1"))
     assert (made["data"]["step"], made.annotations[FENCING_ANNOTATION]) == ("1", "7")
 
@@ -51,14 +51,14 @@ def test_the_first_write_creates_the_object_and_marks_it_with_the_term() -> None
 def test_an_object_without_the_mark_of_a_later_term_is_changed(annotations: dict[str, str] | None) -> None:
     metadata = {"namespace": "default", "name": "plan", "annotations": annotations}
     client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"kept": "yes"}})
-    stored = fenced_update(term(7), client.resource(*MAP), "default/plan", step("1"))
+    stored = fenced_update(term(7), client.resource(MAP), "default/plan", step("1"))
     assert dict(stored["data"]) == {"kept": "yes", "step": "1"}
     assert dict(stored.annotations) == {**(annotations or {}), FENCING_ANNOTATION: "7"}
 
 
 @pytest.mark.parametrize("exists", [True, False], ids=["replaced", "created"])
 def test_a_late_write_of_an_old_leader_is_rejected(cluster: Cluster, namespace: str, exists: bool) -> None:
-    maps, key = cluster.client.resource(*MAP), ObjectKey(namespace, "plan")
+    maps, key = cluster.client.resource(MAP), ObjectKey(namespace, "plan")
     old, new = term(7), term(8, number=2)
     if exists:
         fenced_update(old, maps, key, step("1"))
@@ -76,7 +76,7 @@ def test_a_late_write_of_an_old_leader_is_rejected(cluster: Cluster, namespace: 
 def test_the_first_write_of_a_new_leader_comes_on_top_of_a_late_one_of_the_old(
     cluster: Cluster, namespace: str
 ) -> None:
-    maps, key = cluster.client.resource(*MAP), ObjectKey(namespace, "plan")
+    maps, key = cluster.client.resource(MAP), ObjectKey(namespace, "plan")
     old, new = term(7), term(8, number=2)
     late = [step("late write of the old leader")]
 
@@ -90,7 +90,7 @@ def test_the_first_write_of_a_new_leader_comes_on_top_of_a_late_one_of_the_old(
 
 
 def test_a_term_counts_as_later_even_if_the_lease_was_deleted_and_its_number_starts_again() -> None:
-    maps = FakeClient().resource(*MAP)
+    maps = FakeClient().resource(MAP)
     before, after = term(70, number=9), term(80, number=1, uid="v")
     assert after.token > before.token
     fenced_update(before, maps, KEY, step("1"))
@@ -102,13 +102,13 @@ def test_a_term_counts_as_later_even_if_the_lease_was_deleted_and_its_number_sta
 def test_a_term_that_ends_while_the_change_is_computed_writes_nothing() -> None:
     client, old = FakeClient(), term(7)
     with pytest.raises(NotLeading):
-        fenced_update(old, client.resource(*MAP), KEY, lambda draft: old.end("another process leads", lost=True))
+        fenced_update(old, client.resource(MAP), KEY, lambda draft: old.end("another process leads", lost=True))
     assert client.writes == ()
 
 
 def test_an_object_that_is_deleted_while_the_change_is_computed_is_created_again() -> None:
     client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "default", "name": "plan"}})
-    maps = client.resource(*MAP)
+    maps = client.resource(MAP)
 
     def change(draft: dict[str, Any]) -> None:
         if "uid" in draft["metadata"]:
@@ -120,7 +120,7 @@ def test_an_object_that_is_deleted_while_the_change_is_computed_is_created_again
 
 @pytest.mark.parametrize("metadata", [None, {}, {"annotations": None}, {"name": "other", "resourceVersion": "1"}])
 def test_a_change_cannot_remove_the_version_and_the_mark(metadata: dict[str, Any] | None) -> None:
-    maps = FakeClient().resource(*MAP)
+    maps = FakeClient().resource(MAP)
     for text in ("1", "2"):  # created, then replaced
         stored = fenced_update(term(7), maps, KEY, lambda draft: (draft.update(metadata=metadata), step(text)(draft)))  # noqa: B023
         assert (stored.key, stored["data"]["step"], stored.annotations[FENCING_ANNOTATION]) == (KEY, text, "7")
@@ -131,5 +131,5 @@ def test_other_errors_are_raised_and_nothing_is_created(error: Exception) -> Non
     client = FakeClient()
     client.fail_next("get", "ConfigMap", error)
     with pytest.raises(type(error)):
-        fenced_update(term(7), client.resource(*MAP), KEY, step("1"))
+        fenced_update(term(7), client.resource(MAP), KEY, step("1"))
     assert client.writes == ()

@@ -190,6 +190,6 @@ def test_the_permission_to_watch_one_lease_is_enough(control_plane: ControlPlane
     user = control_plane.add_user("watcher", rules=rules)
     stored = LeaseLock(control_plane.client, "default/watched").create(Record("other", 60, 1, 1, 1), LONG)
     changes = LeaseLock(user.client, "default/watched").watch(stored.version)
-    control_plane.client.resource(*LEASE).patch("default/watched", {"spec": {"holderIdentity": ""}})
+    control_plane.client.resource(LEASE).patch("default/watched", {"spec": {"holderIdentity": ""}})
     assert next(iter(changes)).holder == ""
     changes.close()

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
+from informers.objects.views import Json
 from pysedna.apiserver import documents
 from pysedna.apiserver.apply.fields import Fields, applied_fields, compare, difference
-from pysedna.apiserver.apply.schema import Json, Shape
+from pysedna.apiserver.apply.schema import Shape
 
 KUBECTL = "kubectl"
 """The manager whose server-side apply takes over the fields of client-side apply and keeps its annotation current."""

@@ -13,7 +13,8 @@ from typing import Any
 
 import msgspec
 
-from pysedna.apiserver.apply.schema import FREE, Json, Shape
+from informers.objects.views import Json
+from pysedna.apiserver.apply.schema import FREE, Shape
 
 Path = tuple[str, ...]
 Fields = dict[str, Any]

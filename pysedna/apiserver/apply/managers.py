@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from informers.objects.views import Json
 from pysedna.apiserver.apply.fields import Fields, check_value, union
-from pysedna.apiserver.apply.schema import Json
 
 _MAX_UPDATERS = 10
 _OLDEST = "ancient-changes"

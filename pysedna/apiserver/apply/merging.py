@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from informers.objects.views import Json
 from pysedna.apiserver.apply.fields import ABSENT, ShapeError, element_of
-from pysedna.apiserver.apply.schema import FREE, Json, Shape
+from pysedna.apiserver.apply.schema import FREE, Shape
 
 
 def merge(shape: Shape, live: Any, config: Any) -> Any:

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from informers.objects.views import Json
 from pysedna.apiserver.apply import client_side
 from pysedna.apiserver.apply.fields import (
     FIELD,
@@ -27,7 +28,7 @@ from pysedna.apiserver.apply.fields import (
 )
 from pysedna.apiserver.apply.managers import Entry, Identity, Managers, cap_managers
 from pysedna.apiserver.apply.merging import merge, remove_fields
-from pysedna.apiserver.apply.schema import Json, Shape
+from pysedna.apiserver.apply.schema import Shape
 
 _NEVER_OWNED = "name namespace creationTimestamp selfLink uid clusterName generation managedFields resourceVersion"
 _UNOWNED: Fields = {

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Literal
 
-Json = dict[str, Any]
+from informers.objects.views import Json
+
 Form = Literal["map", "list", "scalar"]
 
 

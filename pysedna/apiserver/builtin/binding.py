@@ -2,8 +2,9 @@
 
 from informers.errors import BadRequestError
 from informers.objects.timestamps import rfc3339
+from informers.objects.views import Json
 from pysedna.apiserver.store.failures import FieldError, conflict, invalid
-from pysedna.apiserver.store.types import Json, ResourceType, Stored
+from pysedna.apiserver.store.types import ResourceType, Stored
 
 __all__ = ["bound"]
 

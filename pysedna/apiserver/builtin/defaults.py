@@ -8,9 +8,10 @@ import base64
 from collections.abc import Callable
 from typing import Any
 
+from informers.objects.views import Json
 from pysedna.apiserver.builtin.reading import empty
 from pysedna.apiserver.builtin.types import type_of
-from pysedna.apiserver.store.types import Json, ResourceType
+from pysedna.apiserver.store.types import ResourceType
 
 _ROLLING = {"maxUnavailable": "25%", "maxSurge": "25%"}
 _POD_SPEC = {

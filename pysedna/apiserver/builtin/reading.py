@@ -15,9 +15,10 @@ from functools import cache
 from typing import Any, TypeAlias
 
 from informers.errors import BadRequestError
+from informers.objects.views import Json
 from pysedna.apiserver.builtin.types import fields, type_of
 from pysedna.apiserver.store.failures import quote
-from pysedna.apiserver.store.types import Json, ResourceType
+from pysedna.apiserver.store.types import ResourceType
 
 __all__ = ["empty", "read"]
 

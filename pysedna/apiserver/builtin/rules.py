@@ -5,13 +5,14 @@ The embedded cluster and `FakeClient` both use them, so they reject the same obj
 
 from __future__ import annotations
 
+from informers.objects.views import Json
 from pysedna.apiserver.builtin.addresses import SERVICES, loopback_address
 from pysedna.apiserver.builtin.defaults import completed, selecting_job
 from pysedna.apiserver.builtin.validation import spec_problems
 from pysedna.apiserver.store.failures import FieldError, invalid
 from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.apiserver.store.store import Store
-from pysedna.apiserver.store.types import Hooks, Json, ResourceType
+from pysedna.apiserver.store.types import Hooks, ResourceType
 
 __all__ = ["hooks"]
 

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import cache
 
+from informers.objects.views import Json
 from pysedna.apiserver.apply.schema import ANY, FREE, SCALAR, Shape, custom_shape
 from pysedna.apiserver.builtin.reading import empty
 from pysedna.apiserver.builtin.types import Field, fields, is_atomic, type_of
-from pysedna.apiserver.store.types import Json, ResourceType
+from pysedna.apiserver.store.types import ResourceType
 
 __all__ = ["lazy_shape", "shape_of"]
 

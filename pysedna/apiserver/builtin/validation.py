@@ -7,9 +7,10 @@ from collections.abc import Callable, Iterator
 
 from informers.errors import SelectorError
 from informers.objects.selectors import LabelSelector
+from informers.objects.views import Json
 from pysedna.apiserver.store.failures import FieldError, quote
 from pysedna.apiserver.store.naming import BAD_LABEL, LABEL, label_problems
-from pysedna.apiserver.store.types import Json, ResourceType
+from pysedna.apiserver.store.types import ResourceType
 
 _POD_IMMUTABLE = (
     "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,"

@@ -13,6 +13,7 @@ from typing import NoReturn, Protocol
 from informers.errors import BadRequestError, ForbiddenError
 from informers.key import ObjectKey
 from informers.objects.timestamps import rfc3339
+from informers.objects.views import Json
 from pysedna.apiserver import documents
 from pysedna.apiserver.builtin.defaults import defaulted
 from pysedna.apiserver.builtin.reading import read
@@ -21,15 +22,7 @@ from pysedna.apiserver.registry import crd, unsupported
 from pysedna.apiserver.registry.admission import configurations
 from pysedna.apiserver.registry.kinds import SERVED, Kind, Kinds, built_in
 from pysedna.apiserver.registry.managed_fields import Writer, server_side_apply, update_managed_fields
-from pysedna.apiserver.store import (
-    Event,
-    FieldError,
-    Hooks,
-    Json,
-    Store,
-    Stored,
-    invalid,
-)
+from pysedna.apiserver.store import Event, FieldError, Hooks, Store, Stored, invalid
 from pysedna.apiserver.store.failures import unknown_fields
 from pysedna.apiserver.store.naming import metadata_problems
 

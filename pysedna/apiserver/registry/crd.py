@@ -7,12 +7,13 @@ conversion webhooks, are refused instead of ignored.
 import re
 from collections.abc import Iterator
 
+from informers.objects.views import Json
 from pysedna.apiserver.builtin.shapes import lazy_shape
 from pysedna.apiserver.registry.jsonpath import JSONPath
 from pysedna.apiserver.registry.kinds import SERVED, Column, CustomVersion, Kind, Scale
 from pysedna.apiserver.registry.rules import definition_problems
 from pysedna.apiserver.registry.schema import INT_OR_STRING, JUNCTORS, PRESERVE, StructuralSchema
-from pysedna.apiserver.store import FieldError, Json, ResourceType, invalid
+from pysedna.apiserver.store import FieldError, ResourceType, invalid
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 _GROUP = "apiextensions.k8s.io"

@@ -6,10 +6,11 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
+from informers.objects.views import Json
 from pysedna.apiserver.builtin.kinds import BUILT_IN, BuiltIn, plural_of
 from pysedna.apiserver.registry.jsonpath import JSONPath
 from pysedna.apiserver.registry.schema import StructuralSchema
-from pysedna.apiserver.store import Json, ResourceType
+from pysedna.apiserver.store import ResourceType
 
 READ_VERBS = ("get", "list", "watch")
 WRITE_VERBS = ("create", "delete", "deletecollection", "patch", "update")

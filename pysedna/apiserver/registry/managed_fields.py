@@ -5,12 +5,13 @@ from collections.abc import Collection
 from typing import Any
 
 from informers.errors import BadRequestError, ConflictError, InternalError
+from informers.objects.views import Json
 from pysedna.apiserver.apply import client_side, ownership
 from pysedna.apiserver.apply.fields import ShapeError
 from pysedna.apiserver.apply.managers import ManagedFields, Managers, encode, read
 from pysedna.apiserver.apply.ownership import ConflictsError, Writer
 from pysedna.apiserver.builtin.shapes import shape_of
-from pysedna.apiserver.store.types import Json, ResourceType
+from pysedna.apiserver.store.types import ResourceType
 
 __all__ = ["Writer", "server_side_apply", "update_managed_fields", "with_managers"]
 

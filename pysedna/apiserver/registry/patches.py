@@ -12,10 +12,10 @@ import msgspec
 
 from informers import yaml
 from informers.errors import BadRequestError, InvalidError, UnsupportedMediaTypeError
+from informers.objects.views import Json
 from pysedna.apiserver import documents
 from pysedna.apiserver.apply.schema import Shape
 from pysedna.apiserver.registry.strategic_merge import strategic_merge
-from pysedna.apiserver.store import Json
 
 JSON = "application/json-patch+json"
 MERGE = "application/merge-patch+json"

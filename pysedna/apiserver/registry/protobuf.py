@@ -13,9 +13,9 @@ from functools import cache
 from typing import Any
 
 from informers.objects.timestamps import format_micro_time, rfc3339
+from informers.objects.views import Json
 from pysedna.apiserver import documents
 from pysedna.apiserver.builtin.types import Field, fields, type_of
-from pysedna.apiserver.store import Json
 
 __all__ = ["MEDIA_TYPE", "ProtobufError", "decode"]
 

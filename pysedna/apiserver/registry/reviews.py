@@ -3,8 +3,8 @@
 The embedded cluster has no authentication and no authorization, so everyone is the same user and may do everything.
 """
 
+from informers.objects.views import Json
 from pysedna.admission.review import User
-from pysedna.apiserver.store import Json
 
 USER = User("admin", groups=("system:masters", "system:authenticated"))
 

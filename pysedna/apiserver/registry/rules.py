@@ -10,8 +10,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, TypeAlias
 
+from informers.objects.views import Json
 from pysedna.apiserver.registry.expressions import BOOL, STRING, UNKNOWN, Expressions
-from pysedna.apiserver.store import FieldError, Json
+from pysedna.apiserver.store import FieldError
 
 RULES = "x-kubernetes-validations"
 UNCHECKED = FieldError.invalid(

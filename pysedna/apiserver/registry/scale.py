@@ -3,8 +3,9 @@
 from typing import Any
 
 from informers.objects.selectors import LabelSelector
+from informers.objects.views import Json
 from pysedna.apiserver.registry.kinds import Kind, Scale
-from pysedna.apiserver.store import FieldError, Json, invalid
+from pysedna.apiserver.store import FieldError, invalid
 
 _BUILT_IN = Scale("spec.replicas", "status.replicas", "")
 _COPIED = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")

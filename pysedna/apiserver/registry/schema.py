@@ -13,8 +13,9 @@ from typing import Any
 from jsonschema import Draft4Validator, FormatChecker
 from jsonschema.exceptions import ValidationError
 
+from informers.objects.views import Json
 from pysedna.apiserver.registry.rules import UNCHECKED, Rules
-from pysedna.apiserver.store import FieldError, Json
+from pysedna.apiserver.store import FieldError
 
 PRESERVE = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"

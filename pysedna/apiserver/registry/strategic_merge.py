@@ -10,8 +10,8 @@ from __future__ import annotations
 from typing import Any
 
 from informers.errors import BadRequestError
+from informers.objects.views import Json
 from pysedna.apiserver.apply.schema import FREE, Shape
-from pysedna.apiserver.store.types import Json
 
 _ORDER = "$setElementOrder/"
 _DELETE = "$deleteFromPrimitiveList/"

@@ -6,8 +6,8 @@ from typing import Any, NamedTuple
 
 from informers.objects.selectors import LabelSelector
 from informers.objects.timestamps import unix_time
+from informers.objects.views import Json
 from pysedna.apiserver.registry.kinds import Kind
-from pysedna.apiserver.store import Json
 
 Cells = list[Any]
 

@@ -1,8 +1,9 @@
 """Refuses built-in kinds and fields that need a controller which the embedded cluster does not have."""
 
 from informers.errors import NotFoundError
+from informers.objects.views import Json
 from pysedna.apiserver.builtin.kinds import BUILT_IN
-from pysedna.apiserver.store import FieldError, Json, invalid
+from pysedna.apiserver.store import FieldError, invalid
 
 _USE_REAL = "not supported by the embedded cluster, use a real API server"
 _JOB_FIELDS = ("backoffLimitPerIndex", "manualSelector", "maxFailedIndexes", "podFailurePolicy", "successPolicy")

@@ -12,6 +12,7 @@ from typing import Any, Literal
 
 from informers.errors import BadRequestError, ForbiddenError, NotFoundError
 from informers.key import ObjectKey
+from informers.objects.views import Json
 from pysedna.admission.review import Kind as RequestKind
 from pysedna.admission.review import Request, Resource
 from pysedna.apiserver.builtin.binding import bound
@@ -22,7 +23,7 @@ from pysedna.apiserver.registry.admission.webhooks import Call, Review, has_webh
 from pysedna.apiserver.registry.backend import Registry, WriteOptions, decoding, metadata_of
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.registry.reviews import USER
-from pysedna.apiserver.store import DeleteOptions, Deletion, FieldError, Json, Listing, ResourceType, Stored, invalid
+from pysedna.apiserver.store import DeleteOptions, Deletion, FieldError, Listing, ResourceType, Stored, invalid
 from pysedna.apiserver.store.failures import unreadable_patch, version_conflict
 
 _ATTEMPTS = 5

@@ -14,10 +14,11 @@ It uses no I/O, clock, lock or thread. The embedded cluster (`pysedna.localclust
 The caller must serialize all calls (with a lock or an event loop). `now` returns the time in epoch seconds.
 """
 
+from informers.objects.views import Json
 from pysedna.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.apiserver.store.selection import Listing
 from pysedna.apiserver.store.store import Store
-from pysedna.apiserver.store.types import DeleteOptions, Deletion, Event, Hooks, Json, ResourceType, Stored
+from pysedna.apiserver.store.types import DeleteOptions, Deletion, Event, Hooks, ResourceType, Stored
 from pysedna.apiserver.store.watch import Watch, WatchItem
 
 __all__ = [

@@ -5,9 +5,10 @@ finalizers `orphan` and `foregroundDeletion` instruct.
 """
 
 from informers.objects.timestamps import rfc3339, unix_time
+from informers.objects.views import Json
 from pysedna.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.apiserver.store.history import Table
-from pysedna.apiserver.store.types import DeleteOptions, Json, Stored
+from pysedna.apiserver.store.types import DeleteOptions, Stored
 
 ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"

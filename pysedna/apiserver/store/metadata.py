@@ -11,8 +11,9 @@ import msgspec
 from informers.errors import ApiError, BadRequestError
 from informers.key import ObjectKey
 from informers.objects.timestamps import rfc3339
+from informers.objects.views import Json
 from pysedna.apiserver.store.failures import FieldError, conflict, invalid, parse_version, version_conflict
-from pysedna.apiserver.store.types import Json, ResourceType, Stored
+from pysedna.apiserver.store.types import ResourceType, Stored
 
 _IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
 _SUBRESOURCES = {"status": ("status",), "finalize": ("spec",), "binding": ("spec", "status")}

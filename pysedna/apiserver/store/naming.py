@@ -3,8 +3,9 @@
 import re
 from collections.abc import Iterator
 
+from informers.objects.views import Json
 from pysedna.apiserver.store.failures import FieldError
-from pysedna.apiserver.store.types import Json, ResourceType
+from pysedna.apiserver.store.types import ResourceType
 
 LABEL = re.compile("[a-z0-9]([-a-z0-9]*[a-z0-9])?")
 _SUBDOMAIN = re.compile(rf"{LABEL.pattern}(\.{LABEL.pattern})*")

@@ -9,8 +9,9 @@ import msgspec
 
 from informers.errors import BadRequestError, SelectorError
 from informers.objects.selectors import FieldSelector, LabelSelector
+from informers.objects.views import Json
 from pysedna.apiserver import documents
-from pysedna.apiserver.store.types import Json, ResourceType, Stored
+from pysedna.apiserver.store.types import ResourceType, Stored
 
 # Clients repeat the same few selectors.
 _parse_labels = lru_cache(LabelSelector.parse)

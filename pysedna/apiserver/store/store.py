@@ -8,10 +8,11 @@ from collections.abc import Callable, Iterable
 
 from informers.errors import BadRequestError
 from informers.key import ObjectKey
+from informers.objects.views import Json
 from pysedna.apiserver.store import deletion, failures, metadata
 from pysedna.apiserver.store.history import Table
 from pysedna.apiserver.store.selection import Listing, Selection, decode_continue, encode_continue
-from pysedna.apiserver.store.types import DeleteOptions, Deletion, Event, EventType, Hooks, Json, ResourceType, Stored
+from pysedna.apiserver.store.types import DeleteOptions, Deletion, Event, EventType, Hooks, ResourceType, Stored
 from pysedna.apiserver.store.watch import Watch, last_state
 
 _NAME_ATTEMPTS = 8

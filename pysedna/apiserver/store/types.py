@@ -5,14 +5,14 @@ All are immutable. The dicts in them are shared between versions, watches and ca
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Literal
 
 import msgspec
 
 from informers.key import ObjectKey
+from informers.objects.views import Json
 from pysedna.apiserver.apply.schema import Shape
 
-Json = dict[str, Any]
 EventType = Literal["ADDED", "MODIFIED", "DELETED"]
 
 

@@ -7,10 +7,11 @@ compacted, `poll` raises `ExpiredError`, like an ERROR event of the API server.
 from collections.abc import Callable
 from typing import Literal, NamedTuple
 
+from informers.objects.views import Json
 from pysedna.apiserver.store.failures import too_old
 from pysedna.apiserver.store.history import Table
 from pysedna.apiserver.store.selection import Selection
-from pysedna.apiserver.store.types import Event, Json, Stored
+from pysedna.apiserver.store.types import Event, Stored
 
 INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 

@@ -42,18 +42,18 @@ CRD = crd(
 
 def setup(manager: Manager) -> None:
     """Add the controller to the manager. `pysedna run` calls this function."""
-    plans = manager.informers.informer(*PLAN).indexer
+    plans = manager.informers.informer(PLAN).indexer
     events = manager.recorder("backups")
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         plan = plans.get(key)
         if plan is None or plan.deletion_timestamp:
             return  # Kubernetes deletes the Deployment together with its owner
-        deployments = context.client.resource(*DEPLOYMENT)
+        deployments = context.client.resource(DEPLOYMENT)
         deployment = apply_child(deployments, deployment_of(plan), owner=plan, field_manager="backups")
         conditions = conditions_of(plan, deployment, now=rfc3339(time.time()))
         if conditions != plan.get("status", {}).get("conditions"):
-            context.client.resource(*PLAN).patch(key, {"status": {"conditions": conditions}}, subresource="status")
+            context.client.resource(PLAN).patch(key, {"status": {"conditions": conditions}}, subresource="status")
             events.event(plan, "Normal", conditions[0]["reason"], conditions[0]["message"])
 
     manager.controller("backups", PLAN, reconcile, owns=[DEPLOYMENT])

@@ -55,7 +55,7 @@ def is_ready(plan: Object | None) -> bool:
 
 
 def test_a_deleted_deployment_comes_back_until_its_plan_is_deleted(cluster: LocalCluster) -> None:
-    plans, deployments = cluster.client.resource(*PLAN), cluster.client.resource(*DEPLOYMENT)
+    plans, deployments = cluster.client.resource(PLAN), cluster.client.resource(DEPLOYMENT)
     plans.create(DATABASE)
     plans.wait_until("default/database", is_ready, timeout=60)
     first = deployments.get("default/database")

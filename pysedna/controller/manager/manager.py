@@ -404,12 +404,12 @@ class Manager:
 
     def _informer(self, watch: Watch) -> SharedInformer:
         if watch.cluster_scoped:
-            return self.informers.informer(*watch.kind, namespace=None, metadata_only=watch.metadata_only)
-        return self.informers.informer(*watch.kind, metadata_only=watch.metadata_only)
+            return self.informers.informer(watch.kind, namespace=None, metadata_only=watch.metadata_only)
+        return self.informers.informer(watch.kind, metadata_only=watch.metadata_only)
 
     def _owned(self, child: tuple[str, str], owner: tuple[str, str]) -> Watch:
         """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""
-        resource = self.client.resource(*owner)
+        resource = self.client.resource(owner)
         cluster_scoped: list[bool] = []
 
         def to_owners(obj: Object) -> Iterable[ObjectKey]:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from informers import Object, ObjectKey, ObjectList, Timeout, WatchStream
 from informers.key import as_key
+from informers.kinds import as_kind
 from pysedna.controller.errors import Cancelled
 
 if TYPE_CHECKING:
@@ -78,8 +79,9 @@ class BoundClient:
         self._on_write = on_write
         self._writes = writes
 
-    def resource(self, api_version: str, kind: str) -> BoundResource:
+    def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> BoundResource:
         """Return the resource of that kind. Does no I/O."""
+        api_version, kind = as_kind(api_version, kind)
         return self._bind(self._client.resource(api_version, kind), f"{api_version} {kind}")
 
     def resource_by_plural(self, api_version: str, plural: str) -> BoundResource:
@@ -178,7 +180,7 @@ class AsyncClient:
     def __init__(self, client: BoundClient) -> None:
         self._client = client
 
-    def resource(self, api_version: str, kind: str) -> AsyncResource:
+    def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> AsyncResource:
         """Return the resource of that kind. Does no I/O."""
         return AsyncResource(self._client.resource(api_version, kind))
 

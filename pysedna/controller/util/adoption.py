@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from informers import LabelSelector, NotFoundError, Object, retry_on_conflict
+from informers.kinds import POD
 from pysedna.controller.arguments import expect
 from pysedna.controller.reconcile.predicates import parse_label_selector
 from pysedna.controller.util.ownership import owner_reference
@@ -58,13 +59,13 @@ class ControllerRefManager:
         client: Client | BoundClient,
         owner: Object,
         selector: str | Mapping[str, Any] | LabelSelector,
-        kind: tuple[str, str] = ("v1", "Pod"),
+        kind: tuple[str, str] = POD,
     ) -> None:
         expect(isinstance(owner, Object), "owner", "an informers.Object", owner)
         self._owner = owner
         self._selector = parse_label_selector(selector)
         self._owners = client.resource(owner.api_version, owner.kind)
-        self._objects = client.resource(*kind)
+        self._objects = client.resource(kind)
         self._may_adopt: bool | None = None
 
     def claim(self, objects: Iterable[Object]) -> list[Object]:

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from itertools import pairwise
 from typing import Any
 
-Json = Mapping[str, Any]
+from informers.objects.views import JsonView
+
 INDEX = "batch.kubernetes.io/job-completion-index"
 """The label and annotation with the index of a pod."""
 _VARIABLE = {"name": "JOB_COMPLETION_INDEX", "valueFrom": {"fieldRef": {"fieldPath": f"metadata.labels['{INDEX}']"}}}
 
 
-def index_of(pod: Json) -> int | None:
+def index_of(pod: JsonView) -> int | None:
     """Return the index of a pod, or None if it has no valid one."""
     text = str((pod["metadata"].get("annotations") or {}).get(INDEX, ""))
     return int(text) if text.isascii() and text.isdecimal() else None
@@ -35,7 +36,7 @@ def render_indexes(indexes: Iterable[int]) -> str:
     )
 
 
-def indexed_template(template: Json, job: str, index: int) -> dict[str, Any]:
+def indexed_template(template: JsonView, job: str, index: int) -> dict[str, Any]:
     """Return the pod template of a Job for the pod with this index."""
     metadata, spec = template.get("metadata") or {}, dict(template["spec"])
     marks = {name: {**(metadata.get(name) or {}), INDEX: str(index)} for name in ("labels", "annotations")}

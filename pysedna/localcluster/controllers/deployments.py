@@ -13,22 +13,22 @@ from typing import Any
 
 from informers import Lister, Object, ObjectKey
 from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, NotFoundError
+from informers.kinds import DEPLOYMENT, POD, REPLICA_SET
 from pysedna.controller import Context, EventRecorder, Manager, Result, Watch, owner_reference
 from pysedna.localcluster.controllers import rollout
-from pysedna.localcluster.controllers.replicasets import CONTROLLER_INDEX, POD, REPLICA_SET, controller_uid
+from pysedna.localcluster.controllers.replicasets import CONTROLLER_INDEX, controller_uid
 from pysedna.localcluster.statuses import same_status
 
-DEPLOYMENT = ("apps/v1", "Deployment")
 _NONE: Mapping[str, str] = MappingProxyType({})
 _SOON = 0.05
 
 
 def setup_deployments(manager: Manager) -> None:
     """Add the Deployment controller to a manager."""
-    replica_sets = manager.informers.informer(*REPLICA_SET, indexers={CONTROLLER_INDEX: controller_uid})
-    pods = manager.informers.informer(*POD, indexers={CONTROLLER_INDEX: controller_uid})
+    replica_sets = manager.informers.informer(REPLICA_SET, indexers={CONTROLLER_INDEX: controller_uid})
+    pods = manager.informers.informer(POD, indexers={CONTROLLER_INDEX: controller_uid})
     reconciler = Deployments(
-        manager.informers.informer(*DEPLOYMENT).lister,
+        manager.informers.informer(DEPLOYMENT).lister,
         replica_sets.lister,
         pods.lister,
         manager.recorder("deployment-controller"),
@@ -87,7 +87,7 @@ class Deployments:
         return None if wake is None else Result(requeue_after=max(0.0, wake - self._now()))
 
     def _carry_out(self, deployment: Object, found: rollout.Rollout, context: Context) -> None:
-        replica_sets = context.client.resource(*REPLICA_SET)
+        replica_sets = context.client.resource(REPLICA_SET)
         if found.create is not None:
             self._create(deployment, found.create, context)
         for scale in found.scale:
@@ -99,7 +99,7 @@ class Deployments:
 
     def _create(self, deployment: Object, fresh: dict[str, Any], context: Context) -> None:
         fresh["metadata"]["ownerReferences"] = [owner_reference(deployment)]
-        resource = context.client.resource(*REPLICA_SET)
+        resource = context.client.resource(REPLICA_SET)
         try:
             created = resource.create(fresh)
         except AlreadyExistsError:
@@ -145,7 +145,7 @@ class Deployments:
         metadata = {"resourceVersion": deployment.resource_version, "annotations": dict(annotations)}
         body = {"metadata": metadata, "status": dict(status)}
         try:
-            context.client.resource(*DEPLOYMENT).patch(deployment.key, body, subresource="status")
+            context.client.resource(DEPLOYMENT).patch(deployment.key, body, subresource="status")
         except NotFoundError:
             context.log.debug("Deployment %s was deleted", deployment.key)
 

@@ -16,9 +16,10 @@ from cachetools import LRUCache
 
 from informers import Event, Object, ObjectKey, OwnerReference
 from informers.errors import ConflictError, InformersError, InvalidError, KindNotFoundError, NotFoundError
+from informers.kinds import CRD
 from pysedna.controller import Manager
 from pysedna.localcluster.controllers import ownership_rules as rules
-from pysedna.localcluster.controllers.metadata_caches import CRD, Discovery, Kind, KindCaches
+from pysedna.localcluster.controllers.metadata_caches import Discovery, Kind, KindCaches
 from workqueue import ShutDown, WorkQueue
 
 if TYPE_CHECKING:
@@ -211,7 +212,7 @@ class GarbageCollector:
         if step.done:
             finalizers = [name for name in live.finalizers if name != step.done]
             metadata = {"resourceVersion": live.resource_version, "uid": live.uid, "finalizers": finalizers}
-            self._client.resource(*item.kind).patch(live.key, {"metadata": metadata})
+            self._client.resource(item.kind).patch(live.key, {"metadata": metadata})
         elif step.release:
             # The caches show a moment later whether there are further dependents.
             self._queue.add_after(item, 0.05)
@@ -239,7 +240,7 @@ class GarbageCollector:
             return rules.Owner.SOLID  # a cluster-scoped object cannot have a namespaced owner: leave it alone
         key = ObjectKey(dependent.namespace if namespaced else "", reference.name)
         try:
-            live = self._client.resource(*kind).get(key)
+            live = self._client.resource(kind).get(key)
         except NotFoundError:
             live = None
         if live is None or live.uid != reference.uid:
@@ -250,14 +251,14 @@ class GarbageCollector:
 
     def _live(self, item: Item) -> Object | None:
         try:
-            live = self._client.resource(*item.kind).get(item.key)
+            live = self._client.resource(item.kind).get(item.key)
         except NotFoundError:
             return None
         return live if live.uid == item.uid else None
 
     def _delete(self, item: Item, live: Object, propagation: rules.Propagation) -> None:
         try:
-            self._client.resource(*item.kind).delete(
+            self._client.resource(item.kind).delete(
                 item.key, uid=live.uid, resource_version=live.resource_version, propagation=propagation
             )
         except NotFoundError:
@@ -274,6 +275,6 @@ class GarbageCollector:
         ]
         metadata = {"resourceVersion": live.resource_version, "uid": live.uid, "ownerReferences": kept}
         try:
-            self._client.resource(*kind).patch(live.key, {"metadata": metadata})
+            self._client.resource(kind).patch(live.key, {"metadata": metadata})
         except (NotFoundError, InvalidError) as error:
             _log.debug("updating the owner references of %s %s failed: %s", kind[1], live.key, error)

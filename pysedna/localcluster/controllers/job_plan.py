@@ -7,16 +7,16 @@ finalizer, then the status counts it.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from informers.objects.timestamps import unix_time
+from informers.objects.views import JsonView
 from pysedna.controller import is_pod_active, rank_for_deletion, rfc3339, set_condition
 from pysedna.controller.util.pods import ready_since
 from pysedna.localcluster.controllers.completion_indexes import index_of, parse_indexes, render_indexes
 
-Json = Mapping[str, Any]
 TRACKING = "batch.kubernetes.io/job-tracking"
 """The finalizer of pods that have not been counted."""
 _MAX_BACKOFF = 600.0
@@ -34,9 +34,9 @@ class JobPlan:
 
     status: dict[str, Any]
     create: tuple[int | None, ...] = ()
-    delete: tuple[Json, ...] = ()
-    stop: tuple[Json, ...] = ()
-    release: tuple[Json, ...] = ()
+    delete: tuple[JsonView, ...] = ()
+    stop: tuple[JsonView, ...] = ()
+    release: tuple[JsonView, ...] = ()
     expired: bool = False
     wake: float | None = None
 
@@ -49,9 +49,9 @@ class _Tally:
     failed: int
     completed: set[int]
     uncounted: dict[str, list[str]] = field(default_factory=dict)
-    release: list[Json] = field(default_factory=list)
-    active: list[Json] = field(default_factory=list)
-    terminating: list[Json] = field(default_factory=list)
+    release: list[JsonView] = field(default_factory=list)
+    active: list[JsonView] = field(default_factory=list)
+    terminating: list[JsonView] = field(default_factory=list)
 
     @property
     def all_succeeded(self) -> int:
@@ -62,7 +62,7 @@ class _Tally:
         return self.failed + len(self.uncounted["failed"])
 
 
-def plan(job: Json, pods: Sequence[Json], now: float, *, backoff: float) -> JobPlan:
+def plan(job: JsonView, pods: Sequence[JsonView], now: float, *, backoff: float) -> JobPlan:
     """Return the next step for a Job with these pods. `backoff`: seconds until the first failed pod is replaced."""
     spec, status = job["spec"], dict(job.get("status") or {})
     tally = _tally(job, pods)
@@ -77,8 +77,8 @@ def plan(job: Json, pods: Sequence[Json], now: float, *, backoff: float) -> JobP
     _suspend_or_start(status, now, suspended=suspended)
     verdict = _verdict(spec, status, tally, now)
     create: tuple[int | None, ...] = ()
-    delete: Sequence[Json] = ()
-    stop: Sequence[Json] = ()
+    delete: Sequence[JsonView] = ()
+    stop: Sequence[JsonView] = ()
     wake = None
     if deleted:
         pass  # the garbage collector deletes the pods
@@ -97,13 +97,13 @@ def plan(job: Json, pods: Sequence[Json], now: float, *, backoff: float) -> JobP
     return JobPlan(status, create, tuple(delete), tuple(stop), tuple(tally.release), wake=wake)
 
 
-def condition(status: Json, type: str) -> Json | None:
+def condition(status: JsonView, type: str) -> JsonView | None:
     """Return the condition of this type if it is true."""
     found = (one for one in status.get("conditions") or () if one["type"] == type and one["status"] == "True")
     return next(found, None)
 
 
-def _tally(job: Json, pods: Sequence[Json]) -> _Tally:
+def _tally(job: JsonView, pods: Sequence[JsonView]) -> _Tally:
     spec, status = job["spec"], job.get("status") or {}
     indexed = spec.get("completionMode") == "Indexed"
     recorded = {name: set((status.get("uncountedTerminatedPods") or {}).get(name) or ()) for name in _OUTCOMES}
@@ -139,7 +139,7 @@ def _tally(job: Json, pods: Sequence[Json]) -> _Tally:
 _OUTCOMES = ("succeeded", "failed")
 
 
-def _outcome(pod: Json, spec: Json) -> str | None:
+def _outcome(pod: JsonView, spec: JsonView) -> str | None:
     """Return "succeeded", "failed", or None for a pod that may still do either."""
     phase = (pod.get("status") or {}).get("phase")
     if phase in ("Succeeded", "Failed"):
@@ -163,7 +163,7 @@ def _suspend_or_start(status: dict[str, Any], now: float, *, suspended: bool) ->
         status.setdefault("startTime", rfc3339(now))
 
 
-def _verdict(spec: Json, status: Json, tally: _Tally, now: float) -> tuple[str, str, str] | None:
+def _verdict(spec: JsonView, status: JsonView, tally: _Tally, now: float) -> tuple[str, str, str] | None:
     """Return how the Job ends (the final condition, its reason and message), or None if it goes on."""
     for target, final in _TARGETS.items():
         known = condition(status, target)
@@ -186,7 +186,7 @@ _TARGETS = {"FailureTarget": "Failed", "SuccessCriteriaMet": "Complete"}
 """The conditions that announce how a Job ends, while its last pods stop."""
 
 
-def _restarted_too_often(spec: Json, active: Sequence[Json], limit: int) -> bool:
+def _restarted_too_often(spec: JsonView, active: Sequence[JsonView], limit: int) -> bool:
     if spec["template"]["spec"].get("restartPolicy") != "OnFailure":
         return False
     statuses = [pod.get("status") or {} for pod in active]
@@ -199,7 +199,7 @@ def _restarted_too_often(spec: Json, active: Sequence[Json], limit: int) -> bool
     return sum(int(one.get("restartCount", 0)) for one in containers) >= max(1, limit)
 
 
-def _deadline(spec: Json, status: Json) -> float | None:
+def _deadline(spec: JsonView, status: JsonView) -> float | None:
     seconds, start = spec.get("activeDeadlineSeconds"), unix_time(status.get("startTime"), None)
     return None if seconds is None or start is None else start + float(seconds)
 
@@ -215,7 +215,7 @@ def _end(status: dict[str, Any], verdict: tuple[str, str, str], now: float, *, s
         status["completionTime"] = rfc3339(now)
 
 
-def _difference(spec: Json, tally: _Tally, now: float) -> tuple[tuple[int | None, ...], Sequence[Json]]:
+def _difference(spec: JsonView, tally: _Tally, now: float) -> tuple[tuple[int | None, ...], Sequence[JsonView]]:
     """Return what to create and what to delete to have the right number of active pods."""
     parallelism, completions = int(spec.get("parallelism", 1)), spec.get("completions")
     if completions is not None:
@@ -234,7 +234,7 @@ def _difference(spec: Json, tally: _Tally, now: float) -> tuple[tuple[int | None
     return tuple(index for index, _ in zip(free, range(missing), strict=False)), ()
 
 
-def _retry_at(pods: Sequence[Json], now: float, backoff: float) -> float:
+def _retry_at(pods: Sequence[JsonView], now: float, backoff: float) -> float:
     """Return when the next pod may start: the delay doubles with each failure since the last success."""
     ends = sorted((_finished_at(pod, now), pod["status"]["phase"]) for pod in pods if _is_over(pod))
     failures = 0
@@ -245,17 +245,17 @@ def _retry_at(pods: Sequence[Json], now: float, backoff: float) -> float:
     return ends[-1][0] + min(_MAX_BACKOFF, backoff * 2 ** min(failures - 1, 30)) if failures else now
 
 
-def _is_over(pod: Json) -> bool:
+def _is_over(pod: JsonView) -> bool:
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
-def _finished_at(pod: Json, now: float) -> float:
+def _finished_at(pod: JsonView, now: float) -> float:
     statuses = pod["status"].get("containerStatuses") or ()
     ends = [((one.get("state") or {}).get("terminated") or {}).get("finishedAt") for one in statuses]
     return max(unix_time(end, now) for end in [*filter(None, ends), pod["metadata"]["creationTimestamp"]])
 
 
-def _counts(spec: Json, tally: _Tally, now: float) -> dict[str, Any]:
+def _counts(spec: JsonView, tally: _Tally, now: float) -> dict[str, Any]:
     counts: dict[str, Any] = {
         "active": len(tally.active),
         "ready": sum(ready_since(pod, now) is not None for pod in tally.active),

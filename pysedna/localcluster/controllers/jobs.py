@@ -13,12 +13,12 @@ from typing import Any
 
 from informers import Lister, Object, ObjectKey
 from informers.errors import ApiError, ConflictError, NotFoundError
+from informers.kinds import JOB, POD
 from pysedna.controller import Context, EventRecorder, Manager, PodControl, Result, Watch, slow_start_batch
 from pysedna.localcluster.controllers.completion_indexes import indexed_template
 from pysedna.localcluster.controllers.job_plan import TRACKING, JobPlan, condition, plan
 from pysedna.localcluster.statuses import same_status
 
-JOB, POD = ("batch/v1", "Job"), ("v1", "Pod")
 NAME_LABEL = "batch.kubernetes.io/job-name"
 JOB_INDEX = "cluster-job"
 _NAME = "kubernetes.io/job-controller"
@@ -28,8 +28,8 @@ _SOON = 0.05
 def setup_jobs(manager: Manager, *, backoff: float) -> None:
     """Add the Job controller to a manager. `backoff`: seconds until the first failed pod of a Job is replaced."""
     reconciler = Jobs(
-        manager.informers.informer(*JOB).lister,
-        manager.informers.informer(*POD, indexers={JOB_INDEX: job_names}).lister,
+        manager.informers.informer(JOB).lister,
+        manager.informers.informer(POD, indexers={JOB_INDEX: job_names}).lister,
         manager.recorder("job-controller"),
         backoff=backoff,
     )
@@ -82,7 +82,7 @@ class Jobs:
         found = plan(job.to_dict(), owned, self._now(), backoff=self._backoff)
         if found.expired:
             with suppress(ConflictError, NotFoundError):
-                context.client.resource(*JOB).delete(key, uid=job.uid, propagation="Foreground")
+                context.client.resource(JOB).delete(key, uid=job.uid, propagation="Foreground")
             return None
         try:
             self._write_status(job, found.status, context)
@@ -119,7 +119,7 @@ class Jobs:
         before = body.get("status") or {}
         if same_status(status, before):
             return
-        context.client.resource(*JOB).replace({**body, "status": dict(status)}, subresource="status")
+        context.client.resource(JOB).replace({**body, "status": dict(status)}, subresource="status")
         if condition(status, "Complete") is not None:
             self._recorder.event(job, "Normal", "Completed", "Job completed")
         failed, suspended = condition(status, "Failed"), condition(status, "Suspended") is not None
@@ -139,6 +139,6 @@ def _release(context: Context, pod: Object) -> None:
     finalizers.remove(TRACKING)
     changed = {"uid": pod.uid, "resourceVersion": pod.resource_version, "finalizers": finalizers}
     try:
-        context.client.resource(*POD).patch(pod.key, {"metadata": changed})
+        context.client.resource(POD).patch(pod.key, {"metadata": changed})
     except (ConflictError, NotFoundError) as error:
         context.log.debug("pod %s changed meanwhile, its event causes another run: %s", pod.key, error)

@@ -16,6 +16,7 @@ from cachetools import LRUCache
 
 from informers import BackoffConfig, Event, EventType, Object, ProtocolConfig, Reason, SharedInformer
 from informers.errors import InformersError, NotFoundError
+from informers.kinds import CRD
 from workqueue.clock import Deadline
 
 if TYPE_CHECKING:
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
 _log = logging.getLogger(__name__)
 Kind = tuple[str, str]
 OWNERS, UID = "owner-uids", "uid"
-CRD: Kind = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 # The server is in this process and serves few clients, so the informers reconnect at once after an interruption.
 PROTOCOL = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.5))
 _NEEDED = frozenset({"list", "watch", "delete"})
@@ -88,7 +88,7 @@ class KindCaches:
         if name is None:
             return False
         try:
-            self._client.resource(*CRD).get(name)
+            self._client.resource(CRD).get(name)
         except NotFoundError:
             return True
         return False
@@ -138,7 +138,7 @@ class KindCaches:
 
     def _make(self, kind: Kind) -> SharedInformer:
         # Only the spec of a definition tells which kind it defines; of all other objects the metadata is enough.
-        source = self._client.resource(*kind).list_watch(metadata_only=kind != CRD)
+        source = self._client.resource(kind).list_watch(metadata_only=kind != CRD)
         informer = SharedInformer(
             source,
             name=f"metadata of {kind[0]} {kind[1]}",

@@ -7,16 +7,15 @@ from typing import TYPE_CHECKING, Any
 
 from informers import Event, Lister, Object, ObjectKey
 from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, KindNotFoundError, NotFoundError
+from informers.kinds import CRD, NAMESPACE, SERVICE_ACCOUNT
 from informers.objects.timestamps import unix_time
 from pysedna.controller import Context, Manager, Result, Watch
-from pysedna.localcluster.controllers.metadata_caches import CRD
 
 if TYPE_CHECKING:
     from informers import Client, ResourceInfo
 
     Definitions = set[tuple[str, int]]  # uids and generations
 
-NAMESPACE, SERVICE_ACCOUNT = ("v1", "Namespace"), ("v1", "ServiceAccount")
 _FINALIZER = "kubernetes"
 _NEEDED = frozenset({"list", "delete"})
 _PAUSE, _LONGEST_PAUSE = 0.1, 5.0
@@ -24,9 +23,9 @@ _PAUSE, _LONGEST_PAUSE = 0.1, 5.0
 
 def setup_namespaces(manager: Manager) -> None:
     """Add both controllers to a manager."""
-    namespaces = manager.informers.informer(*NAMESPACE).lister
+    namespaces = manager.informers.informer(NAMESPACE).lister
     manager.controller("namespaces", NAMESPACE, Namespaces(namespaces, manager.client), workers=2)
-    accounts = manager.informers.informer(*SERVICE_ACCOUNT).lister
+    accounts = manager.informers.informer(SERVICE_ACCOUNT).lister
     again = Watch(SERVICE_ACCOUNT, lambda account: [ObjectKey("", account.namespace)], predicates=[_default_deleted])
     manager.controller("service-accounts", NAMESPACE, ServiceAccounts(namespaces, accounts), watches=[again])
 
@@ -81,7 +80,7 @@ class Namespaces:
 
     def _resources(self) -> list[ResourceInfo]:
         """Return what the server serves. One request, unless a definition has changed: discovery takes a dozen."""
-        listed = self._client.resource(*CRD).list(metadata_only=True).items
+        listed = self._client.resource(CRD).list(metadata_only=True).items
         definitions = {(each.uid, each.generation) for each in listed}
         known = self._discovered
         if known is None or known[0] != definitions:
@@ -98,7 +97,7 @@ class Namespaces:
         body = namespace.to_dict()
         body["spec"] = {"finalizers": [name for name in body["spec"]["finalizers"] if name != _FINALIZER]}
         try:
-            context.client.resource(*NAMESPACE).replace(body, subresource="finalize")
+            context.client.resource(NAMESPACE).replace(body, subresource="finalize")
         except NotFoundError:
             return None
         except ConflictError:
@@ -127,7 +126,7 @@ class ServiceAccounts:
             "metadata": {"name": "default", "namespace": key.name},
         }
         try:
-            context.client.resource(*SERVICE_ACCOUNT).create(account)
+            context.client.resource(SERVICE_ACCOUNT).create(account)
         except AlreadyExistsError:
             return
         except (ForbiddenError, NotFoundError) as error:

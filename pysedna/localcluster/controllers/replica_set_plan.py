@@ -5,14 +5,14 @@ They take and return plain dicts. Pods are deleted in the order that Kubernetes 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from informers.objects.views import JsonView
 from pysedna.controller import is_pod_active, rank_for_deletion, rfc3339, set_condition
 from pysedna.controller.util.pods import ready_since
 
-Json = Mapping[str, Any]
 REPLICA_FAILURE = "ReplicaFailure"
 
 
@@ -25,12 +25,12 @@ class ReplicaSetPlan:
     """
 
     create: int
-    delete: tuple[Json, ...]
+    delete: tuple[JsonView, ...]
     status: dict[str, Any]
     wake: float | None
 
 
-def plan(replica_set: Json, pods: Sequence[Json], now: float) -> ReplicaSetPlan:
+def plan(replica_set: JsonView, pods: Sequence[JsonView], now: float) -> ReplicaSetPlan:
     """The next step for a ReplicaSet that owns these pods. One that is being deleted only gets a status."""
     spec = replica_set["spec"]
     active = [pod for pod in pods if is_pod_active(pod)]
@@ -43,7 +43,7 @@ def plan(replica_set: Json, pods: Sequence[Json], now: float) -> ReplicaSetPlan:
     return ReplicaSetPlan(max(0, wanted - len(active)), tuple(delete), status, wake)
 
 
-def conditions(status: Json, failure: tuple[str, str] | None, now: float) -> list[dict[str, Any]]:
+def conditions(status: JsonView, failure: tuple[str, str] | None, now: float) -> list[dict[str, Any]]:
     """The conditions after a run that failed with this reason and message, or succeeded (None).
 
     While pods keep failing, the first message stays, as in Kubernetes. If each new message were written, the event of
@@ -59,7 +59,7 @@ def conditions(status: Json, failure: tuple[str, str] | None, now: float) -> lis
     return set_condition(before, REPLICA_FAILURE, True, reason=reason, message=message, now=rfc3339(now))
 
 
-def _status(replica_set: Json, active: Sequence[Json], now: float) -> tuple[dict[str, Any], float | None]:
+def _status(replica_set: JsonView, active: Sequence[JsonView], now: float) -> tuple[dict[str, Any], float | None]:
     spec = replica_set["spec"]
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
     minimum = float(spec.get("minReadySeconds") or 0)

@@ -12,6 +12,7 @@ from typing import Any
 
 from informers import LabelSelector, Lister, Object, ObjectKey
 from informers.errors import ApiError, ConflictError, NotFoundError
+from informers.kinds import POD, REPLICA_SET
 from pysedna.controller import (
     Context,
     ControllerRefManager,
@@ -26,7 +27,6 @@ from pysedna.controller import (
 from pysedna.localcluster.controllers.replica_set_plan import ReplicaSetPlan, conditions, plan
 from pysedna.localcluster.statuses import same_status
 
-POD, REPLICA_SET = ("v1", "Pod"), ("apps/v1", "ReplicaSet")
 CONTROLLER_INDEX = "cluster-controller-uid"
 
 
@@ -44,8 +44,8 @@ def without_controller(namespace: str) -> str:
 def setup_replica_sets(manager: Manager) -> None:
     """Add the ReplicaSet controller to a manager."""
     reconciler = ReplicaSets(
-        manager.informers.informer(*REPLICA_SET).lister,
-        manager.informers.informer(*POD, indexers={CONTROLLER_INDEX: controller_uid}).lister,
+        manager.informers.informer(REPLICA_SET).lister,
+        manager.informers.informer(POD, indexers={CONTROLLER_INDEX: controller_uid}).lister,
         manager.recorder("replicaset-controller"),
     )
     watches = [Watch(POD, reconciler.replica_sets_of)]
@@ -124,7 +124,7 @@ class ReplicaSets:
         if same_status(status, before):
             return
         metadata = {"resourceVersion": replica_set.resource_version}
-        resource = context.client.resource(*REPLICA_SET)
+        resource = context.client.resource(REPLICA_SET)
         try:
             resource.patch(replica_set.key, {"metadata": metadata, "status": status}, subresource="status")
         except (ConflictError, NotFoundError) as error:

@@ -9,15 +9,15 @@ from __future__ import annotations
 import hashlib
 import json
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
 from informers.objects.timestamps import unix_time
+from informers.objects.views import JsonView
 from pysedna.controller import rfc3339, set_condition
 from pysedna.localcluster.controllers.replica_set_plan import REPLICA_FAILURE
 
-Json = Mapping[str, Any]
 HASH_LABEL = "pod-template-hash"
 REVISION = "deployment.kubernetes.io/revision"
 DESIRED = "deployment.kubernetes.io/desired-replicas"
@@ -29,7 +29,7 @@ _ALPHABET = "bcdfghjklmnpqrstvwxz2456789"  # without vowels, so that no name bec
 class Scale:
     """Scale this ReplicaSet to `replicas`."""
 
-    replica_set: Json
+    replica_set: JsonView
     replicas: int
 
 
@@ -44,8 +44,8 @@ class Rollout:
     create: dict[str, Any] | None = None
     scale: tuple[Scale, ...] = ()
     revision: int = 0
-    new: Json | None = None
-    remove: tuple[Json, ...] = ()
+    new: JsonView | None = None
+    remove: tuple[JsonView, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,14 +56,14 @@ class Bounds:
     unavailable: int
 
 
-def template_hash(template: Json, collisions: int = 0) -> str:
+def template_hash(template: JsonView, collisions: int = 0) -> str:
     """A hash of ten characters of a pod template. The order of its fields does not matter."""
     text = json.dumps([template, collisions], sort_keys=True, separators=(",", ":"))
     number = int.from_bytes(hashlib.sha256(text.encode()).digest()[:8], "big")
     return "".join(_ALPHABET[number // len(_ALPHABET) ** place % len(_ALPHABET)] for place in range(10))
 
 
-def find_new(deployment: Json, replica_sets: Sequence[Json]) -> Json | None:
+def find_new(deployment: JsonView, replica_sets: Sequence[JsonView]) -> JsonView | None:
     """The ReplicaSet with the Deployment's current template; the oldest one if there are several."""
     wanted = _bare(deployment["spec"]["template"])
     same = [one for one in replica_sets if _bare(one["spec"]["template"]) == wanted and not _deleting(one)]
@@ -72,7 +72,7 @@ def find_new(deployment: Json, replica_sets: Sequence[Json]) -> Json | None:
     )
 
 
-def bounds(deployment: Json) -> Bounds:
+def bounds(deployment: JsonView) -> Bounds:
     """maxSurge (rounded up) and maxUnavailable (rounded down). If both are 0, one pod may be unavailable."""
     spec = deployment["spec"]
     rolling = (spec.get("strategy") or {}).get("rollingUpdate") or {}
@@ -82,7 +82,7 @@ def bounds(deployment: Json) -> Bounds:
     return Bounds(surge, min(unavailable, replicas) if surge or unavailable else 1)
 
 
-def plan(deployment: Json, replica_sets: Sequence[Json], pods: Sequence[Json]) -> Rollout:
+def plan(deployment: JsonView, replica_sets: Sequence[JsonView], pods: Sequence[JsonView]) -> Rollout:
     """The next step for a Deployment that owns these ReplicaSets, whose pods are `pods`."""
     if _deleting(deployment):
         return Rollout()
@@ -99,7 +99,9 @@ def plan(deployment: Json, replica_sets: Sequence[Json], pods: Sequence[Json]) -
     return _rolling(deployment, new, old, revision)
 
 
-def _recreate(deployment: Json, new: Json | None, old: list[Json], pods: Sequence[Json], revision: int) -> Rollout:
+def _recreate(
+    deployment: JsonView, new: JsonView | None, old: list[JsonView], pods: Sequence[JsonView], revision: int
+) -> Rollout:
     down = tuple(Scale(one, 0) for one in old if _replicas(one))
     if down:
         return Rollout(scale=down, revision=revision, new=new)
@@ -114,7 +116,7 @@ def _recreate(deployment: Json, new: Json | None, old: list[Json], pods: Sequenc
     return Rollout(scale=scale, revision=revision, new=new, remove=_history(deployment, new, old))
 
 
-def _rolling(deployment: Json, new: Json | None, old: list[Json], revision: int) -> Rollout:
+def _rolling(deployment: JsonView, new: JsonView | None, old: list[JsonView], revision: int) -> Rollout:
     wanted = int(deployment["spec"].get("replicas", 1))
     total = sum(map(_replicas, old)) + (_replicas(new) if new is not None else 0)
     room = max(0, wanted + bounds(deployment).surge - total)
@@ -129,7 +131,7 @@ def _rolling(deployment: Json, new: Json | None, old: list[Json], revision: int)
     return Rollout(scale=down, revision=revision, new=new, remove=() if down else _history(deployment, new, old))
 
 
-def _scale_down(deployment: Json, new: Json, old: list[Json]) -> tuple[Scale, ...]:
+def _scale_down(deployment: JsonView, new: JsonView, old: list[JsonView]) -> tuple[Scale, ...]:
     """Scale old ReplicaSets down as far as the available pods allow: unhealthy pods first, then the oldest."""
     wanted = int(deployment["spec"].get("replicas", 1))
     least = wanted - bounds(deployment).unavailable
@@ -149,7 +151,7 @@ def _scale_down(deployment: Json, new: Json, old: list[Json]) -> tuple[Scale, ..
     return tuple(Scale(one, after[id(one)]) for one in by_age if after[id(one)] != _replicas(one))
 
 
-def _paused(deployment: Json, new: Json | None, old: list[Json]) -> tuple[Scale, ...]:
+def _paused(deployment: JsonView, new: JsonView | None, old: list[JsonView]) -> tuple[Scale, ...]:
     """Scale the one active ReplicaSet. A paused Deployment does not roll out a new template."""
     wanted = int(deployment["spec"].get("replicas", 1))
     active = [one for one in [*old, *([new] if new is not None else [])] if _replicas(one)]
@@ -159,7 +161,7 @@ def _paused(deployment: Json, new: Json | None, old: list[Json]) -> tuple[Scale,
     return (Scale(target, wanted),) if target is not None and _replicas(target) != wanted else ()
 
 
-def new_replica_set(deployment: Json, replicas: int, revision: int) -> dict[str, Any]:
+def new_replica_set(deployment: JsonView, replicas: int, revision: int) -> dict[str, Any]:
     """A new ReplicaSet for the current template. The caller adds the owner reference."""
     spec, metadata = deployment["spec"], deployment["metadata"]
     collisions = int((deployment.get("status") or {}).get("collisionCount") or 0)
@@ -190,7 +192,7 @@ def new_replica_set(deployment: Json, replicas: int, revision: int) -> dict[str,
 
 
 def status(
-    deployment: Json, replica_sets: Sequence[Json], now: float, *, new: Json | None
+    deployment: JsonView, replica_sets: Sequence[JsonView], now: float, *, new: JsonView | None
 ) -> tuple[dict[str, Any], float | None]:
     """The status, and the time at which to check the progress deadline (None: no need)."""
     spec, before = deployment["spec"], deployment.get("status") or {}
@@ -224,7 +226,7 @@ def status(
     return after, wake
 
 
-def _replica_failure(replica_sets: Sequence[Json]) -> list[dict[str, Any]]:
+def _replica_failure(replica_sets: Sequence[JsonView]) -> list[dict[str, Any]]:
     """The first ReplicaSet's ReplicaFailure, as a condition of the Deployment."""
     for one in replica_sets:
         for condition in (one.get("status") or {}).get("conditions") or ():
@@ -233,14 +235,19 @@ def _replica_failure(replica_sets: Sequence[Json]) -> list[dict[str, Any]]:
     return []
 
 
-def is_complete(deployment: Json, status: Json) -> bool:
+def is_complete(deployment: JsonView, status: JsonView) -> bool:
     """Whether all pods have the current template and are available, and no old one is left."""
     wanted = int(deployment["spec"].get("replicas", 1))
     return all(status.get(name, 0) == wanted for name in ("updatedReplicas", "replicas", "availableReplicas"))
 
 
 def _progress(
-    deployment: Json, before: Json, after: Json, conditions: list[dict[str, Any]], new: Json | None, now: float
+    deployment: JsonView,
+    before: JsonView,
+    after: JsonView,
+    conditions: list[dict[str, Any]],
+    new: JsonView | None,
+    now: float,
 ) -> tuple[list[dict[str, Any]], float | None]:
     stamp, name = rfc3339(now), deployment["metadata"]["name"]
     what = f'ReplicaSet "{new["metadata"]["name"]}"' if new is not None else f'Deployment "{name}"'
@@ -273,7 +280,7 @@ def _progress(
 
 
 def _condition(
-    conditions: Sequence[Json],
+    conditions: Sequence[JsonView],
     type: str,
     holds: bool | Literal["Unknown"],
     reason: str,
@@ -290,7 +297,7 @@ def _condition(
     return [{**one, "lastUpdateTime": kept or stamp} if one["type"] == type else one for one in after]
 
 
-def _history(deployment: Json, new: Json, old: list[Json]) -> tuple[Json, ...]:
+def _history(deployment: JsonView, new: JsonView, old: list[JsonView]) -> tuple[JsonView, ...]:
     limit = deployment["spec"].get("revisionHistoryLimit")
     if limit is None:
         return ()
@@ -305,45 +312,45 @@ def _share(value: object, replicas: int, rounded: Any) -> int:
     return int(str(value))
 
 
-def _bare(template: Json) -> Json:
+def _bare(template: JsonView) -> JsonView:
     metadata = template.get("metadata") or {}
     labels = {name: value for name, value in (metadata.get("labels") or {}).items() if name != HASH_LABEL}
     return {**template, "metadata": {**metadata, "labels": labels}}
 
 
-def _is_recreate(deployment: Json) -> bool:
+def _is_recreate(deployment: JsonView) -> bool:
     return bool((deployment["spec"].get("strategy") or {}).get("type") == "Recreate")
 
 
-def _replicas(replica_set: Json) -> int:
+def _replicas(replica_set: JsonView) -> int:
     return int(replica_set["spec"].get("replicas", 1))
 
 
-def _available(replica_set: Json) -> int:
+def _available(replica_set: JsonView) -> int:
     return min(_count(replica_set, "availableReplicas"), _replicas(replica_set))
 
 
-def _count(replica_set: Json, name: str) -> int:
+def _count(replica_set: JsonView, name: str) -> int:
     return int((replica_set.get("status") or {}).get(name) or 0)
 
 
-def _revision(replica_set: Json) -> int:
+def _revision(replica_set: JsonView) -> int:
     text = (replica_set["metadata"].get("annotations") or {}).get(REVISION, "0")
     return int(text) if text.isdigit() else 0
 
 
-def _generation(replica_set: Json) -> int:
+def _generation(replica_set: JsonView) -> int:
     return int(replica_set["metadata"].get("generation") or 0)
 
 
-def _deleting(obj: Json) -> bool:
+def _deleting(obj: JsonView) -> bool:
     return obj["metadata"].get("deletionTimestamp") is not None
 
 
-def _controller(obj: Json) -> str:
+def _controller(obj: JsonView) -> str:
     owners = obj["metadata"].get("ownerReferences") or ()
     return next((str(one["uid"]) for one in owners if one.get("controller")), "")
 
 
-def _over(pod: Json) -> bool:
+def _over(pod: JsonView) -> bool:
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")

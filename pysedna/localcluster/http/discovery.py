@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
+from informers.objects.views import Json
 from pysedna.apiserver.registry.kinds import Kind, Kinds
-from pysedna.apiserver.store import Json
 from pysedna.localcluster.http import openapi
 
 VERSION: Json = {

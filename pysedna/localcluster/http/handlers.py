@@ -8,11 +8,12 @@ from aiohttp import web
 
 from informers.errors import ApiError, BadRequestError, MethodNotAllowedError, UnsupportedMediaTypeError
 from informers.key import ObjectKey
+from informers.objects.views import Json
 from pysedna.apiserver.registry import patches, protobuf, reviews, scale, unsupported
 from pysedna.apiserver.registry.backend import Registry, WriteOptions, decoding, read_json
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.registry.writes import Writes
-from pysedna.apiserver.store import DeleteOptions, FieldError, Json, Stored, Watch, invalid
+from pysedna.apiserver.store import DeleteOptions, FieldError, Stored, Watch, invalid
 from pysedna.apiserver.store.failures import invalid_options, no_such_resource
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.representations import View, negotiate

@@ -12,7 +12,7 @@ from pathlib import Path
 from aiohttp import web
 
 from informers import ApiError, Client, NotFoundError, ObjectKey, Resource
-from pysedna.apiserver.store import Json
+from informers.objects.views import Json
 from pysedna.localcluster.errors import StartError
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.serving.connections import Limits

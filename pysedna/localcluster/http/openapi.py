@@ -5,9 +5,9 @@
 
 from collections.abc import Iterable
 
+from informers.objects.views import Json
 from pysedna.apiserver.builtin.types import Field, fields, type_of
 from pysedna.apiserver.registry.kinds import Kind
-from pysedna.apiserver.store import Json
 
 _SCHEMAS = "#/components/schemas/"
 _METADATA = "meta.v1.ObjectMeta"

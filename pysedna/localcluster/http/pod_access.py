@@ -9,7 +9,7 @@ from typing import Any
 from aiohttp import web
 
 from informers.errors import BadRequestError
-from pysedna.apiserver.store import Json
+from informers.objects.views import Json
 from pysedna.localcluster.http.pod_exec import execute
 from pysedna.localcluster.http.pod_logs import LogOptions, stream_log
 from pysedna.localcluster.processes.layout import Layout

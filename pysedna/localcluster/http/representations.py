@@ -9,9 +9,10 @@ from typing import Literal
 import msgspec
 
 from informers.errors import BadRequestError, NotAcceptableError
+from informers.objects.views import Json
 from pysedna.apiserver.registry import tables
 from pysedna.apiserver.registry.kinds import Kind
-from pysedna.apiserver.store import Json, Listing, Stored
+from pysedna.apiserver.store import Listing, Stored
 
 Form = Literal["object", "metadata", "table"]
 _AS: dict[str, Form] = {"Table": "table", "PartialObjectMetadata": "metadata", "PartialObjectMetadataList": "metadata"}

@@ -12,10 +12,11 @@ import aiohttp
 from informers import Object
 from informers.key import ObjectKey
 from informers.objects.selectors import LabelSelector
+from informers.objects.views import Json
 from pysedna.admission.certificate import client_context
 from pysedna.apiserver.registry.admission.responses import CallError
 from pysedna.apiserver.registry.kinds import built_in
-from pysedna.apiserver.store import Json, Store
+from pysedna.apiserver.store import Store
 from pysedna.localcluster.processes.services import targets
 from pysedna.serving.addresses import is_loopback
 

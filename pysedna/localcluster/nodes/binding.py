@@ -10,13 +10,14 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-Json = Mapping[str, Any]
+from informers.objects.views import JsonView
+
 DEFAULT_SCHEDULER = "default-scheduler"
 _UNSCHEDULABLE = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}
 _UNREADY = {"False": "node.kubernetes.io/not-ready", "Unknown": "node.kubernetes.io/unreachable"}
 
 
-def is_ours(pod: Json) -> bool:
+def is_ours(pod: JsonView) -> bool:
     """Whether the pod waits for the default scheduler, whose part this module takes."""
     metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status") or {}
     return (
@@ -28,7 +29,7 @@ def is_ours(pod: Json) -> bool:
     )
 
 
-def choose(pod: Json, nodes: Sequence[Json], turn: int) -> tuple[str | None, str]:
+def choose(pod: JsonView, nodes: Sequence[JsonView], turn: int) -> tuple[str | None, str]:
     """The name of the node for a pod, or None and the scheduler's message. `turn` selects among the nodes that fit."""
     obstacles = [_obstacle(pod["spec"], node) for node in nodes]
     fitting = [node["metadata"]["name"] for node, obstacle in zip(nodes, obstacles, strict=True) if obstacle is None]
@@ -38,13 +39,13 @@ def choose(pod: Json, nodes: Sequence[Json], turn: int) -> tuple[str | None, str
     return None, f"0/{len(nodes)} nodes are available: {', '.join(reasons)}."
 
 
-def placement(node: Json) -> tuple[Any, ...]:
+def placement(node: JsonView) -> tuple[Any, ...]:
     """The properties of a node that `choose` considers, for comparison."""
     spec = node.get("spec") or {}
     return node["metadata"].get("labels") or {}, spec.get("unschedulable"), [*_taints(node)]
 
 
-def _obstacle(spec: Json, node: Json) -> str | None:
+def _obstacle(spec: JsonView, node: JsonView) -> str | None:
     tolerations = spec.get("tolerations") or []
     if (node.get("spec") or {}).get("unschedulable") and not _tolerated(_UNSCHEDULABLE, tolerations):
         return "node(s) were unschedulable"
@@ -55,7 +56,7 @@ def _obstacle(spec: Json, node: Json) -> str | None:
     return None
 
 
-def _taints(node: Json) -> Iterator[Json]:
+def _taints(node: JsonView) -> Iterator[JsonView]:
     """The taints that keep pods off the node.
 
     Taints of unready nodes are derived from the Ready condition: the API server taints each new node as not ready, and
@@ -69,7 +70,7 @@ def _taints(node: Json) -> Iterator[Json]:
             yield {"key": _UNREADY[condition["status"]], "effect": "NoSchedule"}
 
 
-def _tolerated(taint: Json, tolerations: Sequence[Json]) -> bool:
+def _tolerated(taint: JsonView, tolerations: Sequence[JsonView]) -> bool:
     return any(
         toleration.get("effect") in (None, "", taint["effect"])
         and toleration.get("key") in (None, "", taint.get("key"))
@@ -78,7 +79,7 @@ def _tolerated(taint: Json, tolerations: Sequence[Json]) -> bool:
     )
 
 
-def _selected(spec: Json, metadata: Json) -> bool:
+def _selected(spec: JsonView, metadata: JsonView) -> bool:
     labels = metadata.get("labels") or {}
     if any(labels.get(key) != value for key, value in (spec.get("nodeSelector") or {}).items()):
         return False
@@ -87,7 +88,7 @@ def _selected(spec: Json, metadata: Json) -> bool:
     return not required or any(_matches(term, metadata) for term in required.get("nodeSelectorTerms") or ())
 
 
-def _matches(term: Json, metadata: Json) -> bool:
+def _matches(term: JsonView, metadata: JsonView) -> bool:
     """Whether a node matches all requirements of a term. An empty term matches no node."""
     labels, fields = metadata.get("labels") or {}, {"metadata.name": metadata["name"]}
     found = [_holds(one, labels) for one in term.get("matchExpressions") or ()]
@@ -95,7 +96,7 @@ def _matches(term: Json, metadata: Json) -> bool:
     return bool(found) and all(found)
 
 
-def _holds(expression: Json, labels: Mapping[str, str]) -> bool:
+def _holds(expression: JsonView, labels: Mapping[str, str]) -> bool:
     value, values = labels.get(expression["key"]), expression.get("values") or []
     match expression["operator"]:
         case "In":

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from informers.objects.views import Json
 from pysedna.controller import rfc3339
 
-Json = dict[str, Any]
 KILLED = 143  # 128 + SIGTERM: what a container that does not handle the signal exits with
 
 

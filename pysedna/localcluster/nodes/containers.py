@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers.objects.timestamps import unix_time
+from informers.objects.views import Json
 from pysedna.controller import rfc3339
-from pysedna.localcluster.nodes.container_status import Json, restart_delay, restarts, terminated
+from pysedna.localcluster.nodes.container_status import restart_delay, restarts, terminated
 
 Moments = Mapping[str, float]
 # A container that runs for 0 s and restarts without delay would otherwise keep `advance` busy for ever.

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from informers import Object, ObjectKey
 from informers.errors import AlreadyExistsError, InformersError, NotFoundError
+from informers.kinds import NODE
 from pysedna.controller import rfc3339, set_condition
 from pysedna.localcluster.nodes.node_options import KUBELET_VERSIONS
 
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
     from informers import Client
 
 _log = logging.getLogger(__name__)
-NODE = ("v1", "Node")
 ARCHITECTURE = "kubernetes.io/arch"
 
 
@@ -46,7 +46,7 @@ class NodeKeeper:
     name = "node-keeper"
 
     def __init__(self, client: Client, nodes: Sequence[OwnNode], heartbeat_seconds: float) -> None:
-        self._resource = client.resource(*NODE)
+        self._resource = client.resource(NODE)
         self._nodes = nodes
         self._heartbeat_seconds = heartbeat_seconds
         self._created: dict[str, str] = {}

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from informers.objects.views import Json
 from pysedna.localcluster.nodes import containers as c
-from pysedna.localcluster.nodes.container_status import Json
 from pysedna.localcluster.nodes.containers import Moments
 from pysedna.localcluster.nodes.node_options import NodeOptions
 from pysedna.localcluster.nodes.pod_status import begun, ended, in_order, is_over, mark_evicted, removable, summary

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
+from informers.objects.views import Json
 from pysedna.controller import rfc3339, set_condition
 from pysedna.localcluster.nodes import container_status as c
-from pysedna.localcluster.nodes.container_status import Json
 
 INIT = "initContainerStatuses"
 Advance = Callable[[Json, Mapping[str, Any], str, bool], Json]

@@ -9,17 +9,17 @@ from typing import Any
 
 from informers import Event, Lister, ObjectKey
 from informers.errors import ConflictError, ForbiddenError, NotFoundError
+from informers.kinds import NODE, POD
 from pysedna.controller import Context, EventRecorder, Manager, Result, Watch, rfc3339, set_condition
 from pysedna.localcluster.nodes.binding import choose, is_ours, placement
 
-POD, NODE = ("v1", "Pod"), ("v1", "Node")
 _SOON = 0.05
 
 
 def setup_scheduler(manager: Manager, own: Sequence[tuple[str, Mapping[str, str]]]) -> None:
     """Add the scheduler to a manager. `own`: the name and labels of each node that pods may be bound to."""
-    pods = manager.informers.informer(*POD).lister
-    nodes = manager.informers.informer(*NODE, namespace=None).lister
+    pods = manager.informers.informer(POD).lister
+    nodes = manager.informers.informer(NODE, namespace=None).lister
     binder = Binder(pods, nodes, own, manager.recorder("default-scheduler"))
     node_changed = Watch(NODE, lambda node: binder.waiting(), predicates=[_placement_changed], cluster_scoped=True)
     manager.controller("pod-binder", POD, binder, predicates=[_unbound], watches=[node_changed])
@@ -70,7 +70,7 @@ class Binder:
                 target = {"apiVersion": "v1", "kind": "Node", "name": node}
                 metadata = {"name": key.name, "namespace": key.namespace, "uid": pod["metadata"]["uid"]}
                 binding = {"apiVersion": "v1", "kind": "Binding", "metadata": metadata, "target": target}
-                context.client.resource(*POD).create(binding, subresource="binding")
+                context.client.resource(POD).create(binding, subresource="binding")
         except (ConflictError, NotFoundError) as error:
             # The pod was bound, changed or deleted meanwhile, which the next event will show.
             context.log.debug("binding pod %s failed: %s", key, error)
@@ -83,7 +83,7 @@ class Binder:
     def _has_changed(self, chosen: Mapping[str, Any], context: Context) -> bool:
         """Whether the node was chosen from an old cache: no pod may be bound to a node that was just cordoned."""
         try:
-            live = context.client.resource(*NODE).get(ObjectKey("", chosen["metadata"]["name"]))
+            live = context.client.resource(NODE).get(ObjectKey("", chosen["metadata"]["name"]))
         except NotFoundError:
             return False
         return placement(live.to_dict()) != placement(chosen)
@@ -103,7 +103,7 @@ class Binder:
         )
         if after != before:
             version = {"resourceVersion": pod["metadata"]["resourceVersion"]}
-            context.client.resource(*POD).patch(
+            context.client.resource(POD).patch(
                 key, {"metadata": version, "status": {"conditions": after}}, subresource="status"
             )
             self._recorder.event(pod, "Warning", "FailedScheduling", message)

@@ -13,6 +13,7 @@ from types import MappingProxyType
 
 from informers import Event, Lister, Object, ObjectKey
 from informers.errors import ConflictError, NotFoundError
+from informers.kinds import POD
 from pysedna.controller import Context, Manager, Result
 from pysedna.localcluster.nodes.membership import setup_membership
 from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels
@@ -20,7 +21,6 @@ from pysedna.localcluster.nodes.node_options import NodeOptions
 from pysedna.localcluster.nodes.pod_lifecycle import look
 from pysedna.localcluster.nodes.pod_writer import write
 
-POD = ("v1", "Pod")
 HOST_IP = "127.0.0.1"
 _SOON = 0.05
 
@@ -54,7 +54,7 @@ def simulated_node(name: str, labels: Mapping[str, str] = MappingProxyType({})) 
 
 def setup_simulation(manager: Manager, nodes: Sequence[str], options: NodeOptions) -> None:
     """Add the controller that simulates the pods of these nodes to a manager."""
-    runner = PodRunner(manager.informers.informer(*POD).lister, frozenset(nodes), options)
+    runner = PodRunner(manager.informers.informer(POD).lister, frozenset(nodes), options)
     manager.controller("pod-runner", POD, runner, predicates=[runner.concerns], workers=2)
 
 
@@ -93,7 +93,7 @@ class PodRunner:
             with self._lock:  # only now: a step that was not written has not happened
                 self._known[key] = (pod.uid, address, found.moments)
             if found.remove:
-                context.client.resource(*POD).delete(key, uid=pod.uid, grace_period=0)
+                context.client.resource(POD).delete(key, uid=pod.uid, grace_period=0)
                 return None
         except ConflictError as error:
             # The cache was behind, or another client changed the pod: decide again on the new version.

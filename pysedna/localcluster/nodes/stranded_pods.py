@@ -11,10 +11,10 @@ from typing import Any
 
 from informers import Event, Lister, Object, ObjectKey, field_index
 from informers.errors import ConflictError, NotFoundError
+from informers.kinds import NODE, POD
 from pysedna.controller import Context, EventRecorder, Manager, Watch
 from pysedna.localcluster.nodes.node_options import KUBELET_VERSIONS
 
-POD, NODE = ("v1", "Pod"), ("v1", "Node")
 NODE_INDEX = "stranded-pods-node"
 
 
@@ -23,8 +23,8 @@ def setup_stranded_pods(manager: Manager, simulated: frozenset[str]) -> None:
 
     It does nothing on a cluster with real nodes, which has its own pod garbage collector.
     """
-    pods = manager.informers.informer(*POD, indexers={NODE_INDEX: field_index("spec.nodeName")}).lister
-    nodes = manager.informers.informer(*NODE, namespace=None).lister
+    pods = manager.informers.informer(POD, indexers={NODE_INDEX: field_index("spec.nodeName")}).lister
+    nodes = manager.informers.informer(NODE, namespace=None).lister
     controller = StrandedPods(pods, nodes, simulated, manager.recorder("pod-garbage-collector"))
     node_gone = Watch(NODE, controller.pods_of, predicates=[lambda event: event.new is None], cluster_scoped=True)
     manager.controller("stranded-pods", POD, controller, predicates=[_concerns], watches=[node_gone])
@@ -73,7 +73,7 @@ class StrandedPods:
             self._recorder.event(pod, "Warning", "NodeNotFound", message)
             return
         try:
-            context.client.resource(*POD).delete(key, uid=pod.uid, grace_period=0)
+            context.client.resource(POD).delete(key, uid=pod.uid, grace_period=0)
         except (ConflictError, NotFoundError) as error:
             context.log.debug("pod %s was already deleted: %s", key, error)
 
@@ -86,7 +86,7 @@ class StrandedPods:
         else:
             return True
         try:
-            context.client.resource(*NODE).get(ObjectKey("", name))
+            context.client.resource(NODE).get(ObjectKey("", name))
         except NotFoundError:
             return False
         return True

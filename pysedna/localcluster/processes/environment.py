@@ -6,14 +6,14 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
+from informers.objects.views import JsonView
 from pysedna.localcluster.processes.refusal import Refusal
 
-Json = Mapping[str, Any]
 Read = Callable[[str, str], Mapping[str, bytes] | None]
 """From the kind (ConfigMap or Secret) and name of an object to its data; None if it does not exist."""
 
 
-def variables(pod: Json, container: Json, base: Mapping[str, str], read: Read) -> dict[str, str]:
+def variables(pod: JsonView, container: JsonView, base: Mapping[str, str], read: Read) -> dict[str, str]:
     """`base` with the container's `envFrom` and `env`, in this order. Raises Refusal."""
     found = dict(base)
     for source in container.get("envFrom") or ():
@@ -28,7 +28,7 @@ def variables(pod: Json, container: Json, base: Mapping[str, str], read: Read) -
     return found
 
 
-def command(container: Json, images: Mapping[str, Sequence[str]], known: Mapping[str, str]) -> list[str]:
+def command(container: JsonView, images: Mapping[str, Sequence[str]], known: Mapping[str, str]) -> list[str]:
     """The command and arguments of a container. Raises Refusal if there is no command."""
     image = container.get("image", "")
     start = container.get("command") or _command_of(image, images)
@@ -55,7 +55,7 @@ def data_of(kind: str, name: str, read: Read, *, optional: bool | None) -> Mappi
     return data or {}
 
 
-def field_of(pod: Json, path: str) -> str:
+def field_of(pod: JsonView, path: str) -> str:
     """The value of a field of a pod, as a `fieldRef` names it."""
     if match := re.fullmatch(r"metadata\.(labels|annotations)\['(.+)'\]", path):
         return str((pod["metadata"].get(match[1]) or {}).get(match[2], ""))
@@ -69,7 +69,7 @@ def field_of(pod: Json, path: str) -> str:
     return "" if value is None else str(value)
 
 
-def _value(pod: Json, variable: Json, read: Read) -> str | None:
+def _value(pod: JsonView, variable: JsonView, read: Read) -> str | None:
     """The value of a variable; None if it comes from something optional that does not exist."""
     source = variable.get("valueFrom")
     if not source:

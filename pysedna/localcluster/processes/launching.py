@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any
 from informers import ObjectKey
 from informers.errors import NotFoundError
 from informers.objects.quantity import parse_quantity
+from informers.objects.views import JsonView
 from pysedna.localcluster.processes import environment, files, support
-from pysedna.localcluster.processes.environment import Json, Read
+from pysedna.localcluster.processes.environment import Read
 from pysedna.localcluster.processes.layout import Layout
 from pysedna.localcluster.processes.paths import replacements, rewritten
 from pysedna.localcluster.processes.relay import Services
@@ -42,7 +43,7 @@ class Launcher:
         self._images = images
         self._private_mounts = private_mounts
 
-    def prepare(self, pod: Json, container: Json, restarts: int) -> dict[str, Any]:
+    def prepare(self, pod: JsonView, container: JsonView, restarts: int) -> dict[str, Any]:
         """Write the files of a container and return its launch. Raises Refusal."""
         support.check(pod, container, uid=os.getuid())
         name, namespace, read = container["name"], pod["metadata"]["namespace"], self._reader(pod)
@@ -76,7 +77,7 @@ class Launcher:
         hosts = (str(paths.hosts), "/etc/hosts", True)
         return {**launch, "mounts": [hosts, *((str(each.source), each.target, each.read_only) for each in used)]}
 
-    def _reader(self, pod: Json) -> Read:
+    def _reader(self, pod: JsonView) -> Read:
         def read(kind: str, name: str) -> dict[str, bytes] | None:
             try:
                 obj = self._client.resource("v1", kind).get(ObjectKey(pod["metadata"]["namespace"], name))
@@ -92,7 +93,7 @@ class Launcher:
         return read
 
 
-def _base_environment(pod: Json, home: Path) -> dict[str, str]:
+def _base_environment(pod: JsonView, home: Path) -> dict[str, str]:
     """Variables that every container has. `python` is the one that runs the cluster."""
     return {
         "PATH": os.pathsep.join([os.path.dirname(sys.executable), os.environ.get("PATH", os.defpath)]),
@@ -126,6 +127,6 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
     }
 
 
-def _memory_limit(container: Json) -> int | None:
+def _memory_limit(container: JsonView) -> int | None:
     limit = ((container.get("resources") or {}).get("limits") or {}).get("memory")
     return parse_quantity(limit) if limit else None

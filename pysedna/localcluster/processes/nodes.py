@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from informers import ObjectKey
+from informers.kinds import POD
 from informers.private_files import make_trusted_folder
 from pysedna.apiserver.builtin.addresses import NODES, loopback_address
 from pysedna.controller import Manager
@@ -24,7 +25,7 @@ from pysedna.localcluster.processes.options import ProcessOptions
 from pysedna.localcluster.processes.prober import Prober
 from pysedna.localcluster.processes.process import SHIM
 from pysedna.localcluster.processes.relay import setup_relay
-from pysedna.localcluster.processes.runner import POD, ProcessRunner
+from pysedna.localcluster.processes.runner import ProcessRunner
 from pysedna.serving.addresses import is_loopback
 
 _PROBES_AT_ONCE = 4
@@ -66,7 +67,7 @@ class ProcessNodes:
         services = setup_relay(manager)
         options = self._options
         launcher = Launcher(manager.client, self.layout, services, options.images, private_mounts=self._private_mounts)
-        pods, recorder = manager.informers.informer(*POD).lister, manager.recorder("process-node")
+        pods, recorder = manager.informers.informer(POD).lister, manager.recorder("process-node")
         runner = ProcessRunner(pods, self.addresses, self.layout, launcher, options, recorder)
         controller = manager.controller("process-runner", POD, runner, predicates=[runner.concerns], workers=2)
         prober = Prober(pods, runner.processes_of, recorder)

@@ -6,7 +6,8 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from pysedna.localcluster.nodes.container_status import Json, restarts
+from informers.objects.views import Json
+from pysedna.localcluster.nodes.container_status import restarts
 from pysedna.localcluster.nodes.pod_status import (
     begun,
     each_stopping,

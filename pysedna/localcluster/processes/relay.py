@@ -13,10 +13,10 @@ from typing import Any
 
 from informers import Lister, Object, ObjectKey
 from informers.errors import NotFoundError
+from informers.kinds import POD, SERVICE
 from pysedna.controller import Context, EventRecorder, Manager, Watch
 from pysedna.localcluster.processes.services import Address, host_names, hosts_file, targets, variables
 
-SERVICE, POD = ("v1", "Service"), ("v1", "Pod")
 _MAX_CONNECTIONS = 256  # per port of a Service. As with kube-proxy, timeouts are up to the pod.
 
 
@@ -118,8 +118,8 @@ class Relay:
 
 def setup_relay(manager: Manager) -> Services:
     """Add the relay to a manager."""
-    services = manager.informers.informer(*SERVICE).lister
-    pods = manager.informers.informer(*POD).lister
+    services = manager.informers.informer(SERVICE).lister
+    pods = manager.informers.informer(POD).lister
     about = Services(services)
     relay = Relay(services, pods, about, manager.recorder("service-relay"))
     manager.controller("service-relay", SERVICE, relay, watches=[Watch(POD, relay.services_of)])

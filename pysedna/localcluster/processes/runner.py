@@ -11,6 +11,7 @@ from typing import Any
 
 from informers import Event, Lister, Object, ObjectKey
 from informers.errors import ConflictError, NotFoundError
+from informers.kinds import POD
 from pysedna.apiserver.builtin.addresses import PODS, loopback_address
 from pysedna.controller import Context, EventRecorder, Result
 from pysedna.localcluster.nodes.pod_writer import write
@@ -22,7 +23,6 @@ from pysedna.localcluster.processes.pods import PodStep, look
 from pysedna.localcluster.processes.refusal import Refusal
 from pysedna.localcluster.processes.runs import REFUSED, Run, recalled, with_probes
 
-POD = ("v1", "Pod")
 _SOON = 0.05
 _STOP_SECONDS = 2.0  # for all pods, when the cluster stops
 
@@ -90,7 +90,7 @@ class ProcessRunner:
             write(context, pod, step.status)
             if step.remove:
                 known.remove()
-                context.client.resource(*POD).delete(key, uid=pod.uid, grace_period=0)
+                context.client.resource(POD).delete(key, uid=pod.uid, grace_period=0)
         except ConflictError as error:
             context.log.debug("updating the status of pod %s failed, retrying: %s", key, error)
             return Result(requeue_after=_SOON)

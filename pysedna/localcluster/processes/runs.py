@@ -11,8 +11,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from informers.objects.timestamps import unix_time
+from informers.objects.views import Json
 from pysedna.controller import rfc3339
-from pysedna.localcluster.nodes.container_status import Json, restart_delay, restarts, terminated
+from pysedna.localcluster.nodes.container_status import restart_delay, restarts, terminated
 
 REFUSED = "CreateContainerConfigError"
 LOST = 137  # 128 + SIGKILL: a container whose exit was not seen

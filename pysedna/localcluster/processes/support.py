@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from pysedna.localcluster.processes.environment import Json
+from informers.objects.views import JsonView
 from pysedna.localcluster.processes.probes import LIVENESS, READINESS, STARTUP
 from pysedna.localcluster.processes.refusal import Refusal
 
 
-def check(pod: Json, container: Json, *, uid: int) -> None:
+def check(pod: JsonView, container: JsonView, *, uid: int) -> None:
     """Raise Refusal if a container asks for more than a process of the user `uid` can have."""
     context = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
     user = context.get("runAsUser")

@@ -7,7 +7,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pysedna.localcluster.processes.environment import Json, Read, data_of, expanded, field_of
+from informers.objects.views import JsonView
+from pysedna.localcluster.processes.environment import Read, data_of, expanded, field_of
 from pysedna.localcluster.processes.layout import Layout
 from pysedna.localcluster.processes.refusal import Refusal
 
@@ -41,12 +42,12 @@ class Mount:
         return self.volume.path / self.sub_path
 
 
-def volumes(pod: Json, layout: Layout, read: Read) -> dict[str, Volume]:
+def volumes(pod: JsonView, layout: Layout, read: Read) -> dict[str, Volume]:
     """The volumes of a pod by name. Raises Refusal."""
     return {volume["name"]: _volume(volume, pod, layout, read) for volume in pod["spec"].get("volumes") or ()}
 
 
-def mounts(container: Json, found: Mapping[str, Volume], environment: Mapping[str, str]) -> list[Mount]:
+def mounts(container: JsonView, found: Mapping[str, Volume], environment: Mapping[str, str]) -> list[Mount]:
     """The mounts of a container. Raises Refusal."""
     result = []
     for mount in container.get("volumeMounts") or ():
@@ -60,7 +61,7 @@ def mounts(container: Json, found: Mapping[str, Volume], environment: Mapping[st
     return result
 
 
-def _volume(volume: Json, pod: Json, layout: Layout, read: Read) -> Volume:
+def _volume(volume: JsonView, pod: JsonView, layout: Layout, read: Read) -> Volume:
     name = volume["name"]
     path = layout.pod(pod["metadata"]["uid"]).volume(name)
     kind = next((key for key in volume if key != "name"), "emptyDir")
@@ -90,7 +91,9 @@ def _check_inside(volume: str, what: str, path: str) -> None:
         raise Refusal(f"volume {volume}: {what} must be relative and without '..', got {path}")
 
 
-def _files(name: str, kind: str, source: Json, pod: Json, read: Read) -> Iterator[tuple[str, tuple[bytes, int]]]:
+def _files(
+    name: str, kind: str, source: JsonView, pod: JsonView, read: Read
+) -> Iterator[tuple[str, tuple[bytes, int]]]:
     """The path, content and mode of each file of a source."""
     default = source.get("defaultMode") or 0o644
     if kind == "downwardAPI":

@@ -21,6 +21,7 @@ from rich.console import Console
 
 from informers import Client, InformersError, NotFoundError, ObjectKey, Resource
 from informers.errors import AlreadyExistsError
+from informers.kinds import CRD
 from pysedna.sedna.api.crds import crds
 from pysedna.sedna.demo import learning
 from pysedna.sedna.demo.edge_node import EdgeNode
@@ -46,7 +47,6 @@ WATCHED = (
     (API_VERSION, "FederatedLearningJob"),
     (API_VERSION, "JointInferenceService"),
 )
-CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 NODES = ("cloud", "edge-1", "edge-2", "edge-3")
 SET_UP_SECONDS = 20.0
 CLEAN_UP_SECONDS = 60.0
@@ -197,7 +197,7 @@ def _local_cluster(options: DemoOptions, stack: contextlib.ExitStack, folder: Pa
 
 def _install_crds(client: Client, stack: contextlib.ExitStack) -> None:
     # Keep existing definitions as they are: they may be Sedna's own and in use.
-    resource = client.resource(*CRD)
+    resource = client.resource(CRD)
     ours: list[ObjectKey] = []
 
     def wait_until_removed() -> None:

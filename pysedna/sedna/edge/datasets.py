@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from informers import NotFoundError, Object, ObjectKey
+from informers.kinds import SECRET
 from pysedna.controller import Context, Manager, Watch
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
@@ -14,7 +15,6 @@ from pysedna.sedna.edge.objects import EdgeObject, Key, edge_dataset
 from pysedna.sedna.edge.sink import EdgeSink
 
 _BY_SECRET = "edge-secret"
-_SECRET = ("v1", "Secret")
 
 
 def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPaths) -> None:
@@ -44,7 +44,7 @@ def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPat
         claim_with_credentials(sink, dataset, wanted, recorder)
 
     manager.controller(
-        "edge-dataset", (API_VERSION, "Dataset"), reconcile, watches=[Watch(_SECRET, of_secret, metadata_only=True)]
+        "edge-dataset", (API_VERSION, "Dataset"), reconcile, watches=[Watch(SECRET, of_secret, metadata_only=True)]
     )
 
 

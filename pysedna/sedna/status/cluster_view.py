@@ -9,9 +9,10 @@ from urllib.parse import urlsplit
 
 from informers import Client, InformersError, NotFoundError, Object, ObjectKey
 from informers.errors import ForbiddenError, KindNotFoundError
+from informers.kinds import POD
 from informers.objects.timestamps import rfc3339, unix_time
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.kinds import DATASET, POD
+from pysedna.sedna.jobs.children.kinds import DATASET
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.status.job_rows import JobRows, Pairs
 from pysedna.sedna.status.observe import Warnings, is_stuck, node_of, troubled_datasets, warnings_of
@@ -89,7 +90,7 @@ def read_warnings(client: Client, namespaces: Sequence[str]) -> Warnings:
 
 
 def _read(client: Client, kind: tuple[str, str], namespaces: Sequence[str], label: str | None = None) -> list[Object]:
-    resource = client.resource(*kind)
+    resource = client.resource(kind)
     return [obj for place in namespaces or (None,) for obj in resource.iterate(namespace=place, label_selector=label)]
 
 

@@ -116,7 +116,7 @@ class ManagerView:
     def _datasets(self, pairs: Pairs) -> tuple[Dataset, ...]:
         if all(controller.kind != DATASET for controller in self._manager.controllers()):
             return ()
-        return troubled_datasets(self._manager.informers.informer(*DATASET).lister.list(), (job for job, _ in pairs))
+        return troubled_datasets(self._manager.informers.informer(DATASET).lister.list(), (job for job, _ in pairs))
 
     def _jobs(self, pairs: Pairs, now: float, *, may_ask: bool) -> tuple[Job, ...]:
         jobs = self._rows.update(pairs, self._warnings, now)

@@ -17,7 +17,8 @@ from informers.errors import (
     NotFoundError,
     ServerTimeoutError,
 )
-from pysedna.apiserver.store import DeleteOptions, Hooks, Json, ResourceType, Store, invalid
+from informers.objects.views import Json
+from pysedna.apiserver.store import DeleteOptions, Hooks, ResourceType, Store, invalid
 from pysedna.apiserver.store.failures import FieldError
 
 NOW = 1_000_000_000.0

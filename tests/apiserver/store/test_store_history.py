@@ -7,7 +7,8 @@ import pytest
 
 from informers import ObjectKey
 from informers.errors import ExpiredError, InvalidError
-from pysedna.apiserver.store import Event, Json, ResourceType, Store
+from informers.objects.views import Json
+from pysedna.apiserver.store import Event, ResourceType, Store
 
 CONFIG_MAPS = ResourceType("", "v1", "ConfigMap", "configmaps")
 NODES = ResourceType("", "v1", "Node", "nodes", namespaced=False)

@@ -9,7 +9,8 @@ from hypothesis.stateful import Bundle, RuleBasedStateMachine, initialize, invar
 
 from informers import ObjectKey
 from informers.errors import ConflictError, ExpiredError
-from pysedna.apiserver.store import DeleteOptions, Json, ResourceType, Store, Watch
+from informers.objects.views import Json
+from pysedna.apiserver.store import DeleteOptions, ResourceType, Store, Watch
 
 THINGS = ResourceType("", "v1", "Thing", "things")
 OTHERS = ResourceType("", "v1", "Other", "others")

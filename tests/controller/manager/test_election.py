@@ -42,7 +42,7 @@ class Signs:
 @pytest.fixture
 def make(cluster: Any, namespace: str) -> Callable[..., tuple[Manager, Signs]]:
     # Released, so that the first manager leads at once.
-    cluster.client.resource(*LEASE).create({"metadata": {"name": "lock", "namespace": namespace}})
+    cluster.client.resource(LEASE).create({"metadata": {"name": "lock", "namespace": namespace}})
 
     def make(identity: str, config: Config = PATIENT, **options: Any) -> tuple[Manager, Signs]:
         election = LeaderElection(ObjectKey(namespace, "lock"), config, identity)
@@ -59,15 +59,15 @@ def make(cluster: Any, namespace: str) -> Callable[..., tuple[Manager, Signs]]:
 
 @pytest.fixture
 def one_object(cluster: Any, namespace: str) -> None:
-    cluster.client.resource(*CONFIG_MAP).create({"metadata": {"name": "one", "namespace": namespace}})
+    cluster.client.resource(CONFIG_MAP).create({"metadata": {"name": "one", "namespace": namespace}})
 
 
 def holder(cluster: Any, namespace: str) -> str:
-    return cluster.client.resource(*LEASE).get(f"{namespace}/lock")["spec"].get("holderIdentity") or ""
+    return cluster.client.resource(LEASE).get(f"{namespace}/lock")["spec"].get("holderIdentity") or ""
 
 
 def renewed(cluster: Any, namespace: str) -> str:
-    time: str = cluster.client.resource(*LEASE).get(f"{namespace}/lock")["spec"]["renewTime"]
+    time: str = cluster.client.resource(LEASE).get(f"{namespace}/lock")["spec"]["renewTime"]
     return time
 
 
@@ -98,7 +98,7 @@ def test_a_controller_that_needs_no_leadership_runs_on_every_replica(
     wrote = threading.Event()
 
     def reconcile(key: ObjectKey, context: Context) -> None:
-        context.client.resource(*CONFIG_MAP).patch(key, {"data": {"seen": "true"}})
+        context.client.resource(CONFIG_MAP).patch(key, {"data": {"seen": "true"}})
         wrote.set()
 
     second.controller("everywhere", CONFIG_MAP, reconcile, needs_leadership=False)
@@ -118,7 +118,7 @@ def test_the_lease_is_renewed_while_a_worker_finishes(
     def slow(key: ObjectKey, context: Context) -> None:
         begun.set()
         release.wait(WAIT)
-        context.client.resource(*CONFIG_MAP).get(key)  # still allowed: it still leads
+        context.client.resource(CONFIG_MAP).get(key)  # still allowed: it still leads
 
     first.controller("slow", CONFIG_MAP, slow)
     running = run(first)
@@ -161,7 +161,7 @@ def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
         begun.set()
         release.wait(WAIT)
         try:
-            context.client.resource(*CONFIG_MAP).delete(key)
+            context.client.resource(CONFIG_MAP).delete(key)
         except NotLeading as error:
             seen.append(error)
             raise
@@ -171,7 +171,7 @@ def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
     manager.controller("slow", CONFIG_MAP, slow)
     running = run(manager)
     assert begun.wait(WAIT)
-    leases = cluster.client.resource(*LEASE)
+    leases = cluster.client.resource(LEASE)
     leases.patch(f"{namespace}/lock", {"spec": {"holderIdentity": "thief", "leaseDurationSeconds": 60}})
     error = running.ended()
     assert isinstance(error, LeadershipLost)
@@ -181,7 +181,7 @@ def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
     assert lost.wait(WAIT)
     assert len(seen) == 1
     assert holder(cluster, namespace) == "thief"
-    assert cluster.client.resource(*CONFIG_MAP).get(f"{namespace}/one").name == "one"
+    assert cluster.client.resource(CONFIG_MAP).get(f"{namespace}/one").name == "one"
 
 
 @pytest.mark.usefixtures("one_object")
@@ -200,7 +200,7 @@ def test_the_events_of_the_lease_tell_who_led_and_why_not_any_more(
     make: Any, run: Any, cluster: Any, namespace: str, eventually: Any
 ) -> None:
     def told() -> list[tuple[str, str]]:
-        lease = cluster.client.resource(*LEASE).get(f"{namespace}/lock")
+        lease = cluster.client.resource(LEASE).get(f"{namespace}/lock")
         events = cluster.client.resource("v1", "Event").list(namespace=namespace)
         mine = [event for event in events if event["involvedObject"].get("uid") == lease.uid]
         assert {event["reason"] for event in mine} <= {"LeaderElection"}
@@ -215,7 +215,7 @@ def test_the_events_of_the_lease_tell_who_led_and_why_not_any_more(
     running = run(second)
     assert signs.led.wait(WAIT)
     thief = {"spec": {"holderIdentity": "thief", "leaseDurationSeconds": 60}}
-    cluster.client.resource(*LEASE).patch(f"{namespace}/lock", thief)
+    cluster.client.resource(LEASE).patch(f"{namespace}/lock", thief)
     assert isinstance(running.ended(), LeadershipLost)
     eventually(lambda: ("Warning", "second lost the lease: 'thief' holds the lock") in told())
 
@@ -248,7 +248,7 @@ def test_while_the_api_server_is_down_a_standby_keeps_running_and_keeps_its_cach
     lease = {"apiVersion": LEASE[0], "kind": LEASE[1], "metadata": {"namespace": "a", "name": "lock"}, "spec": held}
     client = FakeClient(lease, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "a", "name": "one"}})
     manager = Manager(client, name="x", http=None, leader_election=LeaderElection("a/lock", PATIENT, "standby"))
-    cache = manager.informers.informer(*CONFIG_MAP)
+    cache = manager.informers.informer(CONFIG_MAP)
     running = run(manager)
     eventually(lambda: manager.leader()[0] == "other")
     client.fail_next("*", "*", ConnectionRefused("connection refused"), times=100_000)
@@ -272,7 +272,7 @@ def test_a_lost_lease_is_not_said_to_expire_while_workers_are_still_running(capl
     thief = {"spec": {"holderIdentity": "thief", "leaseDurationSeconds": 60}}
     returned = threading.Event()
     leaders: Any = SimpleNamespace(
-        start=lambda: client.resource(*LEASE).patch("a/lock", thief),
+        start=lambda: client.resource(LEASE).patch("a/lock", thief),
         request_stop=lambda: None,
         join=lambda: returned.wait(WAIT),
     )
@@ -293,14 +293,14 @@ def test_a_manager_gives_its_term_to_fenced_writes(make: Any, run: Any, cluster:
     written = threading.Event()
 
     def reconcile(key: ObjectKey, context: Context) -> None:
-        fenced_update(manager.leadership, context.client.resource(*CONFIG_MAP), key, lambda draft: None)
+        fenced_update(manager.leadership, context.client.resource(CONFIG_MAP), key, lambda draft: None)
         written.set()
 
     manager.controller("fenced", CONFIG_MAP, reconcile)
-    cluster.client.resource(*CONFIG_MAP).create({"metadata": {"name": "one", "namespace": namespace}})
+    cluster.client.resource(CONFIG_MAP).create({"metadata": {"name": "one", "namespace": namespace}})
     run(manager)
     assert written.wait(WAIT)
-    stored = cluster.client.resource(*CONFIG_MAP).get(f"{namespace}/one")
+    stored = cluster.client.resource(CONFIG_MAP).get(f"{namespace}/one")
     assert stored.annotations[FENCING_ANNOTATION] == str(manager.leadership.token.resource_version)
 
 

@@ -64,7 +64,7 @@ def create(cluster: Any, namespace: str) -> Callable[..., Any]:
     def create(name: str, **data: str) -> Any:
         body = config_map(name, **data)
         body["metadata"]["namespace"] = namespace
-        return cluster.client.resource(*CONFIG_MAP).create(body)
+        return cluster.client.resource(CONFIG_MAP).create(body)
 
     return create
 
@@ -75,7 +75,7 @@ def test_no_reconcile_runs_before_caches_and_queue_hold_all_first_objects(make: 
     manager = make()
     seen: list[tuple[int, int]] = []
     done = threading.Event()
-    lister = manager.informers.informer(*CONFIG_MAP).lister
+    lister = manager.informers.informer(CONFIG_MAP).lister
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         if not seen:
@@ -137,7 +137,7 @@ def test_a_cluster_scoped_owner_is_found_too(cluster: Any, run: Any, namespace: 
     eventually(lambda: node.key in keys)
     keys.clear()
     metadata = {"name": "child", "namespace": namespace, "ownerReferences": [owner_reference(node)]}
-    cluster.client.resource(*CONFIG_MAP).create({"metadata": metadata})
+    cluster.client.resource(CONFIG_MAP).create({"metadata": metadata})
     eventually(lambda: keys == [node.key])
 
 
@@ -247,7 +247,7 @@ def test_it_stops_others_first_then_workers_while_caches_and_health_still_serve(
 ) -> None:
     manager = Manager(cluster.client, name="m", namespaces=[namespace])
     order: list[tuple[str, bool, int]] = []
-    informer = manager.informers.informer(*CONFIG_MAP)
+    informer = manager.informers.informer(CONFIG_MAP)
 
     def note(name: str) -> None:
         status, _ = http(f"http://{manager.http_address}/healthz")
@@ -389,7 +389,7 @@ def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_th
         assert http(url)[0] == 500
         with LocalCluster(controllers=False, port=int(address.rpartition(":")[2])) as second:
             body = {"metadata": {"name": "here", "namespace": "default"}}
-            second.client.resource(*CONFIG_MAP).create(body)
+            second.client.resource(CONFIG_MAP).create(body)
             eventually(lambda: ObjectKey("default", "here") in seen)
             eventually(lambda: http(url)[0] == 200)
             assert running.end() is None

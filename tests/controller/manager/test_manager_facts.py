@@ -61,7 +61,7 @@ def test_a_controller_tells_what_it_reconciles_and_how_long_that_has_taken(
     def reconcile(key: object, context: object) -> None:
         time.sleep(0.01)
 
-    cluster.client.resource(*CONFIG_MAP).create({"metadata": {"name": "a", "namespace": namespace}})
+    cluster.client.resource(CONFIG_MAP).create({"metadata": {"name": "a", "namespace": namespace}})
     manager = Manager(cluster.client, name="m", namespaces=[namespace], http=None)
     controller = manager.controller("maps", CONFIG_MAP, reconcile)
     assert manager.controllers() == [controller]

@@ -17,7 +17,7 @@ def test_a_controller_keeps_a_child_and_survives_a_failing_server(run: Any, even
     client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}})
     client.fail_next("create", "Secret", ConnectionError("broken pipe"))
     manager = Manager(client, name="m", http=None)
-    maps = manager.informers.informer(*CONFIG_MAP).lister
+    maps = manager.informers.informer(CONFIG_MAP).lister
 
     def reconcile(key: ObjectKey, context: Context) -> Result | None:
         owner = maps.get(key)
@@ -26,14 +26,14 @@ def test_a_controller_keeps_a_child_and_survives_a_failing_server(run: Any, even
         def mutate(secret: dict[str, Any]) -> None:
             secret["metadata"]["ownerReferences"] = [owner_reference(owner)]
 
-        create_or_update(context.client.resource(*SECRET), child, mutate)
+        create_or_update(context.client.resource(SECRET), child, mutate)
         return None
 
     controller = manager.controller("maps", CONFIG_MAP, reconcile, owns=[SECRET])
     run(manager)
     first = eventually(lambda: client.stored(*SECRET, "ns/one"))[0]
     assert controller.status().failures == 1
-    client.resource(*SECRET).delete(first.key)
+    client.resource(SECRET).delete(first.key)
     again = eventually(lambda: client.stored(*SECRET, "ns/one"))[0]
     assert again.uid != first.uid
     assert again.controller is not None

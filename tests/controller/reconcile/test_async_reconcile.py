@@ -101,7 +101,7 @@ class Waiting:
         finally:
             await asyncio.sleep(0)
             if self._delete:
-                await context.async_client.resource(*CONFIG_MAP).delete(key)
+                await context.async_client.resource(CONFIG_MAP).delete(key)
             self.cleaned_up.set()
 
 
@@ -134,7 +134,7 @@ def test_a_manager_stops_while_a_run_waits_for_an_object_without_a_limit(run: An
 
     async def reconcile(key: ObjectKey, context: Context) -> None:
         begun.set()
-        await context.async_client.resource(*CONFIG_MAP).wait_until(key, lambda obj: obj is None)
+        await context.async_client.resource(CONFIG_MAP).wait_until(key, lambda obj: obj is None)
 
     running = run(manage(reconcile).manager)
     assert begun.wait(WAIT)

@@ -33,10 +33,10 @@ def test_the_runs_of_an_object_are_an_interval_apart(interval: int, attempts: li
 
 def test_changes_within_the_interval_cause_one_run(run: Any, eventually: Any) -> None:
     clock, client = FakeClock(), FakeClient()
-    maps = client.resource(*CONFIG_MAP)
+    maps = client.resource(CONFIG_MAP)
     created = maps.create({"metadata": {"name": "one", "namespace": "ns"}})
     manager = Manager(client, name="m", http=None, clock=clock)
-    cached, seen = manager.informers.informer(*CONFIG_MAP).lister, list[str]()
+    cached, seen = manager.informers.informer(CONFIG_MAP).lister, list[str]()
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         seen.append(cached.get(key).get("data", {}).get("n", ""))
@@ -46,7 +46,7 @@ def test_changes_within_the_interval_cause_one_run(run: Any, eventually: Any) ->
     eventually(lambda: seen)
     for number in range(3):
         changed = maps.patch(created.key, {"data": {"n": str(number)}})
-        manager.informers.informer(*CONFIG_MAP).wait_for(changed, 20)
+        manager.informers.informer(CONFIG_MAP).wait_for(changed, 20)
     eventually(lambda: controller.queue.statistics().waiting == 1)
     assert seen == [""]
     eventually(lambda: clock.advance(1) or len(seen) > 1)

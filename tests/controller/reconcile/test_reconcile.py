@@ -51,8 +51,8 @@ class Script:
             step = self._steps.pop(0) if self._steps else None
             self._changed.notify_all()
         if self.is_async:
-            return self._do(step, context, context.async_client.resource(*CONFIG_MAP))
-        return finish(self._do(step, context, Blocking(context.client.resource(*CONFIG_MAP))))
+            return self._do(step, context, context.async_client.resource(CONFIG_MAP))
+        return finish(self._do(step, context, Blocking(context.client.resource(CONFIG_MAP))))
 
     async def _do(self, step: Any, context: Context, maps: Any) -> Any:
         if isinstance(step, Exception):
@@ -101,7 +101,7 @@ def begin(cluster: Any, namespace: str, run: Any, is_async: bool) -> Callable[..
     def begin(script: Script, **options: Any) -> tuple[Manager, Controller]:
         script.is_async = is_async
         body = {"metadata": {"name": "one", "namespace": namespace}}
-        cluster.client.resource(*CONFIG_MAP).create(body)
+        cluster.client.resource(CONFIG_MAP).create(body)
         clock = options.pop("clock", None)
         manager = Manager(cluster.client, name="m", namespaces=[namespace], http=None, clock=clock)
         controller = manager.controller("maps", CONFIG_MAP, script, **options)
@@ -171,7 +171,7 @@ def test_a_terminal_error_is_not_retried_before_the_object_changes(
     script.ran(1)
     eventually(lambda: metric(manager, "controller_runtime_terminal_reconcile_errors_total") == 1)
     assert controller.queue.statistics().waiting == 0
-    cluster.client.resource(*CONFIG_MAP).patch(f"{namespace}/one", {"data": {"a": "b"}})
+    cluster.client.resource(CONFIG_MAP).patch(f"{namespace}/one", {"data": {"a": "b"}})
     script.ran(2)
 
 
@@ -264,7 +264,7 @@ def test_check_raises_when_the_manager_stops_but_requests_may_finish(
             raise
 
     body = {"metadata": {"name": "one", "namespace": namespace}}
-    cluster.client.resource(*CONFIG_MAP).create(body)
+    cluster.client.resource(CONFIG_MAP).create(body)
     manager = Manager(cluster.client, name="m", namespaces=[namespace], http=None)
     manager.controller("maps", CONFIG_MAP, Script(reconcile))
     running = run(manager)
@@ -288,7 +288,7 @@ def test_a_run_that_was_given_up_cannot_write_any_more(run: Any, cluster: Any, n
         finally:
             over.set()
 
-    cluster.client.resource(*CONFIG_MAP).create({"metadata": {"name": "one", "namespace": namespace}})
+    cluster.client.resource(CONFIG_MAP).create({"metadata": {"name": "one", "namespace": namespace}})
     manager = Manager(cluster.client, name="m", namespaces=[namespace], http=None, graceful_timeout=0)
     manager.controller("maps", CONFIG_MAP, Script(reconcile, is_async=is_async))
     running = run(manager)
@@ -297,7 +297,7 @@ def test_a_run_that_was_given_up_cannot_write_any_more(run: Any, cluster: Any, n
     go_on.set()
     assert over.wait(WAIT)
     assert outcome == ["the manager has stopped and no longer waits for this reconcile"]
-    assert cluster.client.resource(*CONFIG_MAP).get(f"{namespace}/one").name == "one"
+    assert cluster.client.resource(CONFIG_MAP).get(f"{namespace}/one").name == "one"
 
 
 def test_nothing_is_sent_by_a_run_that_may_not_act(cluster: Any, namespace: str) -> None:
@@ -309,19 +309,19 @@ def test_nothing_is_sent_by_a_run_that_may_not_act(cluster: Any, namespace: str)
         context.check()
     body = {"metadata": {"name": "no", "namespace": namespace}}
     with pytest.raises(NotLeading):
-        context.client.resource(*CONFIG_MAP).create(body)
+        context.client.resource(CONFIG_MAP).create(body)
     with pytest.raises(NotLeading):
-        finish(context.async_client.resource(*CONFIG_MAP).create(body))
+        finish(context.async_client.resource(CONFIG_MAP).create(body))
     with pytest.raises(NotLeading):
-        next(context.client.resource(*CONFIG_MAP).iterate(namespace=namespace))
-    assert cluster.client.resource(*CONFIG_MAP).list(namespace=namespace).items == []
+        next(context.client.resource(CONFIG_MAP).iterate(namespace=namespace))
+    assert cluster.client.resource(CONFIG_MAP).list(namespace=namespace).items == []
 
 
 # Helpers that write
 
 
 def test_create_or_update_writes_only_what_differs(cluster: Any, namespace: str) -> None:
-    resource = cluster.client.resource(*CONFIG_MAP)
+    resource = cluster.client.resource(CONFIG_MAP)
     desired = {"metadata": {"name": "x", "namespace": namespace}}
 
     def want(value: str) -> Callable[[dict], None]:
@@ -337,7 +337,7 @@ def test_create_or_update_writes_only_what_differs(cluster: Any, namespace: str)
 
 
 def test_finalizers_are_added_and_removed_once(cluster: Any, namespace: str) -> None:
-    resource = cluster.client.resource(*CONFIG_MAP)
+    resource = cluster.client.resource(CONFIG_MAP)
     obj = resource.create({"metadata": {"name": "x", "namespace": namespace, "finalizers": ["example.com/other"]}})
     held = add_finalizer(resource, obj, "example.com/mine")
     assert list(held.finalizers) == ["example.com/other", "example.com/mine"]

@@ -9,8 +9,9 @@ from contextlib import contextmanager
 from typing import Any
 
 from informers import Event, EventType, Object, Reason, ResourceInfo
+from informers.kinds import CRD
 from pysedna.localcluster.controllers.garbage_collector import GarbageCollector
-from pysedna.localcluster.controllers.metadata_caches import CRD, KindCaches
+from pysedna.localcluster.controllers.metadata_caches import KindCaches
 from pysedna.testing import FakeClient
 
 VERBS = ("delete", "list", "watch")
@@ -74,7 +75,7 @@ def test_a_kind_that_is_removed_before_its_cache_syncs_does_not_delay_the_collec
 def test_dependents_are_deleted_with_a_kind_that_discovery_never_listed() -> None:
     """The definition is created and deleted between two requests for discovery."""
     client = Discovered(lists=[[CONFIG_MAPS, DEFINITIONS]])
-    config_maps, definitions = client.resource("v1", "ConfigMap"), client.resource(*CRD)
+    config_maps, definitions = client.resource("v1", "ConfigMap"), client.resource(CRD)
     with collecting(client) as collector:
         definition = definitions.create(PART_DEFINITION)
         until(lambda: collector._caches.by_uid(definition.uid))

@@ -31,7 +31,7 @@ class Pods:
             "status": {"phase": "Pending"},
         }
 
-    def resource(self, api_version: str, kind: str) -> Pods:
+    def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> Pods:
         return self
 
     def get(self, key: ObjectKey) -> Object:

@@ -36,7 +36,7 @@ def start(*words: str, **options: int) -> subprocess.Popen[str]:
 def traces(client: Client) -> list[str]:
     """What a demo would leave behind: definitions, namespaces and nodes of its own."""
     found = [
-        obj for kind in (DEFINITION, ("v1", "Namespace"), ("v1", "Node")) for obj in client.resource(*kind).list().items
+        obj for kind in (DEFINITION, ("v1", "Namespace"), ("v1", "Node")) for obj in client.resource(kind).list().items
     ]
     return sorted(obj.name for obj in found if "sedna" in obj.name)
 
@@ -58,7 +58,7 @@ def test_it_passes_on_the_nodes_of_a_cluster_and_leaves_no_trace(with_nodes: Loc
 
 @pytest.mark.slow
 def test_it_brings_its_nodes_where_there_are_none_and_takes_them_away(cluster: Cluster) -> None:
-    definitions = cluster.client.resource(*DEFINITION)
+    definitions = cluster.client.resource(DEFINITION)
     for definition in crds():  # what other tests have left, for the demo to bring and to take away
         with suppress(NotFoundError):
             definitions.delete(definition["metadata"]["name"])

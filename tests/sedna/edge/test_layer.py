@@ -112,8 +112,8 @@ def test_without_a_ledger_nodes_are_served_only_after_learning_jobs_have_claimed
 ) -> None:
     kind = (API, "LifelongLearningJob")
     client = FakeClient(kinds=[kind])
-    job = client.resource(*kind).create({"metadata": {"name": "a", "namespace": "default"}, "spec": {}})
-    client.resource(*kind).patch(job.key, {"status": {"conditions": []}}, subresource="status")
+    job = client.resource(kind).create({"metadata": {"name": "a", "namespace": "default"}, "spec": {}})
+    client.resource(kind).patch(job.key, {"status": {"conditions": []}}, subresource="status")
     layer = EdgeLayer(Manager(client, name="edge-test", http=None), "127.0.0.1:0", identity=AnyClient())
     stop, accepted = threading.Event(), []
     monkeypatch.setattr(stop, "wait", lambda _: layer.claims.claim(Key.of(job), {"edge-0": [edge_object(job)]}))

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from informers import Object
+from informers.kinds import POD, SERVICE, GroupVersionKind
 from pysedna.sedna.api import Dataset, FederatedLearningJobSpec, JointInferenceServiceSpec, Model
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.children.kinds import POD, SERVICE, Kind
 from pysedna.sedna.jobs.children.problems import Problem, combined
 from pysedna.sedna.jobs.children.references import Found
 from pysedna.sedna.jobs.children.workload import Children, Workload, check, manifests, workloads_of
@@ -198,8 +198,8 @@ def live(
     return Object.from_dict(obj)
 
 
-def observed(*children: Object, taken: Mapping[tuple[Kind, str], Object] | None = None) -> Observed:
-    owned: dict[Kind, dict[str, Object]] = {POD: {}, SERVICE: {}}
+def observed(*children: Object, taken: Mapping[tuple[GroupVersionKind, str], Object] | None = None) -> Observed:
+    owned: dict[GroupVersionKind, dict[str, Object]] = {POD: {}, SERVICE: {}}
     for child in children:
         owned.setdefault((child.api_version, child.kind), {})[child.name] = child
     return Observed(owned, taken or {})

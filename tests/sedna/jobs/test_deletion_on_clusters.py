@@ -106,7 +106,7 @@ def runs(job: Object | None, active: int) -> bool:
 
 def children(client: Client, namespace: str, owner: str) -> list[Object]:
     """What a job's name stands in front of, its own children and theirs."""
-    found = [obj for kind in CHILDREN for obj in client.resource(*kind).list(namespace=namespace).items]
+    found = [obj for kind in CHILDREN for obj in client.resource(kind).list(namespace=namespace).items]
     return [obj for obj in found if obj.name.startswith(owner)]
 
 
@@ -122,7 +122,7 @@ def test_a_job_takes_its_children_along_or_leaves_them_as_it_is_told(
     gone: dict[str, int] = {}
     with factory:
         for kind in (*CHILDREN, *(kind.resource for kind in JOB_KINDS.values())):
-            factory.informer(*kind).add_event_handler(
+            factory.informer(kind).add_event_handler(
                 on_delete=lambda obj, unknown: gone.__setitem__(obj.uid, int(obj.resource_version))
             )
         factory.wait_for_sync(WAIT)
@@ -167,7 +167,7 @@ class Reporter:
     """Reports rounds of training into a job's status, and puts finalizers on it and away, as fast as it can."""
 
     def __init__(self, client: Client, job: ObjectKey, number: int) -> None:
-        self._jobs = client.resource(*FL)
+        self._jobs = client.resource(FL)
         self._job, self._number = job, number
         self.error: BaseException | None = None
         self.thread = threading.Thread(target=self._run, name=f"reporter {number}")
@@ -212,7 +212,7 @@ def test_no_word_of_others_is_lost_and_the_status_is_right_in_the_end(
     for reporter in reporters:
         reporter.thread.join()
         assert reporter.error is None
-    resource = client.resource(*FL)
+    resource = client.resource(FL)
     after = resource.wait_until(job.key, lambda one: runs(one, 3), WAIT)
     assert after is not None
     told = [
@@ -227,7 +227,7 @@ def test_finalizers_and_status_hold_against_a_controller_that_writes_all_the_tim
     client: Client, namespace: str, jobs: Callable[..., list[Object]], key: Callable[[str], ObjectKey]
 ) -> None:
     jobs("rolled")
-    deployments = client.resource(*DEPLOYMENT)
+    deployments = client.resource(DEPLOYMENT)
     name = key("service-rolled-deployment-cloud")
 
     def scale() -> None:
@@ -243,7 +243,7 @@ def test_finalizers_and_status_hold_against_a_controller_that_writes_all_the_tim
     finally:
         thread.join()
     hold(deployments, name, "example.com/hold")
-    services = client.resource(*JI)
+    services = client.resource(JI)
     services.wait_until(key("service-rolled"), lambda one: runs(one, 2), WAIT)
     assert deployments.get(name)["spec"]["replicas"] == 2, "replicas belong to the user"
     deployments.delete(name, propagation="Background")
@@ -286,7 +286,7 @@ def together(pods: Resource, namespace: str, since: str, worker: Callable[[Objec
 def test_two_edge_workers_of_a_service_never_run_at_once_whatever_is_edited_deleted_or_rolled_back(
     client: Client, namespace: str, create: Callable[..., Object], make: Any, key: Callable[[str], ObjectKey]
 ) -> None:
-    services, deployments, pods = client.resource(*JI), client.resource(*DEPLOYMENT), client.resource("v1", "Pod")
+    services, deployments, pods = client.resource(JI), client.resource(DEPLOYMENT), client.resource("v1", "Pod")
     since = pods.list(namespace=namespace).resource_version
     name, edge = key("helmets"), key("helmets-deployment-edge")
 
@@ -334,7 +334,7 @@ def test_two_edge_workers_of_a_service_never_run_at_once_whatever_is_edited_dele
 def test_trainers_of_a_deleted_job_never_meet_the_aggregator_of_the_next_one_of_its_name(
     client: Client, namespace: str, create: Callable[..., Object], make: Any, key: Callable[[str], ObjectKey]
 ) -> None:
-    jobs, pods = client.resource(*FL), client.resource("v1", "Pod")
+    jobs, pods = client.resource(FL), client.resource("v1", "Pod")
     create(make.model("model"))
     for number in range(2):
         create(make.dataset(f"data-{number}"))

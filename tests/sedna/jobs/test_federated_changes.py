@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pysedna.sedna.jobs.children.kinds import POD, SERVICE
+from informers.kinds import POD, SERVICE
 from pysedna.sedna.jobs.children.workload import Children
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING
 from pysedna.sedna.jobs.reconcile.actions import Create, Delete, Patch

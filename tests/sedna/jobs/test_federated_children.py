@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from informers import Object
+from informers.kinds import POD, SERVICE
 from pysedna.sedna.api import FederatedLearningJobSpec
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import read_job
-from pysedna.sedna.jobs.children.kinds import POD, SERVICE
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING
 

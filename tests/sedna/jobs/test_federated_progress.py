@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from informers.kinds import POD
 from pysedna.sedna.jobs import JobOptions
-from pysedna.sedna.jobs.children.kinds import POD
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import Found
 from pysedna.sedna.jobs.children.workload import workloads_of

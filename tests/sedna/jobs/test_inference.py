@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from informers.kinds import AUTOSCALER, DEPLOYMENT, SERVICE
 from pysedna.sedna.jobs import JobOptions
-from pysedna.sedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, SERVICE
 from pysedna.sedna.jobs.children.workload import Children, manifests
 from pysedna.sedna.jobs.joint_inference import JOINT_INFERENCE
 from pysedna.sedna.jobs.reconcile import conditions as c

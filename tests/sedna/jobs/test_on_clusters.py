@@ -30,8 +30,8 @@ class Watcher:
     """Sees every pod event, and what was there at once: two workers with one index, if it ever comes to that."""
 
     def __init__(self, client: Client, namespace: str) -> None:
-        listing = client.resource(*POD).list(namespace=namespace)
-        self._stream = client.resource(*POD).watch(namespace=namespace, resource_version=listing.resource_version)
+        listing = client.resource(POD).list(namespace=namespace)
+        self._stream = client.resource(POD).watch(namespace=namespace, resource_version=listing.resource_version)
         self.created: list[str] = []
         self.doubled: list[str] = []
         self._alive: dict[str, tuple[str, ...]] = {}
@@ -114,7 +114,7 @@ class Story:
         self.client.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
 
     def pods(self, prefix: str) -> dict[str, Object]:
-        found = self.client.resource(*POD).list(namespace=self.namespace).items
+        found = self.client.resource(POD).list(namespace=self.namespace).items
         return {pod.name: pod for pod in found if pod.name.startswith(prefix)}
 
     def running(self, prefix: str) -> dict[str, Object]:
@@ -125,10 +125,10 @@ class Story:
         }
 
     def status(self, kind: tuple[str, str], name: str) -> dict[str, Any]:
-        return dict(self.client.resource(*kind).get(self.key(name)).to_dict().get("status") or {})
+        return dict(self.client.resource(kind).get(self.key(name)).to_dict().get("status") or {})
 
     def whole(self, kind: tuple[str, str], name: str, active: int) -> bool:
-        obj = self.client.resource(*kind).get(self.key(name)).to_dict()
+        obj = self.client.resource(kind).get(self.key(name)).to_dict()
         status = obj.get("status") or {}
         return status.get("active") == active and status.get("observedGeneration") == obj["metadata"]["generation"]
 
@@ -164,7 +164,7 @@ def test_two_managers_without_election_never_make_two_workers_with_one_index_and
         assert {owner.name for owner in sink.claims} == {"defects", "helmets"}
         assert sorted(story.pods("defects")) == WORKERS
         for kind, name in ((FL, "defects"), (JI, "helmets")):
-            client.resource(*kind).delete(story.key(name), propagation="Foreground")
+            client.resource(kind).delete(story.key(name), propagation="Foreground")
         until(lambda: not story.pods("defects") and not story.pods("helmets"), "all children are collected")
         until(lambda: not sink.claims, "the edge is told")
 
@@ -173,9 +173,9 @@ def tell_deletions(client: Client, story: Story) -> None:
     """Workers are deleted by hand, one of them again and again, gently and by force."""
     for number in range(3):
         old = until(lambda: story.running("defects-train-1").get("defects-train-1"), "the worker runs")
-        client.resource(*POD).delete(old.key, grace_period=0 if number == 1 else None)
+        client.resource(POD).delete(old.key, grace_period=0 if number == 1 else None)
         until(lambda old=old: _other(story, old), "exactly one comes back")
-    client.resource(*DEPLOYMENT).delete(story.key("helmets-deployment-edge"), propagation="Foreground")
+    client.resource(DEPLOYMENT).delete(story.key("helmets-deployment-edge"), propagation="Foreground")
     until(lambda: story.whole(JI, "helmets", 2) and len(story.running("helmets")) == 2, "the edge worker comes back")
 
 
@@ -190,10 +190,10 @@ def edit_both(client: Client, story: Story) -> None:
         spec = story.make.federated_manifest()["spec"]
         for worker in spec["trainingWorkers"]:
             worker["template"]["spec"]["containers"][0]["env"][0]["value"] = size
-        client.resource(*FL).patch(story.key("defects"), {"spec": spec})
+        client.resource(FL).patch(story.key("defects"), {"spec": spec})
     parameters = [{"key": "threshold_img", "value": "0.1"}]
     mining = {"hardExampleMining": {"name": "IBT", "parameters": parameters}}
-    client.resource(*JI).patch(story.key("helmets"), {"spec": {"edgeWorker": mining}})
+    client.resource(JI).patch(story.key("helmets"), {"spec": {"edgeWorker": mining}})
 
     def rolled() -> bool:
         trainers = story.running("defects-train")

@@ -90,13 +90,13 @@ class Story:
             time.sleep(0.05)
 
     def find(self, kind: tuple[str, str], name: str) -> dict[str, Any]:
-        return self.client.resource(*kind).get(ObjectKey("default", name)).to_dict()
+        return self.client.resource(kind).get(ObjectKey("default", name)).to_dict()
 
     def patch(self, kind: tuple[str, str], name: str, patch: dict[str, Any]) -> None:
-        self.client.resource(*kind).patch(ObjectKey("default", name), patch)
+        self.client.resource(kind).patch(ObjectKey("default", name), patch)
 
     def gone(self, kind: tuple[str, str], name: str) -> bool:
-        return not [obj for obj in self.client.resource(*kind).list(namespace="default").items if obj.name == name]
+        return not [obj for obj in self.client.resource(kind).list(namespace="default").items if obj.name == name]
 
     def tell(self) -> None:
         for name in ("model", "little", "big"):
@@ -112,7 +112,7 @@ class Story:
         self.eventually(lambda: self.find(FL, "defects")["status"]["conditions"], "the job waits for its Secret")
         self.create(self.make.secret("keys", **{"s3-endpoint": "store"}))
         self.eventually(lambda: self.find(POD, "defects-train-1"), "the job goes on")
-        self.client.resource(*POD).delete(ObjectKey("default", "defects-train-0"), grace_period=0)
+        self.client.resource(POD).delete(ObjectKey("default", "defects-train-0"), grace_period=0)
         self.eventually(lambda: self.find(FL, "defects")["status"]["active"] == 3, "the job runs")
         self.patch(SERVICE, "helmets-cloud", {"spec": {"selector": {"app": "other"}}})
         self.eventually(lambda: "app" not in self.find(SERVICE, "helmets-cloud")["spec"]["selector"], "it is set right")

@@ -14,6 +14,7 @@ from typing import Any
 from informers import Event, EventType, Indexer, Lister, Object, ObjectKey
 from informers.cache.event import Reason
 from informers.errors import ExpiredError, InformersError, KindNotFoundError
+from informers.kinds import as_kind
 from pysedna.controller.reconcile.predicates import owners
 from pysedna.controller.reconcile.watches import Watch, event_handler, own_key
 from pysedna.sedna.api import KINDS, crds
@@ -70,10 +71,10 @@ class Cluster:
         return self.api.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
 
     def patch(self, kind: Kind, name: str, patch: Any, *, subresource: str | None = None) -> None:
-        self.api.resource(*kind).patch(ObjectKey(NAMESPACE, name), patch, subresource=subresource)
+        self.api.resource(kind).patch(ObjectKey(NAMESPACE, name), patch, subresource=subresource)
 
     def delete(self, kind: Kind, name: str, *, propagation: str | None = None, grace: int | None = None) -> None:
-        self.api.resource(*kind).delete(ObjectKey(NAMESPACE, name), propagation=propagation, grace_period=grace)
+        self.api.resource(kind).delete(ObjectKey(NAMESPACE, name), propagation=propagation, grace_period=grace)
 
     # The rest of the cluster
 
@@ -83,7 +84,7 @@ class Cluster:
     def bind(self, pod: str, node: str) -> None:
         """The scheduler has found a node."""
         metadata = {"name": pod, "namespace": NAMESPACE}
-        self.api.resource(*POD).create({"metadata": metadata, "target": {"name": node}}, subresource="binding")
+        self.api.resource(POD).create({"metadata": metadata, "target": {"name": node}}, subresource="binding")
 
     def stop_pod(self, pod: str) -> None:
         """The kubelet has stopped the containers of a pod that is being deleted."""
@@ -178,8 +179,8 @@ class Client:
         self._before = before
         self.writes: list[tuple[str, str, str]] = []
 
-    def resource(self, api_version: str, kind: str) -> Resource:
-        return Resource(self._cluster.api.resource(api_version, kind), self._hook, (api_version, kind))
+    def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> Resource:
+        return Resource(self._cluster.api.resource(api_version, kind), self._hook, as_kind(api_version, kind))
 
     def _hook(self, verb: str, kind: Kind, key: ObjectKey) -> None:
         self._before(verb, kind, key)
@@ -222,7 +223,7 @@ class HandInformer:
     """A cache that moves when it is told to. Fits what the wiring asks of a shared informer."""
 
     def __init__(self, cluster: Cluster, kind: Kind, *, metadata_only: bool) -> None:
-        self._source = cluster.api.resource(*kind).list_watch(metadata_only=metadata_only)
+        self._source = cluster.api.resource(kind).list_watch(metadata_only=metadata_only)
         self.indexer = Indexer()
         self.lister = Lister(self.indexer, kind[1])
         self.handlers: list[Callable[[Event], None]] = []
@@ -274,8 +275,10 @@ class Factory:
         self._cluster = cluster
         self.all: dict[tuple[Kind, bool], HandInformer] = {}
 
-    def informer(self, api_version: str, kind: str, *, metadata_only: bool = False) -> HandInformer:
-        key = ((api_version, kind), metadata_only)
+    def informer(
+        self, api_version: tuple[str, str] | str, kind: str | None = None, *, metadata_only: bool = False
+    ) -> HandInformer:
+        key = (as_kind(api_version, kind), metadata_only)
         if key not in self.all:
             self.all[key] = HandInformer(self._cluster, key[0], metadata_only=metadata_only)
         return self.all[key]
@@ -330,7 +333,7 @@ class HandManager:
     ) -> None:
         self._reconcilers[name] = reconcile
         for watch in [Watch(kind, own_key), *(Watch(child, owners(kind)) for child in owns), *watches]:
-            informer = self.informers.informer(*watch.kind, metadata_only=watch.metadata_only)
+            informer = self.informers.informer(watch.kind, metadata_only=watch.metadata_only)
             informer.handlers.append(self._handler(name, watch))
             for obj in informer.indexer.list():
                 informer.handlers[-1](Event(EventType.ADD, None, obj, Reason.INITIAL))

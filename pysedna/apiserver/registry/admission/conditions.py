@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from informers.objects.views import Json
 from pysedna.apiserver.registry.expressions import BOOL, Expressions
-from pysedna.apiserver.store import FieldError, Json
+from pysedna.apiserver.store import FieldError
 from pysedna.apiserver.store.naming import label_problems
 
 _LIMIT = 64

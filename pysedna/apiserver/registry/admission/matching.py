@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from informers.objects.selectors import LabelSelector
+from informers.objects.views import Json
 from pysedna.admission import Request
-from pysedna.apiserver.store import Json
 
 
 def wanted_version(

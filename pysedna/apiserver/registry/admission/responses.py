@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from informers.errors import ApiError, InternalError
-from pysedna.apiserver.store import Json
+from informers.objects.views import Json
 
 _REVIEW = "admission.k8s.io/v1, Kind=AdmissionReview"
 

@@ -15,6 +15,7 @@ import msgspec
 
 from informers.errors import ApiError, ForbiddenError
 from informers.key import ObjectKey
+from informers.objects.views import Json
 from pysedna.admission import Request
 from pysedna.apiserver.registry.admission.conditions import are_met
 from pysedna.apiserver.registry.admission.configurations import GROUP
@@ -22,7 +23,7 @@ from pysedna.apiserver.registry.admission.matching import wanted_version
 from pysedna.apiserver.registry.admission.responses import CallError, Verdict, internal_error, read
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.registry.patches import json_patch
-from pysedna.apiserver.store import Json, ResourceType, Store
+from pysedna.apiserver.store import ResourceType, Store
 from pysedna.apiserver.store.metadata import same
 
 Call = Callable[[Json, bytes], Awaitable[bytes]]

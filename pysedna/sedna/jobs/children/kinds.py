@@ -2,17 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TypeAlias
-
+from informers.kinds import GroupVersionKind
 from pysedna.sedna.api.common import API_VERSION
 
-Kind: TypeAlias = tuple[str, str]
-"""API version and kind."""
-
-POD: Kind = ("v1", "Pod")
-SERVICE: Kind = ("v1", "Service")
-DEPLOYMENT: Kind = ("apps/v1", "Deployment")
-AUTOSCALER: Kind = ("autoscaling/v2", "HorizontalPodAutoscaler")
-MODEL: Kind = (API_VERSION, "Model")
-DATASET: Kind = (API_VERSION, "Dataset")
-SECRET: Kind = ("v1", "Secret")
+MODEL = GroupVersionKind(API_VERSION, "Model")
+DATASET = GroupVersionKind(API_VERSION, "Dataset")

@@ -9,12 +9,13 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from informers import Object
+from informers.kinds import SECRET, GroupVersionKind
 from informers.redaction import redact_url
 from pysedna.sedna.api import Dataset, Model
 from pysedna.sedna.api.errors import InvalidResource
 from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
-from pysedna.sedna.jobs.children.kinds import DATASET, MODEL, SECRET, Kind
+from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import Source, Storage, credential, needs_credential, storage
 from pysedna.sedna.jobs.children.worker import Input
@@ -35,9 +36,9 @@ class Found:
     host_paths: HostPaths = DEFAULT_HOST_PATHS
 
 
-def references(inputs: Iterable[Input]) -> list[tuple[Kind, str]]:
+def references(inputs: Iterable[Input]) -> list[tuple[GroupVersionKind, str]]:
     """Kind and name of each object that the inputs name, without the Secrets that Models and Datasets name."""
-    named: dict[tuple[Kind, str], None] = {}
+    named: dict[tuple[GroupVersionKind, str], None] = {}
     for one in inputs:
         for kind, name in ((MODEL, one.model), (DATASET, one.dataset), (SECRET, one.secret)):
             if name:
@@ -45,7 +46,9 @@ def references(inputs: Iterable[Input]) -> list[tuple[Kind, str]]:
     return list(named)
 
 
-def gather(inputs: Iterable[Input], look_up: Callable[[Kind, str], Object | None], host_paths: HostPaths) -> Found:
+def gather(
+    inputs: Iterable[Input], look_up: Callable[[GroupVersionKind, str], Object | None], host_paths: HostPaths
+) -> Found:
     """Look up the objects that the inputs name, and the Secrets that those Models and Datasets name."""
     models: dict[str, Model | Problem] = {}
     datasets: dict[str, Dataset | Problem] = {}

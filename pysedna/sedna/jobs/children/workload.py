@@ -11,11 +11,11 @@ from typing import Any, TypeAlias
 
 import msgspec
 
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from pysedna.sedna.jobs.children import autoscaling, labels, names
 from pysedna.sedna.jobs.children.deployments import deployment
 from pysedna.sedna.jobs.children.environment import variables
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, Kind
 from pysedna.sedna.jobs.children.limits import limits_of
 from pysedna.sedna.jobs.children.pods import bare_pod, pod_template, with_defaults
 from pysedna.sedna.jobs.children.ports import Occupant, check_ports, needs_node_ports
@@ -26,7 +26,7 @@ from pysedna.sedna.jobs.children.spec_hash import spec_hash
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.worker import Worker
 
-Children: TypeAlias = Mapping[Kind, Mapping[str, Mapping[str, Any]]]
+Children: TypeAlias = Mapping[GroupVersionKind, Mapping[str, Mapping[str, Any]]]
 """Manifests by kind and name."""
 
 
@@ -37,7 +37,7 @@ class Workload:
     `template` is the worker's template with defaults filled in. A live object with another `spec_hash` is out of date.
     """
 
-    kind: Kind
+    kind: GroupVersionKind
     name: str
     template: Mapping[str, Any]
     spec_hash: str
@@ -49,16 +49,16 @@ class Workload:
         return self.worker.at_edge or self.worker.exclusive or needs_node_ports(self.template["spec"])
 
 
-def workload_name(job: Job[Any], worker: Worker, kind: Kind) -> str:
+def workload_name(job: Job[Any], worker: Worker, kind: GroupVersionKind) -> str:
     """The name of the pod or Deployment that runs a worker. It never changes, so no worker can be created twice."""
     if kind == POD:
         return names.pod_name(job.name, worker.type, worker.index or 0)
     return names.deployment_name(job.name, worker.type, worker.index)
 
 
-def child_names(job: Job[Any], workers: Iterable[Worker], kind: Kind) -> list[tuple[Kind, str]]:
+def child_names(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind) -> list[tuple[GroupVersionKind, str]]:
     """Kind and name of each child that the job has or will have, apart from autoscalers. `kind`: what runs a worker."""
-    result: list[tuple[Kind, str]] = []
+    result: list[tuple[GroupVersionKind, str]] = []
     for worker in workers:
         result.append((kind, workload_name(job, worker, kind)))
         if worker.port is not None:
@@ -66,7 +66,7 @@ def child_names(job: Job[Any], workers: Iterable[Worker], kind: Kind) -> list[tu
     return result
 
 
-def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: Kind) -> list[Workload]:
+def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind) -> list[Workload]:
     """The pods or Deployments that run the workers.
 
     Deployments have one hash each: a change of one worker does not restart the others. Pods share one hash, unless they
@@ -120,7 +120,12 @@ def _check_restart_policy(workload: Workload) -> Problem | None:
 
 def manifests(job: Job[Any], workloads: Iterable[Workload], found: Found) -> tuple[Children, dict[str, Problem]]:
     """The children of a job, and by name the workloads that cannot be created, with the reason."""
-    children: dict[Kind, dict[str, Mapping[str, Any]]] = {SERVICE: {}, DEPLOYMENT: {}, POD: {}, AUTOSCALER: {}}
+    children: dict[GroupVersionKind, dict[str, Mapping[str, Any]]] = {
+        SERVICE: {},
+        DEPLOYMENT: {},
+        POD: {},
+        AUTOSCALER: {},
+    }
     problems: dict[str, Problem] = {}
     for workload in workloads:
         worker = workload.worker

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers import Object, ObjectKey
+from informers.kinds import POD, SECRET, GroupVersionKind
 from pysedna.controller import BoundClient, Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
 from pysedna.sedna.edge import EdgeObject, EdgeSink, Key, edge_dataset, stages
@@ -25,7 +26,7 @@ from pysedna.sedna.edge.objects import edge_model
 from pysedna.sedna.edge.stages import Condition, put, state
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.children.kinds import DATASET, MODEL, POD, SECRET, Kind
+from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
 from pysedna.sedna.jobs.children.pod_state import PodState, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import gather, references
@@ -74,8 +75,8 @@ def add_learning_controllers(
     if sink is None:
         return controller
     name = kind.name
-    caches = {of: manager.informers.informer(*of) for of in (kind.resource, MODEL, DATASET, POD)}
-    secrets = manager.informers.informer(*SECRET, metadata_only=True)
+    caches = {of: manager.informers.informer(of) for of in (kind.resource, MODEL, DATASET, POD)}
+    secrets = manager.informers.informer(SECRET, metadata_only=True)
     listers = {**{of: cache.lister for of, cache in caches.items()}, SECRET: secrets.lister}
     jobs, holders = listers[kind.resource], {of: listers[of] for of in (MODEL, DATASET)}
     manager.controller(
@@ -150,7 +151,7 @@ class LearningClaims:
         answer = self._due_answer(job, found.datasets[job.spec.dataset.name])
         return None if answer is None else self._expect(job, answer, timer, context)
 
-    def _find(self, job: Job[Any], of: Kind, name: str) -> Object | None:
+    def _find(self, job: Job[Any], of: GroupVersionKind, name: str) -> Object | None:
         return look_up(self._listers[of], job.namespace, name)
 
     def _wanted(
@@ -158,7 +159,7 @@ class LearningClaims:
         job: Job[Any],
         workers: Iterable[Worker],
         client: BoundClient,
-        find: Callable[[Kind, str], Object | None],
+        find: Callable[[GroupVersionKind, str], Object | None],
     ) -> Mapping[str, Iterable[EdgeObject]]:
         """The objects for each node."""
         named = references(one for worker in workers for one in worker.inputs)
@@ -211,7 +212,7 @@ class LearningClaims:
         started = now
         if timer is not None and timer.answer == answer:
             # Raises while the API server is away: the answer may have arrived, and be waiting to be written.
-            context.client.resource(*self._kind.resource).get(key)
+            context.client.resource(self._kind.resource).get(key)
             if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
                 started = max(timer.started, told)
         left = started + answer.seconds - now
@@ -238,7 +239,7 @@ class LearningClaims:
             is_same = state(conditions) == state(job.conditions)
             return StatusChange(conditions=change(conditions) if is_same else conditions)
 
-        write_status(context.client.resource(*self._kind.resource), job.object, status, self._recorder)
+        write_status(context.client.resource(self._kind.resource), job.object, status, self._recorder)
 
 
 def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from informers import Object, ObjectKey
+from informers.kinds import POD, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model
 from pysedna.sedna.edge import stages
@@ -20,7 +21,7 @@ from pysedna.sedna.edge.model_metrics import status_metrics
 from pysedna.sedna.edge.stages import Condition, models_of, newest, state
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import MODEL, POD, Kind
+from pysedna.sedna.jobs.children.kinds import MODEL
 from pysedna.sedna.jobs.children.limits import RETRIES
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
@@ -57,7 +58,7 @@ NOT_SENT = "NotSentToNode"
 class LearnsInRounds:
     """One pod for inference, and one for the current stage. Each is replaced on its own."""
 
-    workload_kind: Kind = POD
+    workload_kind: GroupVersionKind = POD
 
     def plan(
         self,

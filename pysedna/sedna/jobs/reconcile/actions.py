@@ -7,14 +7,14 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from informers import ObjectKey
-from pysedna.sedna.jobs.children.kinds import DEPLOYMENT, POD, Kind
+from informers.kinds import DEPLOYMENT, POD, GroupVersionKind
 
 
 @dataclass(frozen=True, slots=True)
 class Create:
     """Create a missing child."""
 
-    kind: Kind
+    kind: GroupVersionKind
     manifest: Mapping[str, Any]
 
 
@@ -22,7 +22,7 @@ class Create:
 class Replace:
     """Replace a child by the manifest, which has the resourceVersion that it is based on. `why` is for the event."""
 
-    kind: Kind
+    kind: GroupVersionKind
     manifest: Mapping[str, Any]
     why: str
 
@@ -31,7 +31,7 @@ class Replace:
 class Patch:
     """Apply a merge patch, which has the resourceVersion that it is based on. `why` is for the event."""
 
-    kind: Kind
+    kind: GroupVersionKind
     key: ObjectKey
     patch: Mapping[str, Any]
     why: str
@@ -42,7 +42,7 @@ class Patch:
 class Delete:
     """Delete the child with this uid, but not another object of the same name. `why` is for the event."""
 
-    kind: Kind
+    kind: GroupVersionKind
     key: ObjectKey
     uid: str
     why: str

@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from informers import Object
+from informers.kinds import POD
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import POD
 from pysedna.sedna.jobs.children.pod_state import PodState, is_active, pod_state, restarts
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import Observed

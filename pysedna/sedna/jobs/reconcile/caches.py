@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from informers import Lister, NotFoundError, Object, ObjectKey
-from pysedna.sedna.jobs.children.kinds import Kind
+from informers.kinds import GroupVersionKind
 
-Listers = Mapping[Kind, Lister]
+Listers = Mapping[GroupVersionKind, Lister]
 """One lister per kind. The one of Secrets has metadata only."""
 
 

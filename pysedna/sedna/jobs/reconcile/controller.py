@@ -6,10 +6,11 @@ import time
 from typing import TypeVar
 
 from informers import Object, SharedInformer
+from informers.kinds import POD, SECRET, SERVICE, GroupVersionKind
 from pysedna.controller import Controller, Manager, Watch, rfc3339
 from pysedna.sedna.api.common import Base
 from pysedna.sedna.edge import EdgeSink, NullSink
-from pysedna.sedna.jobs.children.kinds import DATASET, MODEL, POD, SECRET, SERVICE, Kind
+from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
 from pysedna.sedna.jobs.reconcile import indexes
 from pysedna.sedna.jobs.reconcile.failed_writes import MAX_DELAY
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
@@ -59,12 +60,12 @@ def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
     return [pair for one in reconcilers if isinstance(one, JobReconciler) for pair in one.jobs()]
 
 
-def _caches(manager: Manager, kind: JobKind[S], options: JobOptions) -> dict[Kind, SharedInformer]:
+def _caches(manager: Manager, kind: JobKind[S], options: JobOptions) -> dict[GroupVersionKind, SharedInformer]:
     """The caches that the reconciler reads, with their indexes."""
     name, job = kind.name, kind.resource
     children = (kind.lifecycle.workload_kind, SERVICE)
-    caches = {of: manager.informers.informer(*of) for of in dict.fromkeys((job, MODEL, DATASET, *children, POD))}
-    caches[SECRET] = manager.informers.informer(*SECRET, metadata_only=True)
+    caches = {of: manager.informers.informer(of) for of in dict.fromkeys((job, MODEL, DATASET, *children, POD))}
+    caches[SECRET] = manager.informers.informer(SECRET, metadata_only=True)
     caches[job].indexer.add_index(indexes.name_index(name), indexes.by_name(kind, options))
     for holder in (MODEL, DATASET):
         caches[holder].indexer.add_index(indexes.name_index(name), indexes.by_secret)

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping, Set
 from typing import Any
 
 from informers import Object
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import deployments, labels, services
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children.pod_state import PodState, is_active, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Children

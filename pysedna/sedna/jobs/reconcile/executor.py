@@ -22,10 +22,10 @@ from informers.errors import (
     KindNotFoundError,
     NotFoundError,
 )
+from informers.kinds import AUTOSCALER
 from pysedna.controller import BoundClient, BoundResource, EventRecorder
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import AUTOSCALER
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.reconcile.actions import Action, Create, Delete, Patch, Replace, key_of
 from pysedna.sedna.jobs.reconcile.failed_writes import FailedWrites, Write, write_of
@@ -67,7 +67,7 @@ def carry_out(
             continue  # the child may exist already; the next run, with a newer cache, will know
         began = failed.clock.now()
         try:
-            done = _act(action, client.resource(*action.kind), job, outcome)
+            done = _act(action, client.resource(action.kind), job, outcome)
         except InformersError as error:
             if _is_failure(action, error, outcome):
                 failures[write_of(action)] = _problem(action, error)

@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 from informers import Object, ObjectKey
-from pysedna.sedna.jobs.children.kinds import Kind
+from informers.kinds import GroupVersionKind
 from pysedna.sedna.jobs.children.problems import SERVER_ERROR, Problem
 from pysedna.sedna.jobs.reconcile.actions import Action, key_of
 from workqueue import Clock
@@ -23,7 +23,7 @@ from workqueue import Clock
 FIRST_DELAY = 1.0
 MAX_DELAY = 60.0
 
-Write: TypeAlias = tuple[str, Kind, str]
+Write: TypeAlias = tuple[str, GroupVersionKind, str]
 """What is done, and the kind and name of the object that it is done to."""
 
 STATUS: Write = ("Status", ("", ""), "")

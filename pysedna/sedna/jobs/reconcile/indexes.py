@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from informers import Lister, Object, ObjectKey
+from informers.kinds import SECRET, GroupVersionKind
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import read_job
-from pysedna.sedna.jobs.children.kinds import SECRET, Kind
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references
 from pysedna.sedna.jobs.children.workload import child_names
@@ -37,7 +37,7 @@ def name_index(kind: str) -> str:
     return f"{kind}/names"
 
 
-def by_owner(kind: Kind) -> IndexFunction:
+def by_owner(kind: GroupVersionKind) -> IndexFunction:
     """Children of jobs of that kind, whatever the version of its API."""
     group, name = kind[0].rpartition("/")[0], kind[1]
 
@@ -82,7 +82,7 @@ def by_secret(obj: Object) -> list[str]:
     return [_value(SECRET, obj.namespace, name)] if name else []
 
 
-def to_jobs(kind: str, jobs: Lister, of: Kind) -> Map:
+def to_jobs(kind: str, jobs: Lister, of: GroupVersionKind) -> Map:
     """From an object of the kind `of` to the jobs that name it."""
 
     def keys(obj: Object) -> list[ObjectKey]:
@@ -91,7 +91,7 @@ def to_jobs(kind: str, jobs: Lister, of: Kind) -> Map:
     return keys
 
 
-def to_jobs_of_secret(kind: str, jobs: Lister, holders: Mapping[Kind, Lister]) -> Map:
+def to_jobs_of_secret(kind: str, jobs: Lister, holders: Mapping[GroupVersionKind, Lister]) -> Map:
     """From a Secret to the jobs that name it, or that name a Model or Dataset (`holders`, by kind) that names it."""
 
     def keys(obj: Object) -> list[ObjectKey]:
@@ -114,5 +114,5 @@ def to_job_of_label(kind: str) -> Map:
     return keys
 
 
-def _value(kind: Kind, namespace: str, name: str) -> str:
+def _value(kind: GroupVersionKind, namespace: str, name: str) -> str:
     return f"{kind[1]}/{namespace}/{name}"

@@ -6,10 +6,10 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
+from informers.kinds import GroupVersionKind
 from pysedna.sedna.api.common import API_VERSION, Base
 from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import Kind
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
@@ -56,6 +56,6 @@ class JobKind(Generic[S]):
     api_version: str = API_VERSION
 
     @property
-    def resource(self) -> Kind:
+    def resource(self) -> GroupVersionKind:
         """API version and kind."""
-        return self.api_version, self.name
+        return GroupVersionKind(self.api_version, self.name)

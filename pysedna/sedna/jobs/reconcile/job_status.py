@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers import Object
+from informers.kinds import POD
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import POD
 from pysedna.sedna.jobs.children.limits import Limits, limits_of
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Protocol
 
+from informers.kinds import DEPLOYMENT, POD, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.jobs.children import deployments
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import DEPLOYMENT, POD, Kind
 from pysedna.sedna.jobs.children.limits import limits_of
 from pysedna.sedna.jobs.children.problems import Problem, combined
 from pysedna.sedna.jobs.children.references import Found
@@ -36,7 +36,7 @@ class Lifecycle(Protocol):
     """How the workers of a job run."""
 
     @property
-    def workload_kind(self) -> Kind:
+    def workload_kind(self) -> GroupVersionKind:
         """The kind of object that runs a worker."""
 
     def plan(
@@ -82,7 +82,7 @@ class RunsToCompletion:
     """
 
     words: Words = field(default_factory=Words)
-    workload_kind: Kind = POD
+    workload_kind: GroupVersionKind = POD
 
     def plan(
         self,
@@ -158,7 +158,7 @@ class RunsToCompletion:
 class KeepsRunning:
     """One Deployment per worker. The workers are independent: each is created and replaced on its own."""
 
-    workload_kind: Kind = DEPLOYMENT
+    workload_kind: GroupVersionKind = DEPLOYMENT
 
     def plan(
         self,

@@ -11,9 +11,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from informers import Object
+from informers.kinds import POD, GroupVersionKind
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import POD, Kind
 from pysedna.sedna.jobs.children.pod_state import still_there
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Workload
@@ -32,14 +32,14 @@ class Observed:
       pod are of no use for that, because they come from the clock of its node
     """
 
-    owned: Mapping[Kind, Mapping[str, Object]] = field(default_factory=dict)
-    taken: Mapping[tuple[Kind, str], Object] = field(default_factory=dict)
+    owned: Mapping[GroupVersionKind, Mapping[str, Object]] = field(default_factory=dict)
+    taken: Mapping[tuple[GroupVersionKind, str], Object] = field(default_factory=dict)
     pods: Sequence[Object] = ()
     earlier: Sequence[Object] = ()
     known: Set[str] = frozenset()
     ended: Mapping[str, float] = field(default_factory=dict)
 
-    def of(self, kind: Kind) -> Mapping[str, Object]:
+    def of(self, kind: GroupVersionKind) -> Mapping[str, Object]:
         """The job's children of one kind, by name."""
         return self.owned.get(kind, {})
 
@@ -72,7 +72,7 @@ def old_workers(pods: Sequence[Object]) -> list[Problem]:
     return [Problem(problems.OLD_WORKERS, f"waiting for old workers to stop: {said}")] if said else []
 
 
-def name_taken(kind: Kind, child: Object, job: Job[Any]) -> Problem:
+def name_taken(kind: GroupVersionKind, child: Object, job: Job[Any]) -> Problem:
     """The problem of a name that the job needs and that another object has."""
     owner = child.controller
     of_earlier = owner is not None and (owner.kind, owner.name) == (job.kind, job.name)

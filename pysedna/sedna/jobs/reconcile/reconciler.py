@@ -15,6 +15,7 @@ from typing import Any, Generic, TypeVar
 
 from informers import KindNotFoundError, NotFoundError, Object, ObjectKey
 from informers.errors import ForbiddenError, InformersError
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.controller import Context, EventRecorder, Result
 from pysedna.sedna.api.common import Base
@@ -22,7 +23,6 @@ from pysedna.sedna.edge import EdgeSink, Key, edge_object
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.access import check_access
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.children.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, Kind
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.sedna.jobs.children.problems import Problem, combined
 from pysedna.sedna.jobs.children.references import gather
@@ -149,13 +149,13 @@ class JobReconciler(Generic[S]):
         workload_kind = self._kind.lifecycle.workload_kind
         # Read first: a pod that the cache receives meanwhile then counts as unknown, and no worker is started.
         pods = sorted(self._labelled(ObjectKey(job.namespace, job.name)), key=_name)
-        owned: dict[Kind, dict[str, Object]] = {}
+        owned: dict[GroupVersionKind, dict[str, Object]] = {}
         for kind in (workload_kind, SERVICE):
             children = self._listers[kind].by_index(owner_index(job.kind), job.uid)
             here = [child for child in children if child.namespace == job.namespace]
             # Sorted, because the order of a cache differs between managers, and with it the messages in the status.
             owned[kind] = {child.name: child for child in sorted(here, key=_name)}
-        taken: dict[tuple[Kind, str], Object] = {}
+        taken: dict[tuple[GroupVersionKind, str], Object] = {}
         for kind, name in child_names(job, workers, workload_kind):
             if name not in owned[kind]:
                 other = look_up(self._listers[kind], job.namespace, name)
@@ -192,7 +192,7 @@ class JobReconciler(Generic[S]):
         asked = any(worker.autoscaling is not None for worker in workers)
         if not asked and job.status.get("observedGeneration") == job.generation:
             return []
-        resource = context.client.resource(*AUTOSCALER)
+        resource = context.client.resource(AUTOSCALER)
         found = []
         for worker in workers:
             name = names.autoscaler_name(workload_name(job, worker, DEPLOYMENT))
@@ -209,7 +209,7 @@ class JobReconciler(Generic[S]):
     def _is_current(self, job: Job[S], context: Context) -> bool:
         """Whether the server has the same job with the same spec and standing, and it is not being deleted."""
         try:
-            live = context.client.resource(*self._kind.resource).get(ObjectKey(job.namespace, job.name))
+            live = context.client.resource(self._kind.resource).get(ObjectKey(job.namespace, job.name))
         except NotFoundError:
             return False
         if live.uid != job.uid or live.generation != job.generation or live.deletion_timestamp:
@@ -221,7 +221,7 @@ class JobReconciler(Generic[S]):
     def _misses_pods(self, job: Job[S], observed: Observed, context: Context) -> bool:
         """Whether the server has an unknown pod of this job's name, for which a new worker may have to wait."""
         selector = f"{labels.name_label(job.kind)}={job.name}"
-        live = context.client.resource(*POD).list(namespace=job.namespace, label_selector=selector)
+        live = context.client.resource(POD).list(namespace=job.namespace, label_selector=selector)
         return any(pod.uid not in observed.known and may_run(pod) for pod in live.items)
 
     def _unreadable(self, seen: Object, problem: Problem) -> Callable[[Mapping[str, Any]], StatusChange]:
@@ -239,7 +239,7 @@ class JobReconciler(Generic[S]):
         if not failed.may_try(STATUS):
             return
         try:
-            write_status(context.client.resource(*self._kind.resource), seen, status, self._recorder)
+            write_status(context.client.resource(self._kind.resource), seen, status, self._recorder)
         except InformersError:
             failed.failed({STATUS: None})
             raise

@@ -12,9 +12,9 @@ from typing import Any, Literal
 
 from informers import Object, ObjectKey
 from informers.errors import InvalidError
+from informers.kinds import SECRET, GroupVersionKind
 from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
 from pysedna.sedna.edge.host_paths import HostPaths
-from pysedna.sedna.jobs.children.kinds import SECRET, Kind
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import gather, storage_of
 from pysedna.sedna.jobs.children.worker import Input
@@ -44,7 +44,7 @@ Check = Callable[[Object, Mapping[str, Any]], Readiness]
 
 def add_reference_controller(
     manager: Manager,
-    kind: Kind,
+    kind: GroupVersionKind,
     reference: Callable[[str], Input],
     check: Check = lambda obj, stored: USABLE,
     *,
@@ -52,9 +52,9 @@ def add_reference_controller(
 ) -> Controller:
     """Add the controller of Models or Datasets to a manager. `reference`: how a worker refers to one of that name."""
     name, index = kind[1].lower(), indexes.name_index(kind[1])
-    holders = manager.informers.informer(*kind)
+    holders = manager.informers.informer(kind)
     holders.indexer.add_index(index, indexes.by_secret)
-    secrets = manager.informers.informer(*SECRET, metadata_only=True)
+    secrets = manager.informers.informer(SECRET, metadata_only=True)
     reconciler = ReferenceReconciler(
         kind,
         reference,
@@ -73,7 +73,7 @@ class ReferenceReconciler:
 
     def __init__(
         self,
-        kind: Kind,
+        kind: GroupVersionKind,
         reference: Callable[[str], Input],
         listers: Listers,
         recorder: EventRecorder,
@@ -99,7 +99,7 @@ class ReferenceReconciler:
         found = gather(inputs, lambda kind, name: look_up(self._listers[kind], seen.namespace, name), self._host_paths)
         used = storage_of(inputs, found)
         problem, now = used if isinstance(used, Problem) else None, self._now()
-        resource = context.client.resource(*self._kind)
+        resource = context.client.resource(self._kind)
 
         def judge(stored: Mapping[str, Any]) -> Readiness:
             return self._check(seen, stored) if problem is None else Readiness(False, problem.reason, problem.message)

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers import Object
+from informers.kinds import DEPLOYMENT, POD
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import DEPLOYMENT, POD
 from pysedna.sedna.jobs.children.pod_state import PodState, may_run, not_started, pod_state, pod_trouble, still_there
 from pysedna.sedna.jobs.children.problems import Problem, combined
 from pysedna.sedna.jobs.children.workload import Workload

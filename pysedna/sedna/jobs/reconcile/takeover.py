@@ -12,11 +12,11 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from informers import Object
+from informers.kinds import DEPLOYMENT, POD
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.drift import drift
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.kinds import DEPLOYMENT, POD
 from pysedna.sedna.jobs.children.pod_state import is_active
 from pysedna.sedna.jobs.children.references import Found
 from pysedna.sedna.jobs.children.workload import Workload

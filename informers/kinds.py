@@ -1,0 +1,46 @@
+"""`GroupVersionKind`, and constants for common built-in kinds."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class GroupVersionKind(NamedTuple):
+    """The type of an object, as in apimachinery's ``schema.GroupVersionKind``. A plain pair is accepted in its place.
+
+    >>> GroupVersionKind("apps/v1", "Deployment").group
+    'apps'
+
+    :param api_version: ``group/version``, or only the version for the core group
+    :param kind: the name of the kind, such as "Deployment"
+    """
+
+    api_version: str
+    kind: str
+
+    @property
+    def group(self) -> str:
+        """The API group; empty for the core group."""
+        return self.api_version.rpartition("/")[0]
+
+
+def as_kind(api_version: tuple[str, str] | str, kind: str | None = None) -> GroupVersionKind:
+    """Convert a pair, or two strings, to a `GroupVersionKind`. Raises TypeError for anything else."""
+    match api_version, kind:
+        case ((str(version), str(name)), None) | (str(version), str(name)):
+            return GroupVersionKind(version, name)
+    given = api_version if kind is None else (api_version, kind)
+    raise TypeError(f'expected an API version and a kind, such as ("apps/v1", "Deployment"), not {given!r}')
+
+
+NAMESPACE = GroupVersionKind("v1", "Namespace")
+NODE = GroupVersionKind("v1", "Node")
+POD = GroupVersionKind("v1", "Pod")
+SECRET = GroupVersionKind("v1", "Secret")
+SERVICE = GroupVersionKind("v1", "Service")
+SERVICE_ACCOUNT = GroupVersionKind("v1", "ServiceAccount")
+DEPLOYMENT = GroupVersionKind("apps/v1", "Deployment")
+REPLICA_SET = GroupVersionKind("apps/v1", "ReplicaSet")
+JOB = GroupVersionKind("batch/v1", "Job")
+AUTOSCALER = GroupVersionKind("autoscaling/v2", "HorizontalPodAutoscaler")
+CRD = GroupVersionKind("apiextensions.k8s.io/v1", "CustomResourceDefinition")
