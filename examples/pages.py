@@ -45,6 +45,6 @@ with LocalCluster() as cluster:
     print(f"try: kubectl --kubeconfig {cluster.kubeconfig} delete configmap welcome", flush=True)
 
     manager = Manager(cluster.client, name="pages")
-    pages = manager.informers.informer(PAGE).indexer
+    pages = manager.informers.informer(PAGE).lister
     manager.controller("pages", PAGE, reconcile, owns=[CONFIG_MAP])
     manager.run()  # until Ctrl-C

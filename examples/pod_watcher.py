@@ -63,7 +63,7 @@ def main() -> None:
             factory.wait_for_sync(timeout=30)
             while True:
                 time.sleep(1)
-        for name in sorted(pods.indexer.index_values("node")):
+        for name in sorted(pods.lister.index_values("node")):
             print(f"{name or '(no node)'} has {len(pods.lister.by_index('node', name))} pods")
 
 

@@ -9,7 +9,7 @@ from informers.cache.delta_fifo import Delta, DeltaFIFO, Deltas, DeltaType, Tomb
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.factory import SharedInformerFactory
 from informers.cache.handlers import HandlerStatistics, Registration
-from informers.cache.indexer import NAMESPACE_INDEX, FieldIndex, Indexer, IndexerView, IndexFunction, field_index
+from informers.cache.indexer import NAMESPACE_INDEX, FieldIndex, Indexer, IndexFunction, field_index
 from informers.cache.lister import Lister
 from informers.cache.reflector import Reflector, Sink
 from informers.cache.reflector_core import ProtocolConfig
@@ -99,7 +99,6 @@ __all__ = [
     "Impersonation",
     "IndexFunction",
     "Indexer",
-    "IndexerView",
     "InformerStatus",
     "InformerInherited",
     "InformerStopped",

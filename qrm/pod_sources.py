@@ -61,7 +61,7 @@ class ApiPods:
         if not self._informer.has_synced():
             reason = self._informer.status().last_error or "the API server has not answered yet"
             raise QrmError(f"the pods on node {self._node} are not known yet: {reason}")
-        found = [Pod.from_object(pod) for pod in self._informer.indexer.list()]
+        found = [Pod.from_object(pod) for pod in self._informer.lister.list()]
         if not found:
             raise QrmError(f"there are no pods on node {self._node}; check its name with `kubectl get nodes`")
         return found

@@ -217,10 +217,10 @@ class SharedInformerFactory:
     ) -> None:
         if transform is not None and transform is not self._transforms[key]:
             raise ValueError(f"the informer for {_name(key)} already exists with another transform")
-        present = informer.indexer.index_names()
+        present = informer.lister.index_names()
         for name, fn in (indexers or {}).items():
             if name not in present:
-                informer.indexer.add_index(name, fn)
+                informer.add_index(name, fn)
 
 
 def _namespaces(namespace: Namespaces) -> tuple[str, ...] | None:

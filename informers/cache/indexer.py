@@ -24,7 +24,6 @@ __all__ = [
     "FieldIndex",
     "IndexFunction",
     "Indexer",
-    "IndexerView",
     "NAMESPACE_INDEX",
     "field_index",
     "namespace_index",
@@ -328,27 +327,6 @@ def _checked(obj: Object) -> Object:
     if not isinstance(obj, Object):
         raise TypeError(f"expected an informers.Object, got {type(obj).__name__}")
     return obj
-
-
-class IndexerView:
-    """Read access to an informer's store, and `add_index`. Thread-safe."""
-
-    def __init__(self, indexer: Indexer) -> None:
-        self.get = indexer.get
-        self.list = indexer.list
-        self.keys = indexer.keys
-        self.add_index = indexer.add_index
-        self.index_names = indexer.index_names
-        self.by_index = indexer.by_index
-        self.index_keys = indexer.index_keys
-        self.index_values = indexer.index_values
-        self._indexer = indexer
-
-    def __len__(self) -> int:
-        return len(self._indexer)
-
-    def __contains__(self, key: object) -> bool:
-        return key in self._indexer
 
 
 class FieldIndex:

@@ -2,50 +2,79 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
-from informers.cache.indexer import NAMESPACE_INDEX, Indexer
-from informers.errors import NotFoundError
-from informers.key import ObjectKey, as_key
+from informers.cache.indexer import NAMESPACE_INDEX, Indexer, Keys, Objects, Strings
+from informers.key import ObjectKey
 from informers.objects.object import Object
 from informers.objects.selectors import LabelSelector
 
 __all__ = ["Lister"]
 
-# An alias, because inside the class `list` is a method.
-Objects = list[Object]
-
 
 class Lister:
-    """Read access to a cache. No method contacts the server. Objects are shared and immutable. Thread-safe."""
+    """Reads a cache, like the listers of client-go. Usually ``informer.lister``. Thread-safe.
 
-    def __init__(self, indexer: Indexer, what: str) -> None:
-        """`what` describes the objects in error messages."""
+    No method contacts the server, so results may lag behind it. Objects are shared and immutable.
+
+    >>> indexer = Indexer()
+    >>> indexer.add(Object.from_dict({"metadata": {"namespace": "shop", "name": "a", "labels": {"app": "web"}}}))
+    >>> pods = Lister(indexer)
+    >>> [pod.name for pod in pods.list(selector="app=web")]
+    ['a']
+    >>> pods.get("shop/b") is None
+    True
+
+    :param indexer: the cache; listing by namespace needs its `NAMESPACE_INDEX`
+    """
+
+    def __init__(self, indexer: Indexer) -> None:
         self._indexer = indexer
-        self._what = what
 
-    def get(self, key: ObjectKey | str) -> Object:
-        """Return the object with this key. Raises `NotFoundError` if it is not in the cache (it may exist on the
-        server).
+    def get(self, key: ObjectKey | str) -> Object | None:
+        """Return the object, or None if it is not in the cache. It may still exist on the server.
+
+        :param key: an `ObjectKey`, ``"namespace/name"``, or ``"name"`` for a cluster-scoped object
         """
-        key = as_key(key)
-        obj = self._indexer.get(key)
-        if obj is None:
-            raise NotFoundError(f'"{key}" is not in the cache', verb="get", resource=self._what, key=key)
-        return obj
+        return self._indexer.get(key)
 
     def list(self, *, selector: LabelSelector | str | None = None, namespace: str | None = None) -> Objects:
-        """Return the objects that match the selector, in one namespace or in all."""
-        found: Iterable[Object] = self._indexer.list() if namespace is None else self._in_namespace(namespace)
-        if selector is None:
-            return [*found]
+        """Return the cached objects.
+
+        :param selector: only those whose labels match, such as ``"app=web"``
+        :param namespace: only those of this namespace; None for all
+        :raises SelectorError: the selector is invalid
+        """
+        objects = self._indexer.list() if namespace is None else self.by_index(NAMESPACE_INDEX, namespace)
         if isinstance(selector, str):
             selector = LabelSelector.parse(selector)
-        return [obj for obj in found if selector.matches(obj.labels)]
+        return objects if selector is None else [obj for obj in objects if selector.matches(obj.labels)]
+
+    def keys(self) -> Keys:
+        """Return the keys of all cached objects."""
+        return self._indexer.keys()
 
     def by_index(self, name: str, value: str) -> Objects:
-        """Return the objects that the index `name` has for `value`. Raises `UnknownIndex`."""
+        """Return the objects that an index has under one value.
+
+        :param name: the name of the index
+        :param value: one of the strings that its function returns
+        :raises UnknownIndex: there is no such index
+        """
         return self._indexer.by_index(name, value)
 
-    def _in_namespace(self, namespace: str) -> Iterable[Object]:
-        return self._indexer.by_index(NAMESPACE_INDEX, namespace)
+    def index_names(self) -> Strings:
+        """Return the names of all indexes."""
+        return self._indexer.index_names()
+
+    def index_values(self, name: str) -> Strings:
+        """Return the values under which an index has at least one object.
+
+        :param name: the name of the index
+        :raises UnknownIndex: there is no such index
+        """
+        return self._indexer.index_values(name)
+
+    def __len__(self) -> int:
+        return len(self._indexer)
+
+    def __contains__(self, key: ObjectKey | str) -> bool:
+        return self.get(key) is not None

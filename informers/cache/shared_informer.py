@@ -28,7 +28,7 @@ from informers.cache.handlers import (
     in_handler,
     pause_after,
 )
-from informers.cache.indexer import NAMESPACE_INDEX, Indexer, IndexerView, IndexFunction, namespace_index
+from informers.cache.indexer import NAMESPACE_INDEX, Indexer, IndexFunction, namespace_index
 from informers.cache.lister import Lister
 from informers.cache.pending_events import Batch
 from informers.cache.process_deltas import apply_batch
@@ -124,8 +124,7 @@ class SharedInformer:
             )
             for namespace, each in sources.items()
         }
-        self.lister = Lister(self._indexer, self.name)
-        self.indexer = IndexerView(self._indexer)
+        self.lister = Lister(self._indexer)
         # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
         # Re-entrant, because index functions run while it is held and may call `status`.
         self._lock = threading.RLock()
@@ -162,6 +161,15 @@ class SharedInformer:
         self._reflectors = {}
         self._fifo = DeltaFIFO(self._indexer)
         self._changed = ChangeSignal(self._clock)
+
+    def add_index(self, name: str, fn: IndexFunction) -> None:
+        """Add an index to the cache, also while the informer runs (client-go's ``AddIndexers``).
+
+        :param name: what `Lister.by_index` is called with
+        :param fn: returns the strings under which an object is found; runs while the cache is locked
+        :raises ValueError: the name is taken
+        """
+        self._indexer.add_index(name, fn)
 
     # ---- handlers
 

@@ -50,7 +50,7 @@ def test_a_manager_follows_a_cluster_that_was_restored(own_control_plane: Contro
         return {"metadata": {"name": name, "namespace": "default"}}
 
     def reconcile(key: ObjectKey, context: Context) -> None:
-        if owner := informer.indexer.get(key):
+        if owner := informer.lister.get(key):
             apply_child(context.client.resource(CHILD), named(key.name), owner=owner, field_manager="test")
 
     def expect_child(name: str) -> None:

@@ -27,7 +27,9 @@ class Reconciler:
         self.listed, self.done = threading.Event(), threading.Event()
 
     def __call__(self, key: ObjectKey, context: Context) -> None:
-        version = self._cache.get(key).resource_version
+        pod = self._cache.get(key)
+        assert pod is not None
+        version = pod.resource_version
         if self._pods:
             self._pods -= 1
             if not self._pods:

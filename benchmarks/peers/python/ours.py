@@ -102,7 +102,8 @@ def latency(server: str, pods: int, *, count: int, interval: str) -> None:
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         now = time.monotonic_ns()
-        sent = int(informer.lister.get(key).annotations[SENT])
+        pod = informer.lister.get(key)
+        sent = 0 if pod is None else int(pod.annotations[SENT])
         if sent:
             delays.append((now - sent) / 1e9)
             if len(delays) == count:

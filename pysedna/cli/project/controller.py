@@ -42,7 +42,7 @@ CRD = crd(
 
 def setup(manager: Manager) -> None:
     """Add the controller to the manager. `pysedna run` calls this function."""
-    plans = manager.informers.informer(PLAN).indexer
+    plans = manager.informers.informer(PLAN).lister
     events = manager.recorder("backups")
 
     def reconcile(key: ObjectKey, context: Context) -> None:

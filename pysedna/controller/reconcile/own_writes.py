@@ -91,7 +91,7 @@ def _wait_for(cache: SharedInformer, target: ObjectKey, stored: Object | None, u
     """Return the function that waits until `cache` shows a write; None if there is nothing to wait for."""
     if stored is None:
         try:
-            cached = cache.indexer.get(target)
+            cached = cache.lister.get(target)
         except InformerInherited:
             return None
         gone = uid or (cached.uid if cached is not None else "")

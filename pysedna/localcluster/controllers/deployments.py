@@ -61,17 +61,16 @@ class Deployments:
         owner = pod.controller
         if owner is None or owner.kind != "ReplicaSet":
             return []
-        try:
-            above = self._replica_sets.get(ObjectKey(pod.namespace, owner.name)).controller
-        except NotFoundError:
+        cached = self._replica_sets.get(ObjectKey(pod.namespace, owner.name))
+        if cached is None:
             return []
+        above = cached.controller
         return [ObjectKey(pod.namespace, above.name)] if above is not None and above.kind == "Deployment" else []
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Do the next step for one Deployment. The events of this step trigger the next one."""
-        try:
-            cached = self._deployments.get(key)
-        except NotFoundError:
+        cached = self._deployments.get(key)
+        if cached is None:
             return None
         deployment = cached.to_dict()
         owned = [one.to_dict() for one in self._replica_sets.by_index(CONTROLLER_INDEX, cached.uid)]

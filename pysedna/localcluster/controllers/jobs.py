@@ -67,10 +67,7 @@ class Jobs:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Do the next step for one Job. Raises the error of the first pod that could not be created or deleted."""
-        try:
-            job = self._jobs.get(key)
-        except NotFoundError:
-            job = None
+        job = self._jobs.get(key)
         owned = []
         for pod in self._pods.by_index(JOB_INDEX, str(key)):
             if job is not None and pod.controller is not None and pod.controller.uid == job.uid:

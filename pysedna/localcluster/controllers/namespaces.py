@@ -44,9 +44,8 @@ class Namespaces:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Delete what can be deleted now in one namespace."""
-        try:
-            namespace = self._namespaces.get(key)
-        except NotFoundError:
+        namespace = self._namespaces.get(key)
+        if namespace is None:
             return None
         finalizers = (namespace.get("spec") or {}).get("finalizers") or ()
         if namespace.deletion_timestamp is None or _FINALIZER not in finalizers:
@@ -114,9 +113,8 @@ class ServiceAccounts:
 
     def reconcile(self, key: ObjectKey, context: Context) -> None:
         """Create the account in one namespace if it is missing."""
-        try:
-            namespace = self._namespaces.get(key)
-        except NotFoundError:
+        namespace = self._namespaces.get(key)
+        if namespace is None:
             return
         if namespace.deletion_timestamp is not None or self._has_account(key.name):
             return
@@ -133,8 +131,4 @@ class ServiceAccounts:
             context.log.debug("creating ServiceAccount %s/default failed: %s", key.name, error)
 
     def _has_account(self, namespace: str) -> bool:
-        try:
-            self._accounts.get(ObjectKey(namespace, "default"))
-        except NotFoundError:
-            return False
-        return True
+        return self._accounts.get(ObjectKey(namespace, "default")) is not None

@@ -77,9 +77,8 @@ class ReplicaSets:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Reconcile one ReplicaSet. Raises the error of the first pod that could not be created or deleted."""
-        try:
-            cached = self._replica_sets.get(key)
-        except NotFoundError:
+        cached = self._replica_sets.get(key)
+        if cached is None:
             return None
         pods = [
             pod

@@ -53,10 +53,10 @@ class Binder:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Bind one pod, or set its PodScheduled condition to False if it fits no node."""
-        try:
-            pod = self._pods.get(key).to_dict()
-        except NotFoundError:
+        cached = self._pods.get(key)
+        if cached is None:
             return None
+        pod = cached.to_dict()
         if not is_ours(pod):
             return None
         nodes = {name: self._node(name, labels) for name, labels in self._own}
@@ -90,10 +90,10 @@ class Binder:
 
     def _node(self, name: str, labels: Mapping[str, str]) -> Mapping[str, Any]:
         """The Node object, or its expected metadata if `NodeKeeper` has not created it yet."""
-        try:
-            return self._nodes.get(ObjectKey("", name)).to_dict()
-        except NotFoundError:
+        cached = self._nodes.get(ObjectKey("", name))
+        if cached is None:
             return {"metadata": {"name": name, "labels": labels}}
+        return cached.to_dict()
 
     def _unschedulable(self, key: ObjectKey, pod: Mapping[str, Any], message: str, context: Context) -> None:
         status = pod.get("status") or {}

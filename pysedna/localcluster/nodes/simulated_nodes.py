@@ -80,9 +80,8 @@ class PodRunner:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Bring one pod to its current state."""
-        try:
-            pod = self._pods.get(key)
-        except NotFoundError:
+        pod = self._pods.get(key)
+        if pod is None:
             self._forget(key)
             return None
         now = self._now()

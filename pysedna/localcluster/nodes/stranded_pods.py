@@ -60,9 +60,8 @@ class StrandedPods:
 
     def reconcile(self, key: ObjectKey, context: Context) -> None:
         """Handle one pod."""
-        try:
-            pod = self._pods.get(key)
-        except NotFoundError:
+        pod = self._pods.get(key)
+        if pod is None:
             return
         name = pod["spec"].get("nodeName")
         if not name or name in self._simulated or has_kubelet(self._nodes.list()) or self._exists(name, context):
@@ -79,11 +78,7 @@ class StrandedPods:
 
     def _exists(self, name: str, context: Context) -> bool:
         """Whether the node exists, according to the cache or, in case that is behind, the server."""
-        try:
-            self._nodes.get(ObjectKey("", name))
-        except NotFoundError:
-            pass
-        else:
+        if self._nodes.get(ObjectKey("", name)) is not None:
             return True
         try:
             context.client.resource(NODE).get(ObjectKey("", name))

@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from informers import Lister, Object, ObjectKey
-from informers.errors import NotFoundError
 from pysedna.controller import Context, EventRecorder, Result
 from pysedna.localcluster.processes.pod_processes import PodProcesses
 from pysedna.localcluster.processes.probes import (
@@ -73,9 +72,8 @@ class Prober:
     def _probed(self, key: ObjectKey) -> list[Probed]:
         """What needs probes now. Nothing does in a deleted pod."""
         processes = self._processes_of(key)
-        try:
-            pod = self._pods.get(key)
-        except NotFoundError:
+        pod = self._pods.get(key)
+        if pod is None:
             return []
         if processes is None or processes.uid != pod.uid or pod.deletion_timestamp is not None:
             return []

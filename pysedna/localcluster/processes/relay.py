@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 from informers import Lister, Object, ObjectKey
-from informers.errors import NotFoundError
 from informers.kinds import POD, SERVICE
 from pysedna.controller import Context, EventRecorder, Manager, Watch
 from pysedna.localcluster.processes.services import Address, host_names, hosts_file, targets, variables
@@ -77,9 +76,8 @@ class Relay:
     async def reconcile(self, key: ObjectKey, context: Context) -> None:
         """Listen where the Service has ready pods, and nowhere else."""
         before = self._targets.pop(key, {})
-        try:
-            service = self._services.get(key)
-        except NotFoundError:
+        service = self._services.get(key)
+        if service is None:
             wanted = {}
         else:
             wanted = self._targets[key] = targets(service, self._pods.list(namespace=key.namespace))

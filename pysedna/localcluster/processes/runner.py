@@ -77,9 +77,8 @@ class ProcessRunner:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Start and end what is due for one pod, and write its status."""
-        try:
-            pod = self._pods.get(key)
-        except NotFoundError:
+        pod = self._pods.get(key)
+        if pod is None:
             self._forget(key)
             return None
         known = self._adopted(pod)

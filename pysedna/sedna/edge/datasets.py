@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from informers import NotFoundError, Object, ObjectKey
+from informers import Object, ObjectKey
 from informers.kinds import SECRET
 from pysedna.controller import Context, Manager, Watch
 from pysedna.sedna.api.common import API_VERSION
@@ -20,7 +20,7 @@ _BY_SECRET = "edge-secret"
 def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPaths) -> None:
     """Add the controller to a manager. Credentials are read from the Secret that a Dataset names."""
     datasets = manager.informers.informer(API_VERSION, "Dataset")
-    datasets.indexer.add_index(_BY_SECRET, _secret_of)
+    datasets.add_index(_BY_SECRET, _secret_of)
     recorder = manager.recorder("dataset-controller")
 
     def of_secret(secret: Object) -> Iterable[ObjectKey]:
@@ -28,9 +28,8 @@ def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPat
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         owner = Key("dataset", key.namespace, key.name)
-        try:
-            dataset = datasets.lister.get(key)
-        except NotFoundError:
+        dataset = datasets.lister.get(key)
+        if dataset is None:
             sink.claim(owner, {})
             return
         spec = dataset["spec"]

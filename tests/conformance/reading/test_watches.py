@@ -385,7 +385,7 @@ def test_an_informer_follows_through_dropped_watches_and_forced_410s(
             add(api, maps, f"{name}-later")
             api.delete(f"{maps}/{name}")
             present = api.get(maps).names
-            eventually(lambda names=present: sorted(obj.name for obj in informer.indexer.list()) == names)
+            eventually(lambda names=present: sorted(obj.name for obj in informer.lister.list()) == names)
     finally:
         assert informer.stop(timeout=10)
 

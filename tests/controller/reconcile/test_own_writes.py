@@ -20,7 +20,7 @@ class Cache:
     """Like an informer, but shows what the test puts into it."""
 
     def __init__(self) -> None:
-        self.indexer = Indexer()
+        self.indexer = self.lister = Indexer()
         self.timeouts: list[float] = []
         self.listed_again = False
 

@@ -111,7 +111,7 @@ def test_a_later_call_adds_indices_but_cannot_change_the_transform(client):
     assert factory.informer("v1", "Pod", transform=first) is informer
     assert factory.informer("v1", "Pod") is informer
     factory.informer("v1", "Pod", indexers={"name": lambda obj: ["other"], "uid": lambda obj: [obj.uid]})
-    assert set(informer.indexer.index_names()) == {"namespace", "name", "uid"}
+    assert set(informer.lister.index_names()) == {"namespace", "name", "uid"}
     with pytest.raises(ValueError, match="another transform"):
         factory.informer("v1", "Pod", transform=lambda obj: obj)
     factory.stop()

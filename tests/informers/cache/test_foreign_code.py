@@ -79,7 +79,7 @@ def test_so_does_a_filter(informer, recorder, broken, said):
 
 @BROKEN
 def test_an_index_function_that_exits_leaves_the_object_out_of_that_index_only(informer, broken, said):
-    informer.indexer.add_index("first", lambda obj: broken() if obj.name == "b" else ["all"])
+    informer.add_index("first", lambda obj: broken() if obj.name == "b" else ["all"])
     informer.start()
     informer.wait_for_sync(10)
     assert len(informer.lister.list()) == 3

@@ -10,7 +10,6 @@ import pytest
 from informers import (
     Event,
     EventType,
-    NotFoundError,
     ObjectKey,
     Reason,
     SyncTimeout,
@@ -341,9 +340,7 @@ def test_the_lister_finds_by_key_selector_namespace_and_index(informers, pod):
     informer.wait_for_sync(10)
     lister = informer.lister
     assert lister.get("ns/a").key == ObjectKey("ns", "a")
-    with pytest.raises(NotFoundError, match="ns/c") as caught:
-        lister.get("ns/c")
-    assert caught.value.key == ObjectKey("ns", "c")
+    assert lister.get("ns/c") is None
     assert len(lister.list(selector="app=x")) == 2
     assert [str(obj.key) for obj in lister.list(selector="app=x", namespace="other")] == ["other/a"]
     assert lister.list(namespace="nowhere") == []
@@ -354,10 +351,10 @@ def test_an_index_may_be_added_while_running(source, informers):
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)
-    informer.indexer.add_index("initial", lambda obj: [obj.name[0]])
-    assert [obj.name for obj in informer.indexer.by_index("initial", "a")] == ["a"]
-    assert len(informer.indexer) == 2
-    assert not hasattr(informer.indexer, "add")
+    informer.add_index("initial", lambda obj: [obj.name[0]])
+    assert [obj.name for obj in informer.lister.by_index("initial", "a")] == ["a"]
+    assert len(informer.lister) == 2
+    assert not hasattr(informer.lister, "add")
 
 
 def test_an_index_function_that_fails_is_counted_and_the_object_kept(source, informers, pod):

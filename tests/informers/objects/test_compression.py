@@ -238,7 +238,7 @@ def test_an_informer_compresses_what_it_lists_and_what_it_watches(transform):
         informer.start()
         informer.wait_for_sync()
         assert sum(map(is_compressed, informer.lister.list())) >= 90
-        for key in informer.indexer.keys():  # noqa: SIM118 - not a dict
+        for key in informer.lister.keys():  # noqa: SIM118 - not a dict
             informer.wait_for(resource.patch(key, {"metadata": {"labels": {"changed": key.name}}}))
         assert sum(map(is_compressed, informer.lister.list())) >= 90
         assert all(obj.labels["changed"] == obj.name for obj in informer.lister.list())

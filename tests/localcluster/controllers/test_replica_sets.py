@@ -33,7 +33,7 @@ class World:
         self._sets, self._pods = Indexer(), Indexer()
         self._pods.add_index(CONTROLLER_INDEX, controller_uid)
         self.recorder = FakeRecorder()
-        self.reconciler = ReplicaSets(Lister(self._sets, "replica sets"), Lister(self._pods, "pods"), self.recorder)
+        self.reconciler = ReplicaSets(Lister(self._sets), Lister(self._pods), self.recorder)
         self._context = Context(client=self.client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None)
 
     def reconcile(self) -> None:

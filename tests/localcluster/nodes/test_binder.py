@@ -28,7 +28,7 @@ def bind(refusal: ForbiddenError) -> None:
     cache.replace(client.stored("v1", "Pod"))
     client.fail_next("create", "Pod", refusal)
     recorder = EventRecorder("default-scheduler", lambda occurrence: None)
-    binder = Binder(Lister(cache, "v1 Pod"), Lister(Indexer(), "v1 Node"), [("n1", {})], recorder)
+    binder = Binder(Lister(cache), Lister(Indexer()), [("n1", {})], recorder)
     binder.reconcile(KEY, Context(client=client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None))
 
 
@@ -59,7 +59,7 @@ def test_a_node_that_is_cordoned_while_it_is_chosen_gets_no_pod() -> None:
     pods.replace(client.stored("v1", "Pod"))
     nodes: Any = CatchesUp(Object.from_dict(node), Object.from_dict(cordoned))
     recorder = EventRecorder("default-scheduler", lambda occurrence: None)
-    binder = Binder(Lister(pods, "v1 Pod"), nodes, [("n1", {})], recorder)
+    binder = Binder(Lister(pods), nodes, [("n1", {})], recorder)
     result = binder.reconcile(KEY, Context(client=client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None))
     assert result is not None
     assert "nodeName" not in client.stored("v1", "Pod")[0]["spec"]

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from informers import Object, ObjectKey
-from informers.errors import ConflictError, NotFoundError
+from informers.errors import ConflictError
 from pysedna.controller import Context, Result
 from pysedna.localcluster.controllers import NodeOptions
 from pysedna.localcluster.nodes.simulated_nodes import PodRunner
@@ -34,10 +34,8 @@ class Pods:
     def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> Pods:
         return self
 
-    def get(self, key: ObjectKey) -> Object:
-        if self.pod is None:
-            raise NotFoundError("no such pod")
-        return Object.from_dict(self.pod)
+    def get(self, key: ObjectKey) -> Object | None:
+        return None if self.pod is None else Object.from_dict(self.pod)
 
     def patch(self, key: ObjectKey, patch: dict[str, Any], *, subresource: str, **options: Any) -> Object:
         assert subresource == "status"

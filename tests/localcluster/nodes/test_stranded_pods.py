@@ -42,6 +42,6 @@ def test_only_a_pod_whose_node_is_missing_is_touched_and_only_where_there_is_no_
     known.replace(client.stored("v1", "Node"))
     messages: list[str] = []
     recorder = EventRecorder("test", lambda occurrence: messages.append(occurrence.message))
-    controller = StrandedPods(Lister(pods, "v1 Pod"), Lister(known, "v1 Node"), frozenset(), recorder)
+    controller = StrandedPods(Lister(pods), Lister(known), frozenset(), recorder)
     controller.reconcile(KEY, Context(client=client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None))
     assert (bool(client.stored("v1", "Pod")), messages) == (left, recorded)

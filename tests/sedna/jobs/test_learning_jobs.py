@@ -10,11 +10,10 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from informers import Object
+from informers import Lister, Object, ObjectKey
 from pysedna.cli.validate import command as validate
 from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.learning import edge_controller
 from pysedna.sedna.jobs.learning.workers import located
 from pysedna.sedna.jobs.lifelong_learning import LIFELONG_LEARNING
 
@@ -399,16 +398,16 @@ def test_a_node_that_does_not_answer_fails_the_stage(learning_scene: Any) -> Non
 def test_a_dataset_may_be_deleted_while_its_node_is_about_to_be_told(
     learning_scene: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    scene, look_up = learning_scene(), edge_controller.look_up
+    scene, look_up = learning_scene(), Lister.get
 
-    def look_up_and_delete(lister: Any, namespace: str, name: str) -> Object | None:
-        found = look_up(lister, namespace, name)
+    def look_up_and_delete(lister: Lister, key: ObjectKey) -> Object | None:
+        found = look_up(lister, key)
         if found is not None and found.kind == "Dataset":
-            scene.cluster.delete(scene.world.DATASET, name)
+            scene.cluster.delete(scene.world.DATASET, key.name)
             scene.manager.pull(scene.world.DATASET)
         return found
 
-    monkeypatch.setattr(edge_controller, "look_up", look_up_and_delete)
+    monkeypatch.setattr(Lister, "get", look_up_and_delete)
     running(scene)
     scene.until(lambda: scene.reason() == "DatasetNotFound", 100)
     assert scene.manager.errors == []

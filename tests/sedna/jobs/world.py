@@ -225,7 +225,8 @@ class HandInformer:
     def __init__(self, cluster: Cluster, kind: Kind, *, metadata_only: bool) -> None:
         self._source = cluster.api.resource(kind).list_watch(metadata_only=metadata_only)
         self.indexer = Indexer()
-        self.lister = Lister(self.indexer, kind[1])
+        self.lister = Lister(self.indexer)
+        self.add_index = self.indexer.add_index
         self.handlers: list[Callable[[Event], None]] = []
         self._version = ""
         self.relist()

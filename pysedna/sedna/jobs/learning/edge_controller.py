@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from informers import Object, ObjectKey
+from informers import Lister, Object, ObjectKey
 from informers.kinds import POD, SECRET, GroupVersionKind
 from pysedna.controller import BoundClient, Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
@@ -36,7 +36,6 @@ from pysedna.sedna.jobs.learning.refusals import check_references, unfit
 from pysedna.sedna.jobs.learning.rounds import is_based_on
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile import indexes
-from pysedna.sedna.jobs.reconcile.caches import Listers, look_up
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.status import StatusChange, write_status
@@ -106,7 +105,7 @@ class LearningClaims:
     def __init__(
         self,
         kind: JobKind[Any],
-        listers: Listers,
+        listers: Mapping[GroupVersionKind, Lister],
         recorder: EventRecorder,
         sink: EdgeSink,
         *,
@@ -121,7 +120,7 @@ class LearningClaims:
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """State which nodes have to know a job, unless its state is about to change."""
         timer = self._timers.pop(key, None)  # it goes on only if this run gets to the end
-        seen = look_up(self._listers[self._kind.resource], *key)
+        seen = self._listers[self._kind.resource].get(key)
         job = read_job(seen, self._kind.spec) if seen is not None else None
         if seen is None or not isinstance(job, Job):
             self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
@@ -152,7 +151,7 @@ class LearningClaims:
         return None if answer is None else self._expect(job, answer, timer, context)
 
     def _find(self, job: Job[Any], of: GroupVersionKind, name: str) -> Object | None:
-        return look_up(self._listers[of], job.namespace, name)
+        return self._listers[of].get(ObjectKey(job.namespace, name))
 
     def _wanted(
         self,

@@ -66,10 +66,10 @@ def _caches(manager: Manager, kind: JobKind[S], options: JobOptions) -> dict[Gro
     children = (kind.lifecycle.workload_kind, SERVICE)
     caches = {of: manager.informers.informer(of) for of in dict.fromkeys((job, MODEL, DATASET, *children, POD))}
     caches[SECRET] = manager.informers.informer(SECRET, metadata_only=True)
-    caches[job].indexer.add_index(indexes.name_index(name), indexes.by_name(kind, options))
+    caches[job].add_index(indexes.name_index(name), indexes.by_name(kind, options))
     for holder in (MODEL, DATASET):
-        caches[holder].indexer.add_index(indexes.name_index(name), indexes.by_secret)
+        caches[holder].add_index(indexes.name_index(name), indexes.by_secret)
     for child in children:
-        caches[child].indexer.add_index(indexes.owner_index(name), indexes.by_owner(job))
-    caches[POD].indexer.add_index(indexes.label_index(name), indexes.by_label(name))
+        caches[child].add_index(indexes.owner_index(name), indexes.by_owner(job))
+    caches[POD].add_index(indexes.label_index(name), indexes.by_label(name))
     return caches

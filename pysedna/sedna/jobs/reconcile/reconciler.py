@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Generic, TypeVar
 
-from informers import KindNotFoundError, NotFoundError, Object, ObjectKey
+from informers import KindNotFoundError, Lister, NotFoundError, Object, ObjectKey
 from informers.errors import ForbiddenError, InformersError
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
@@ -30,7 +30,6 @@ from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import check, child_names, workload_name, workloads_of
 from pysedna.sedna.jobs.errors import ChildrenNotWritten
 from pysedna.sedna.jobs.reconcile.actions import starts_workers
-from pysedna.sedna.jobs.reconcile.caches import Listers, look_up
 from pysedna.sedna.jobs.reconcile.edge_nodes import edge_nodes
 from pysedna.sedna.jobs.reconcile.executor import Outcome, carry_out
 from pysedna.sedna.jobs.reconcile.failed_writes import STATUS, FailedWrites, FailureMemory, Write, write_of
@@ -56,7 +55,7 @@ class JobReconciler(Generic[S]):
     def __init__(
         self,
         kind: JobKind[S],
-        listers: Listers,
+        listers: Mapping[GroupVersionKind, Lister],
         recorder: EventRecorder,
         sink: EdgeSink,
         *,
@@ -84,7 +83,7 @@ class JobReconciler(Generic[S]):
         `ChildrenNotWritten`, or an error of the client, when a write has failed. The next run skips that write and asks
         to be run again when it is due.
         """
-        seen = look_up(self._listers[self._kind.resource], *key)
+        seen = self._listers[self._kind.resource].get(key)
         if seen is None:
             self._failed.gone(key)
             self._ended.pop(key, None)
@@ -109,7 +108,7 @@ class JobReconciler(Generic[S]):
         workloads = workloads_of(job, workers, lifecycle.workload_kind)
         found = gather(
             (one for worker in workers for one in worker.inputs),
-            lambda kind, name: look_up(self._listers[kind], job.namespace, name),
+            lambda kind, name: self._listers[kind].get(ObjectKey(job.namespace, name)),
             self._options.host_paths,
         )
         forbidden = check_access(job, workers, self._options.host_paths, self._options.reserved_accounts)
@@ -158,7 +157,7 @@ class JobReconciler(Generic[S]):
         taken: dict[tuple[GroupVersionKind, str], Object] = {}
         for kind, name in child_names(job, workers, workload_kind):
             if name not in owned[kind]:
-                other = look_up(self._listers[kind], job.namespace, name)
+                other = self._listers[kind].get(ObjectKey(job.namespace, name))
                 if other is not None:
                     taken[kind, name] = other
         if workload_kind == DEPLOYMENT:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from informers import Object, ObjectKey
+from informers import Lister, Object, ObjectKey
 from informers.errors import InvalidError
 from informers.kinds import SECRET, GroupVersionKind
 from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
@@ -19,7 +19,6 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import gather, storage_of
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile import indexes
-from pysedna.sedna.jobs.reconcile.caches import Listers, look_up
 from pysedna.sedna.jobs.reconcile.conditions import READY, Note, find, set_condition
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 from pysedna.sedna.jobs.reconcile.status import StatusChange, write_status
@@ -53,7 +52,7 @@ def add_reference_controller(
     """Add the controller of Models or Datasets to a manager. `reference`: how a worker refers to one of that name."""
     name, index = kind[1].lower(), indexes.name_index(kind[1])
     holders = manager.informers.informer(kind)
-    holders.indexer.add_index(index, indexes.by_secret)
+    holders.add_index(index, indexes.by_secret)
     secrets = manager.informers.informer(SECRET, metadata_only=True)
     reconciler = ReferenceReconciler(
         kind,
@@ -75,7 +74,7 @@ class ReferenceReconciler:
         self,
         kind: GroupVersionKind,
         reference: Callable[[str], Input],
-        listers: Listers,
+        listers: Mapping[GroupVersionKind, Lister],
         recorder: EventRecorder,
         *,
         check: Check,
@@ -92,11 +91,13 @@ class ReferenceReconciler:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Report whether one object can be used."""
-        seen = look_up(self._listers[self._kind], *key)
+        seen = self._listers[self._kind].get(key)
         if seen is None or seen.deletion_timestamp is not None:
             return None
         inputs = [self._reference(seen.name)]
-        found = gather(inputs, lambda kind, name: look_up(self._listers[kind], seen.namespace, name), self._host_paths)
+        found = gather(
+            inputs, lambda kind, name: self._listers[kind].get(ObjectKey(seen.namespace, name)), self._host_paths
+        )
         used = storage_of(inputs, found)
         problem, now = used if isinstance(used, Problem) else None, self._now()
         resource = context.client.resource(self._kind)
