@@ -12,7 +12,7 @@ So each write replaces exactly the version that was read, and marks the object w
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 from informers.errors import AlreadyExistsError, ConflictError, NotFoundError
 from informers.key import ObjectKey, as_key
@@ -23,6 +23,7 @@ from leaderelection.leadership import Leadership
 
 if TYPE_CHECKING:
     from informers.objects.object import Object
+    from informers.rest.resource import Resource
 
 __all__ = ["FENCING_ANNOTATION", "fenced_update"]
 
@@ -30,16 +31,8 @@ FENCING_ANNOTATION = "leaderelection.pysedna.io/fencing-token"
 """The mark: `FencingToken.resource_version` of the term that wrote the object last."""
 
 
-class Writes(Protocol):
-    """The methods of `informers.Resource` that `fenced_update` calls."""
-
-    def get(self, key: ObjectKey | str) -> Object: ...
-    def create(self, obj: Any) -> Object: ...
-    def replace(self, obj: Any) -> Object: ...
-
-
 def fenced_update(
-    leadership: Leadership, resource: Writes, key: ObjectKey | str, change: Callable[[dict[str, Any]], object]
+    leadership: Leadership, resource: Resource, key: ObjectKey | str, change: Callable[[dict[str, Any]], object]
 ) -> Object:
     """Change or create an object, unless a later leader has written it. Returns it as stored.
 
@@ -79,7 +72,7 @@ def fenced_update(
     return retry_on_conflict(attempt)
 
 
-def _read(resource: Writes, key: ObjectKey) -> Object | None:
+def _read(resource: Resource, key: ObjectKey) -> Object | None:
     try:
         return resource.get(key)
     except NotFoundError:

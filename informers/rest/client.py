@@ -64,19 +64,7 @@ class Client:
 
     @classmethod
     def from_kubeconfig(
-        cls,
-        path: str | os.PathLike[str] | None = None,
-        context: str | None = None,
-        *,
-        timeout: float | None = 30.0,
-        qps: float | None = None,
-        burst: int | None = None,
-        user_agent: str | None = None,
-        impersonate: str | Impersonation | None = None,
-        managed_fields: bool = False,
-        compress: bool = True,
-        on_request: OnRequest | None = None,
-        on_warning: Callable[[str], None] | None = None,
+        cls, path: str | os.PathLike[str] | None = None, context: str | None = None, **options: Unpack[ClientOptions]
     ) -> Self:
         """Create a client from a kubeconfig, by default $KUBECONFIG or ~/.kube/config, as kubectl does. Raises
         ConfigError.
@@ -94,18 +82,7 @@ class Client:
         :param on_warning: called in the same way with the text of each warning from the server, such as an unknown
             field or a deprecated version; by default, each different warning is logged once
         """
-        return cls._from_source(
-            KubeconfigSource(path, context),
-            timeout=timeout,
-            qps=qps,
-            burst=burst,
-            user_agent=user_agent,
-            impersonate=impersonate,
-            managed_fields=managed_fields,
-            compress=compress,
-            on_request=on_request,
-            on_warning=on_warning,
-        )
+        return cls._from_source(KubeconfigSource(path, context), **options)
 
     @classmethod
     def from_environment(cls, **options: Unpack[ClientOptions]) -> Self:
@@ -239,6 +216,19 @@ class Client:
             headers=headers,
             timeout=self._timeout if timeout is None else timeout,
         )
+
+    def wrap(self, wrapper: Callable[[Backend], Backend]) -> Client:
+        """Return a client with the same settings whose requests pass through a wrapper, which may restrict them.
+
+        controller-runtime's ``NewDryRunClient`` and ``NewNamespacedClient`` are clients of this sort.
+
+        :param wrapper: takes the backend of this client, and returns that of the new one
+        """
+        client = Client(
+            wrapper(self._backend), timeout=self._timeout, managed_fields=self._managed_fields, compress=False
+        )
+        client._cache, client._compression = self._cache, self._compression
+        return client
 
     def close(self) -> None:
         """Abort all requests in flight and close all connections. Idempotent; may be called from any thread."""

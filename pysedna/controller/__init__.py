@@ -6,6 +6,7 @@ replica act at a time.
 """
 
 from informers.objects.timestamps import rfc3339
+from leaderelection import NotLeading
 from pysedna.controller.errors import (
     AddressUnavailable,
     Cancelled,
@@ -13,7 +14,6 @@ from pysedna.controller.errors import (
     DuplicateName,
     LeadershipLost,
     ManagerStopped,
-    NotLeading,
     OwnershipConflict,
     RunnableFailed,
     ShutdownTimeout,
@@ -24,7 +24,7 @@ from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.manager.election import LeaderElection
 from pysedna.controller.manager.manager import Manager
 from pysedna.controller.manager.runnables import Runnable
-from pysedna.controller.reconcile.bound_client import AsyncClient, AsyncResource, BoundClient, BoundResource
+from pysedna.controller.reconcile.async_client import AsyncClient, AsyncResource
 from pysedna.controller.reconcile.context import Context
 from pysedna.controller.reconcile.controller import Controller, ControllerStatus
 from pysedna.controller.reconcile.predicates import (
@@ -65,8 +65,6 @@ __all__ = [
     "AddressUnavailable",
     "AsyncClient",
     "AsyncResource",
-    "BoundClient",
-    "BoundResource",
     "Cancelled",
     "Context",
     "Controller",

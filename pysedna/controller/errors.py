@@ -5,13 +5,14 @@
     ├── TemporaryError          raised by a reconcile: an expected failure, retry later
     │   └── OwnershipConflict   an object with the name of a child does not belong to the owner
     ├── Cancelled               the manager is stopping, or the reconcile timed out
-    ├── NotLeading              this manager is not the leader, so the reconcile may not act
     ├── DuplicateName           the manager already has a controller of that name
     ├── ManagerStopped          the manager is stopping, has stopped, or has already been run
     ├── AddressUnavailable      cannot listen on the HTTP address for health checks and metrics
     ├── LeadershipLost          the lease was lost: the process must exit
     ├── RunnableFailed          a runnable raised, so the manager stopped
     └── ShutdownTimeout         runnables did not return within the graceful timeout (also a TimeoutError)
+
+`NotLeading` is that of `leaderelection`.
 
 After `LeadershipLost` and `ShutdownTimeout`, code that must no longer act may still be running in this process: exit at
 once.
@@ -58,10 +59,6 @@ class Cancelled(ControllerError):
     def __init__(self, message: str, *, timed_out: bool = False) -> None:
         super().__init__(message)
         self.timed_out = timed_out
-
-
-class NotLeading(ControllerError):
-    """This manager does not hold a valid lease, so the reconcile may not act."""
 
 
 class DuplicateName(ControllerError):

@@ -67,7 +67,7 @@ class FakeClient(Client):
         super().__init__(self._fake, managed_fields=managed_fields)
 
     @classmethod
-    def _over(cls, *args: Any, **kwargs: Any) -> Any:
+    def _from_source(cls, *args: Any, **kwargs: Any) -> Any:
         raise TypeError("create a FakeClient with its constructor: it does not connect to a server")
 
     @property

@@ -18,9 +18,10 @@ from typing import TYPE_CHECKING
 
 import leaderelection
 from informers import ObjectKey
+from leaderelection import NotLeading
 from leaderelection.metrics import MetricsProvider
 from pysedna.controller.arguments import expect
-from pysedna.controller.errors import LeadershipLost, NotLeading
+from pysedna.controller.errors import LeadershipLost
 from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.manager.runnables import RunnableGroup
 
@@ -107,10 +108,7 @@ class Campaign:
 
     def guard(self) -> None:
         """Raise NotLeading unless this process is the leader at this moment."""
-        try:
-            self.leadership.guard()
-        except leaderelection.NotLeading as error:
-            raise NotLeading(str(error)) from error
+        self.leadership.guard()
 
     def check(self) -> None:
         """Health check: raise if the elector still runs a worker although the lease has expired."""

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from informers import Object, ObjectKey, ProtocolConfig, SharedInformer, SharedInformerFactory, SyncError
 from informers.cache.wait_for_sync import by_reason
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
+from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 from pysedna.controller.errors import (
@@ -25,7 +26,6 @@ from pysedna.controller.errors import (
     DuplicateName,
     LeadershipLost,
     ManagerStopped,
-    NotLeading,
     RunnableFailed,
     ShutdownTimeout,
 )

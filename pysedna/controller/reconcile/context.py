@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, Any
 
 from informers import ObjectKey
 from pysedna.controller.errors import Cancelled
-from pysedna.controller.reconcile.bound_client import AsyncClient, BoundClient, OnWrite, Writes
-from workqueue import Clock
+from pysedna.controller.reconcile.async_client import AsyncClient
+from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
+from workqueue import Clock, MonotonicClock
 
 if TYPE_CHECKING:
     from informers import Client
@@ -46,33 +47,33 @@ class Context:
 
     def __init__(
         self,
-        *,
         client: Client,
-        stop: threading.Event,
-        clock: Clock,
-        gate: Gate,
+        *,
+        stop: threading.Event | None = None,
+        clock: Clock | None = None,
+        gate: Gate = lambda: None,
         deadline: float | None = None,
         priority: int = 0,
         reconcile_id: str = "",
         log: logging.Logger | logging.LoggerAdapter[Any] | None = None,
         on_write: OnWrite | None = None,
     ) -> None:
-        self.stop = stop
+        self.stop = stop if stop is not None else threading.Event()
         self.deadline = deadline
         self.priority = priority
         self.reconcile_id = reconcile_id
         self.log = log if log is not None else logging.getLogger(__name__)
-        self._clock = clock
+        self._clock = clock if clock is not None else MonotonicClock()
         self._gate = gate
         self._client = client
         self._on_write = on_write
-        self._writes = Writes()
+        self._writes = WritesInFlight()
 
     # Created on first use: many runs need no client, and it forms a reference cycle with the context.
     @cached_property
-    def client(self) -> BoundClient:
+    def client(self) -> Client:
         """The manager's client, bound to this run."""
-        return BoundClient(self._client, self, self._writes, self._on_write)
+        return self._client.wrap(lambda backend: GuardedBackend(backend, self, self._writes, self._on_write))
 
     @cached_property
     def async_client(self) -> AsyncClient:

@@ -20,8 +20,9 @@ from typing import TYPE_CHECKING
 from informers import Event, InformersError, InformerStopped, ObjectKey, Registration, SharedInformer, Timeout
 from informers.errors import describe_exception
 from informers.redaction import redact_record
+from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
-from pysedna.controller.errors import Cancelled, NotLeading, TemporaryError, TerminalError
+from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.reconcile.context import Context, Gate, RunLog
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites

@@ -12,7 +12,8 @@ import threading
 from collections.abc import Awaitable
 from concurrent.futures import Future, ThreadPoolExecutor
 
-from pysedna.controller.errors import Cancelled, NotLeading
+from leaderelection import NotLeading
+from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.context import Context
 
 _CHECK_SECONDS = 0.25  # how often to check whether a coroutine may go on

@@ -9,8 +9,9 @@ import enum
 import math
 from dataclasses import dataclass
 
+from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
-from pysedna.controller.errors import Cancelled, NotLeading, TerminalError
+from pysedna.controller.errors import Cancelled, TerminalError
 
 # Bugs in the reconcile, which would panic in Go. Counted separately, retried like any other error.
 PROGRAMMING_ERRORS = (

@@ -18,7 +18,6 @@ from pysedna.controller.util.ownership import owner_reference
 
 if TYPE_CHECKING:
     from informers import Client
-    from pysedna.controller.reconcile.bound_client import BoundClient
 
 
 class Claim(enum.Enum):
@@ -56,7 +55,7 @@ class ControllerRefManager:
 
     def __init__(
         self,
-        client: Client | BoundClient,
+        client: Client,
         owner: Object,
         selector: str | Mapping[str, Any] | LabelSelector,
         kind: tuple[str, str] = POD,

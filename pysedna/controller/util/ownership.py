@@ -8,9 +8,9 @@ controller in place of another one.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Literal, Protocol
+from typing import Any, Literal
 
-from informers import NotFoundError, Object, ObjectKey, retry_on_conflict
+from informers import NotFoundError, Object, ObjectKey, Resource, retry_on_conflict
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import OwnershipConflict
 from pysedna.controller.reconcile.predicates import api_group
@@ -20,16 +20,6 @@ Outcome = Literal["created", "updated", "unchanged"]
 # etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
 # conflict if the object exists, and creates it otherwise.
 _ONLY_IF_ABSENT = "1"
-
-
-class Writes(Protocol):
-    """The methods that the functions here use of an `informers.Resource` or of a `BoundResource`."""
-
-    def get(self, key: ObjectKey | str) -> Object: ...
-    def create(self, obj: Any) -> Object: ...
-    def replace(self, obj: Any) -> Object: ...
-    def patch(self, key: ObjectKey | str, patch: Any) -> Object: ...
-    def apply(self, obj: Any, *, field_manager: str, force: bool = False) -> Object: ...
 
 
 def owner_reference(owner: Object, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
@@ -104,7 +94,7 @@ def _describe(obj: Mapping[str, Any]) -> str:
 
 
 def apply_child(
-    resource: Writes, desired: Mapping[str, Any], *, owner: Object, field_manager: str, adopt: bool = False
+    resource: Resource, desired: Mapping[str, Any], *, owner: Object, field_manager: str, adopt: bool = False
 ) -> Object:
     """Create or change a child of `owner` with a forced server-side apply; returns the stored object.
 
@@ -136,7 +126,7 @@ def apply_child(
 
 
 def create_or_update(
-    resource: Writes,
+    resource: Resource,
     desired: Mapping[str, Any],
     mutate: Callable[[dict[str, Any]], None],
     *,
@@ -186,7 +176,7 @@ def _template(desired: Mapping[str, Any]) -> Object:
     return Object.from_dict(desired)
 
 
-def _find(resource: Writes, key: ObjectKey) -> Object | None:
+def _find(resource: Resource, key: ObjectKey) -> Object | None:
     try:
         return resource.get(key)
     except NotFoundError:
@@ -199,7 +189,7 @@ def _mutate(draft: dict[str, Any], mutate: Callable[[dict[str, Any]], object]) -
         raise TypeError("mutate must change its argument in place and return None, but it returned another object")
 
 
-def add_finalizer(resource: Writes, obj: Object, finalizer: str) -> Object:
+def add_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object:
     """Add the finalizer to `obj` if it is missing; returns the current object.
 
     Sends one patch if needed, and raises ConflictError if the object has changed since `obj` was read. The server
@@ -211,7 +201,7 @@ def add_finalizer(resource: Writes, obj: Object, finalizer: str) -> Object:
     return _write_finalizers(resource, obj, [*obj.finalizers, finalizer])
 
 
-def remove_finalizer(resource: Writes, obj: Object, finalizer: str) -> Object | None:
+def remove_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object | None:
     """Remove the finalizer from `obj`; returns the current object, or None if it no longer exists.
 
     Sends one patch if needed, and raises ConflictError if the object has changed since `obj` was read.
@@ -225,7 +215,7 @@ def remove_finalizer(resource: Writes, obj: Object, finalizer: str) -> Object | 
         return None
 
 
-def _write_finalizers(resource: Writes, obj: Object, finalizers: list[str]) -> Object:
+def _write_finalizers(resource: Resource, obj: Object, finalizers: list[str]) -> Object:
     return resource.patch(obj.key, {"metadata": {"resourceVersion": obj.resource_version, "finalizers": finalizers}})
 
 

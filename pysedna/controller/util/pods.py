@@ -15,7 +15,6 @@ from pysedna.controller.util.ownership import owner_reference
 
 if TYPE_CHECKING:
     from informers import Client
-    from pysedna.controller.reconcile.bound_client import BoundClient
 
 Pod = TypeVar("Pod", bound=Mapping[str, Any])
 _DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
@@ -30,7 +29,7 @@ class PodControl:
     `slow_start_batch`.
     """
 
-    def __init__(self, client: Client | BoundClient, recorder: EventRecorder, owner: Object) -> None:
+    def __init__(self, client: Client, recorder: EventRecorder, owner: Object) -> None:
         expect(isinstance(owner, Object), "owner", "an informers.Object", owner)
         self._pods = client.resource("v1", "Pod")
         self._recorder = recorder

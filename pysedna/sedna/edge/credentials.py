@@ -5,8 +5,8 @@ from __future__ import annotations
 import base64
 from collections.abc import Callable, Iterable, Mapping
 
-from informers import ForbiddenError, NotFoundError, Object, ObjectKey
-from pysedna.controller import BoundClient, EventRecorder
+from informers import Client, ForbiddenError, NotFoundError, Object, ObjectKey
+from pysedna.controller import EventRecorder
 from pysedna.sedna.edge.errors import InsecureConnection, InvalidCredential
 from pysedna.sedna.edge.objects import EdgeObject, Key
 from pysedna.sedna.edge.sink import EdgeSink
@@ -15,7 +15,7 @@ _NEEDED = ("s3-endpoint", "ACCESS_KEY_ID", "SECRET_ACCESS_KEY")
 _SENT = (*_NEEDED, "s3-usehttps")
 
 
-def credential_of(obj: Object, client: BoundClient) -> dict[str, str] | None:
+def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
     """Return the S3 settings in the Secret that an object names; None if it names none.
 
     Raises NotFoundError, and InvalidCredential for a Secret that would make a local controller crash.

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeAlias
 
-from informers import KindNotFoundError, NotFoundError, ObjectKey
+from informers import Client, KindNotFoundError, NotFoundError, ObjectKey
 from informers.errors import ApiError, ConflictError
-from pysedna.controller import BoundClient, Context, Controller, Manager, TerminalError, rfc3339
+from pysedna.controller import Context, Controller, Manager, TerminalError, rfc3339
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.objects import Key
@@ -117,7 +117,7 @@ class ReportWriter:
                 del self._waiting[key]
 
 
-def _write_model_metrics(client: BoundClient, job: Mapping[str, Any], reports: _Reports, now: str) -> None:
+def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Reports, now: str) -> None:
     """Write the newest metrics into the Model of a federated job, which may be complete by now."""
     for report in reversed(reports.values()):
         if metrics := federated_metrics(report.content):
@@ -131,7 +131,7 @@ def _write_model_metrics(client: BoundClient, job: Mapping[str, Any], reports: _
 class _LiveObjects:
     """Implements `Related` without caches: a report that was dropped because of a stale cache would be lost."""
 
-    client: BoundClient
+    client: Client
     namespace: str
 
     def spec(self, kind: str, name: str) -> Mapping[str, Any]:

@@ -11,7 +11,6 @@ from informers import Indexer, InformerStopped, Object, ObjectKey, Timeout
 from pysedna.controller import Cancelled, Context, Manager, Result, owner_reference
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.testing import FakeClient
-from workqueue.testing import FakeClock
 
 KEY, POD, WAIT = ObjectKey("ns", "owner"), ("v1", "Pod"), 20.0
 
@@ -191,7 +190,7 @@ def test_the_client_of_a_run_records_its_writes() -> None:
         recorded.append((kind[1], str(target), "gone" if stored is None else stored.resource_version))
 
     client = FakeClient()
-    context = Context(client=client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None, on_write=on_write)
+    context = Context(client, on_write=on_write)
     maps = context.client.resource_by_plural("v1", "configmaps")
     maps.create({"metadata": {"name": "not", "namespace": "ns"}}, dry_run=True)
     created = maps.create({"metadata": {"name": "a", "namespace": "ns", "finalizers": ["example.com/wait"]}})
@@ -213,9 +212,7 @@ def test_a_run_ends_after_the_last_write_that_it_has_sent() -> None:
         sent.set()
         answered.wait(WAIT)
 
-    context = Context(
-        client=FakeClient(), stop=threading.Event(), clock=FakeClock(), gate=lambda: None, on_write=on_write
-    )
+    context = Context(FakeClient(), on_write=on_write)
     maps, body = context.client.resource("v1", "ConfigMap"), {"metadata": {"name": "a", "namespace": "ns"}}
     threads = [
         threading.Thread(target=lambda: maps.create(body)),
@@ -234,7 +231,7 @@ def test_a_run_ends_after_the_last_write_that_it_has_sent() -> None:
 
 
 def test_a_client_that_is_first_used_after_its_run_does_not_write() -> None:
-    context = Context(client=FakeClient(), stop=threading.Event(), clock=FakeClock(), gate=lambda: None)
+    context = Context(FakeClient())
     context.close()
     with pytest.raises(Cancelled, match="the reconcile has ended"):
         context.client.resource("v1", "ConfigMap").delete("ns/a")

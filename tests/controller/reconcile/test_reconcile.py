@@ -18,7 +18,6 @@ from pysedna.controller import (
     Context,
     Controller,
     Manager,
-    NotLeading,
     Result,
     TemporaryError,
     TerminalError,
@@ -298,23 +297,6 @@ def test_a_run_that_was_given_up_cannot_write_any_more(run: Any, cluster: Any, n
     assert over.wait(WAIT)
     assert outcome == ["the manager has stopped and no longer waits for this reconcile"]
     assert cluster.client.resource(CONFIG_MAP).get(f"{namespace}/one").name == "one"
-
-
-def test_nothing_is_sent_by_a_run_that_may_not_act(cluster: Any, namespace: str) -> None:
-    def refuse() -> None:
-        raise NotLeading("lost")
-
-    context = Context(client=cluster.client, stop=threading.Event(), clock=FakeClock(), gate=refuse)
-    with pytest.raises(NotLeading):
-        context.check()
-    body = {"metadata": {"name": "no", "namespace": namespace}}
-    with pytest.raises(NotLeading):
-        context.client.resource(CONFIG_MAP).create(body)
-    with pytest.raises(NotLeading):
-        finish(context.async_client.resource(CONFIG_MAP).create(body))
-    with pytest.raises(NotLeading):
-        next(context.client.resource(CONFIG_MAP).iterate(namespace=namespace))
-    assert cluster.client.resource(CONFIG_MAP).list(namespace=namespace).items == []
 
 
 # Helpers that write

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from typing import Any
 
 import pytest
@@ -12,7 +11,6 @@ from informers.errors import ForbiddenError
 from pysedna.controller import Context
 from pysedna.localcluster.controllers.replicasets import CONTROLLER_INDEX, ReplicaSets, controller_uid
 from pysedna.testing import FakeClient, FakeRecorder
-from workqueue.testing import FakeClock
 
 KEY = ObjectKey("ns", "rs")
 REPLICA_SET: dict[str, Any] = {
@@ -34,7 +32,7 @@ class World:
         self._pods.add_index(CONTROLLER_INDEX, controller_uid)
         self.recorder = FakeRecorder()
         self.reconciler = ReplicaSets(Lister(self._sets), Lister(self._pods), self.recorder)
-        self._context = Context(client=self.client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None)
+        self._context = Context(self.client)
 
     def reconcile(self) -> None:
         self._sets.replace(self.client.stored("apps/v1", "ReplicaSet"))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from typing import Any
 
 import pytest
@@ -12,7 +11,6 @@ from informers.errors import ForbiddenError
 from pysedna.controller import Context, EventRecorder
 from pysedna.localcluster.nodes.scheduler import Binder
 from pysedna.testing import FakeClient
-from workqueue.testing import FakeClock
 
 KEY = ObjectKey("ns", "p")
 POD: dict[str, Any] = {
@@ -29,7 +27,7 @@ def bind(refusal: ForbiddenError) -> None:
     client.fail_next("create", "Pod", refusal)
     recorder = EventRecorder("default-scheduler", lambda occurrence: None)
     binder = Binder(Lister(cache), Lister(Indexer()), [("n1", {})], recorder)
-    binder.reconcile(KEY, Context(client=client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None))
+    binder.reconcile(KEY, Context(client))
 
 
 def test_a_pod_that_goes_with_its_namespace_is_no_failure() -> None:
@@ -60,6 +58,6 @@ def test_a_node_that_is_cordoned_while_it_is_chosen_gets_no_pod() -> None:
     nodes: Any = CatchesUp(Object.from_dict(node), Object.from_dict(cordoned))
     recorder = EventRecorder("default-scheduler", lambda occurrence: None)
     binder = Binder(Lister(pods), nodes, [("n1", {})], recorder)
-    result = binder.reconcile(KEY, Context(client=client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None))
+    result = binder.reconcile(KEY, Context(client))
     assert result is not None
     assert "nodeName" not in client.stored("v1", "Pod")[0]["spec"]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from typing import Any
 
 import pytest
@@ -12,7 +11,6 @@ from informers.errors import ConflictError
 from pysedna.controller import Context, Result
 from pysedna.localcluster.controllers import NodeOptions
 from pysedna.localcluster.nodes.simulated_nodes import PodRunner
-from workqueue.testing import FakeClock
 
 KEY = ObjectKey("ns", "p")
 
@@ -62,7 +60,7 @@ class Node:
         self.now = 1_800_000_000.0
         self.runner = PodRunner(pods, frozenset({"n1"}), options, now=lambda: self.now)  # type: ignore[arg-type]
         client: Any = pods
-        self.context = Context(client=client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None)
+        self.context = Context(client)
 
     def look(self, after: float = 0.0) -> Result | None:
         self.now += after

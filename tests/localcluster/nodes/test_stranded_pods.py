@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from typing import Any
 
 import pytest
@@ -11,7 +10,6 @@ from informers import Indexer, Lister, ObjectKey
 from pysedna.controller import Context, EventRecorder
 from pysedna.localcluster.nodes.stranded_pods import StrandedPods
 from pysedna.testing import FakeClient
-from workqueue.testing import FakeClock
 
 KEY = ObjectKey("ns", "p")
 DELETED = {"deletionTimestamp": "2026-01-01T00:00:30Z", "deletionGracePeriodSeconds": 30}
@@ -43,5 +41,5 @@ def test_only_a_pod_whose_node_is_missing_is_touched_and_only_where_there_is_no_
     messages: list[str] = []
     recorder = EventRecorder("test", lambda occurrence: messages.append(occurrence.message))
     controller = StrandedPods(Lister(pods), Lister(known), frozenset(), recorder)
-    controller.reconcile(KEY, Context(client=client, stop=threading.Event(), clock=FakeClock(), gate=lambda: None))
+    controller.reconcile(KEY, Context(client))
     assert (bool(client.stored("v1", "Pod")), messages) == (left, recorded)

@@ -15,9 +15,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from informers import Lister, Object, ObjectKey
+from informers import Client, Lister, Object, ObjectKey
 from informers.kinds import POD, SECRET, GroupVersionKind
-from pysedna.controller import BoundClient, Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
+from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
 from pysedna.sedna.edge import EdgeObject, EdgeSink, Key, edge_dataset, stages
 from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
@@ -157,7 +157,7 @@ class LearningClaims:
         self,
         job: Job[Any],
         workers: Iterable[Worker],
-        client: BoundClient,
+        client: Client,
         find: Callable[[GroupVersionKind, str], Object | None],
     ) -> Mapping[str, Iterable[EdgeObject]]:
         """The objects for each node."""

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from informers import Client, Resource
 from informers.errors import (
     AlreadyExistsError,
     ApiError,
@@ -23,7 +24,7 @@ from informers.errors import (
     NotFoundError,
 )
 from informers.kinds import AUTOSCALER
-from pysedna.controller import BoundClient, BoundResource, EventRecorder
+from pysedna.controller import EventRecorder
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import Problem
@@ -49,7 +50,7 @@ def carry_out(
     actions: Sequence[Action],
     failed: FailedWrites,
     *,
-    client: BoundClient,
+    client: Client,
     recorder: EventRecorder,
     job: Job[Any],
 ) -> Outcome:
@@ -83,7 +84,7 @@ def carry_out(
 _VERBS: Mapping[type, str] = {Create: "Create", Replace: "Update", Patch: "Update", Delete: "Delete"}
 
 
-def _act(action: Action, resource: BoundResource, job: Job[Any], outcome: Outcome) -> str:
+def _act(action: Action, resource: Resource, job: Job[Any], outcome: Outcome) -> str:
     """Do one action; returns the message of its event, empty if nothing was done."""
     key = key_of(action)
     what = f"{action.kind[1]} {key.name}"
@@ -128,7 +129,7 @@ def _labels(manifest: Mapping[str, Any]) -> Mapping[str, Any]:
     return (template.get("metadata") or {}).get("labels") or {}
 
 
-def _already_exists(action: Create, resource: BoundResource, job: Job[Any], outcome: Outcome) -> None:
+def _already_exists(action: Create, resource: Resource, job: Job[Any], outcome: Outcome) -> None:
     """The name is taken: by a child of the job that the cache does not have yet, or by another object."""
     outcome.behind = True
     try:

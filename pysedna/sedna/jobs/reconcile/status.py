@@ -11,9 +11,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Self
 
-from informers import NotFoundError, Object
+from informers import NotFoundError, Object, Resource
 from informers.errors import ConflictError
-from pysedna.controller import BoundResource, EventRecorder
+from pysedna.controller import EventRecorder
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.reconcile.conditions import Condition, Note, status_message
 
@@ -50,7 +50,7 @@ def patch_of(change: StatusChange, status: Mapping[str, Any], resource_version: 
 
 
 def write_status(
-    resource: BoundResource,
+    resource: Resource,
     seen: Object,
     compute: Callable[[Mapping[str, Any]], StatusChange],
     recorder: EventRecorder,
@@ -85,7 +85,7 @@ def write_status(
             return
 
 
-def _read_again(resource: BoundResource, seen: Object) -> Object | None:
+def _read_again(resource: Resource, seen: Object) -> Object | None:
     """The live object; None if it is gone, being deleted, or has another spec."""
     try:
         live = resource.get(seen.key)

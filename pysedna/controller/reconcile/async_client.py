@@ -1,0 +1,82 @@
+"""`AsyncClient`: a client whose requests are awaited. Each of them runs on a thread."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from functools import wraps
+from typing import Any, ParamSpec, TypeVar
+
+from informers import Client, Object, ObjectKey, Resource, Timeout
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+_WAIT_SECONDS = 2.0
+
+
+class AsyncClient:
+    """The client for `async` reconciles; get it from `Context.async_client`.
+
+    :param client: sends the requests
+    """
+
+    def __init__(self, client: Client) -> None:
+        self.resource = _returning_async(client.resource)
+        """Like `informers.Client.resource`, but returns an `AsyncResource`."""
+        self.resource_by_plural = _returning_async(client.resource_by_plural)
+        """Like `informers.Client.resource_by_plural`, but returns an `AsyncResource`."""
+
+
+class AsyncResource:
+    """An `informers.Resource` whose methods are coroutines.
+
+    `get`, `list`, `create`, `replace`, `patch`, `apply`, `delete` and `delete_collection` have the parameters, results
+    and errors of `informers.Resource`, also for type checkers.
+
+    A cancelled coroutine does not wait for its request. A write may still be applied then, and the next reconcile of
+    the same key waits for it.
+
+    :param resource: sends the requests
+    """
+
+    def __init__(self, resource: Resource) -> None:
+        self.get = _on_thread(resource.get)
+        self.list = _on_thread(resource.list)
+        self.create = _on_thread(resource.create)
+        self.replace = _on_thread(resource.replace)
+        self.patch = _on_thread(resource.patch)
+        self.apply = _on_thread(resource.apply)
+        self.delete = _on_thread(resource.delete)
+        self.delete_collection = _on_thread(resource.delete_collection)
+        self._wait_until = _on_thread(resource.wait_until)
+
+    async def wait_until(
+        self, key: ObjectKey | str, predicate: Callable[[Object | None], bool], timeout: float | None = None
+    ) -> Object | None:
+        """Wait until an object reaches a state, and return that state; see `informers.Resource.wait_until`.
+
+        :param key: the object to watch
+        :param predicate: called on another thread with each state of the object, or None while it does not exist
+        :param timeout: in seconds; None means no limit
+        :raises Timeout: the predicate did not hold in time
+        """
+        if timeout is not None:
+            return await self._wait_until(key, predicate, timeout)
+        while True:  # in short waits, because the manager stops only when the thread of a cancelled call has ended
+            with suppress(Timeout):
+                return await self._wait_until(key, predicate, _WAIT_SECONDS)
+
+
+def _returning_async(function: Callable[P, Resource]) -> Callable[P, AsyncResource]:
+    return lambda *args, **kwargs: AsyncResource(function(*args, **kwargs))
+
+
+def _on_thread(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
+    @wraps(function)
+    async def call(*args: P.args, **kwargs: P.kwargs) -> T:
+        import asyncio  # here, because few controllers need it
+
+        return await asyncio.to_thread(function, *args, **kwargs)
+
+    return call

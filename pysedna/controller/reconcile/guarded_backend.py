@@ -1,0 +1,173 @@
+"""The backend of `context.client`: checks that the reconcile may act, limits timeouts, and reports writes."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Mapping
+from contextlib import nullcontext
+from typing import Any, Protocol
+
+import msgspec
+
+from informers import Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
+from informers.rest.decoder import ObjectDecoder
+from informers.rest.request import Backend, Request
+from pysedna.controller.errors import Cancelled
+
+_decode = ObjectDecoder().object
+
+
+class OnWrite(Protocol):
+    """Called after each write, see `OwnWrites.record`."""
+
+    def __call__(self, kind: tuple[str, str], target: ObjectKey, stored: Object | None, *, uid: str = "") -> None: ...
+
+
+class Guard(Protocol):
+    """What the backend needs of a `Context`."""
+
+    log: logging.Logger | logging.LoggerAdapter[Any]
+
+    def remaining(self) -> float | None: ...
+    def check_may_act(self) -> None: ...
+
+
+class WritesInFlight:
+    """The writes of one reconcile that have been sent and not answered; a context manager around each of them."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._answered: threading.Event | None = None  # rarely needed, and slow to create
+        self._sent = 0
+        self._closed = False
+
+    def __enter__(self) -> None:
+        with self._lock:
+            if self._closed:
+                raise Cancelled("the reconcile has ended")
+            self._sent += 1
+
+    def __exit__(self, *error: object) -> None:
+        with self._lock:
+            self._sent -= 1
+            if self._answered is not None and not self._sent:
+                self._answered.set()
+
+    def close(self) -> None:
+        """See `Context.close`."""
+        with self._lock:
+            self._closed = True
+            if not self._sent:
+                return
+            self._answered = self._answered or threading.Event()
+        self._answered.wait()
+
+
+class GuardedBackend:
+    """The `Backend` of one reconcile, around that of the manager's client."""
+
+    def __init__(self, backend: Backend, guard: Guard, writes: WritesInFlight, on_write: OnWrite | None) -> None:
+        self._backend = backend
+        self._guard = guard
+        self._writes = writes
+        self._on_write = on_write
+        self.server = backend.server
+        self.namespace = backend.namespace
+        self.outage = backend.outage
+        self.streamed_lists = backend.streamed_lists
+        self.under = backend.under
+
+    def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
+        """See `Backend.resolve`."""
+        return self._backend.resolve(api_version, kind=kind, plural=plural, timeout=self._admit(timeout))
+
+    def resources(self, timeout: float | None) -> list[ResourceInfo]:
+        """See `Backend.resources`."""
+        return self._backend.resources(self._admit(timeout))
+
+    def call(self, request: Request, timeout: float | None) -> bytes:
+        """See `Backend.call`."""
+        with self._writes if request.is_write else nullcontext():
+            response = self._backend.call(request, self._admit(timeout, request))
+            if request.is_write and self._on_write is not None:
+                _report_write(request, response, self._on_write)
+            return response
+
+    def watch(
+        self, request: Request, decoder: ObjectDecoder, *, timeout: float | None, seconds: float | None
+    ) -> WatchStream:
+        """See `Backend.watch`. The stream raises `Cancelled` at the deadline of the reconcile."""
+        stream = self._backend.watch(request, decoder, timeout=self._admit(timeout, request), seconds=seconds)
+        remaining = self._guard.remaining()
+        return stream if remaining is None else _ExpiringStream(stream, remaining)
+
+    def raw(
+        self,
+        method: str,
+        path: str,
+        *,
+        query: Mapping[str, str] | None,
+        body: bytes | None,
+        headers: Mapping[str, str] | None,
+        timeout: float | None,
+    ) -> bytes:
+        """See `Backend.raw`. Writes are not reported, because their kind is unknown."""
+        with nullcontext() if method == "GET" else self._writes:
+            timeout = self._admit(timeout)
+            return self._backend.raw(method, path, query=query, body=body, headers=headers, timeout=timeout)
+
+    def close(self) -> None:
+        """Do nothing: the connections belong to the manager's client."""
+
+    def _admit(self, timeout: float | None, request: Request | None = None) -> float | None:
+        """Raise unless the reconcile may send a request; return `timeout`, limited to the time that remains."""
+        self._guard.check_may_act()
+        if request is not None and self._guard.log.isEnabledFor(logging.DEBUG):
+            kind = f"{request.info.api_version} {request.info.kind}/{request.subresource}".rstrip("/")
+            self._guard.log.debug("%s %s %s", request.verb, kind, request.key or request.namespace)
+        return min((limit for limit in (timeout, self._guard.remaining()) if limit is not None), default=None)
+
+
+def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
+    options = msgspec.json.decode(request.body or b"{}") if request.verb == "delete" else {}
+    if "dryRun" in request.query or "dryRun" in options or request.verb == "deletecollection":
+        return
+    kind, stored = (request.info.api_version, request.info.kind), _decode(response)
+    if request.verb != "delete" or stored.deletion_timestamp is not None:
+        on_write(kind, stored.key, stored)
+    else:  # the response is the last state of the object, or a Status
+        uid = options.get("preconditions", {}).get("uid") or stored.uid
+        on_write(kind, ObjectKey(request.namespace, request.name), None, uid=uid)
+
+
+class _ExpiringStream(WatchStream):
+    """A watch that is closed after `seconds`, and then raises `Cancelled`."""
+
+    def __init__(self, stream: WatchStream, seconds: float) -> None:
+        self._stream = stream
+        self._expired = False
+        self._timer = threading.Timer(min(seconds, threading.TIMEOUT_MAX), self._expire)
+        self._timer.daemon = True
+        self._timer.start()
+
+    def __next__(self) -> WatchEvent:
+        stream = self._stream
+        try:
+            return next(stream)
+        except Exception:  # the stream has ended, usually with StopIteration
+            self.close()
+            if self._expired:
+                raise Cancelled("the reconcile has exceeded its timeout", timed_out=True) from None
+            raise
+        finally:
+            self.unreadable, self.last_unreadable = stream.unreadable, stream.last_unreadable
+            self.unreadable_keys = stream.unreadable_keys
+
+    def close(self) -> None:
+        self._timer.cancel()
+        self._stream.close()
+
+    def _expire(self) -> None:
+        self._expired = True
+        self._stream.close()
