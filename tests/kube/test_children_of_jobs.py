@@ -22,7 +22,7 @@ from pysedna.sedna.jobs.children.references import gather, references
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
-from pysedna.sedna.jobs.reconcile.actions import Create, Delete, Patch, Replace, key_of
+from pysedna.sedna.jobs.reconcile.diff import Create, Delete, Patch, Replace, key_of
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
 from pysedna.sedna.jobs.reconcile.observed import Observed
 from pysedna.testing import ControlPlane

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.edge.claims import Claims, NodeStatus
+from pysedna.sedna.edge.claims import Claims, EdgeSink, NodeStatus, NullSink
 from pysedna.sedna.edge.errors import BadFrame, EdgeError, InsecureConnection, ListenError, Refused
 from pysedna.sedna.edge.frames import Report
-from pysedna.sedna.edge.host_paths import HostPaths
+from pysedna.sedna.edge.locations import HostPaths
 from pysedna.sedna.edge.objects import EdgeObject, Key, Memory, edge_dataset, edge_object
-from pysedna.sedna.edge.sink import EdgeSink, NullSink
 
 __all__ = [
     "BadFrame",
@@ -16,11 +15,11 @@ __all__ = [
     "EdgeObject",
     "EdgeSink",
     "HostPaths",
+    "InsecureConnection",
     "Key",
     "ListenError",
     "Memory",
     "NodeStatus",
-    "InsecureConnection",
     "NullSink",
     "Refused",
     "Report",

@@ -1,7 +1,10 @@
-"""`Claims`: which objects each node should have, and who says so. Thread-safe; the rules are in `EdgeNode`.
+"""Claims: which objects each node should have, and who says so. The rules for sending them are in `EdgeNode`.
 
 Each controller claims for its objects, always completely: what an earlier claim of the same owner had and the new one
 has not is taken back. A node should have the union of all claims. So controllers need not remember what they sent.
+
+Controllers see only `EdgeSink`, which `Claims` implements. `NullSink` is for clusters without local controllers:
+workers run there too, only reports from the edge are missing.
 """
 
 from __future__ import annotations
@@ -9,10 +12,39 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
+from typing import Protocol
 
 from pysedna.sedna.edge.errors import InsecureConnection
 from pysedna.sedna.edge.node import EdgeNode, Record, Save, Send, Wait
 from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
+
+
+class EdgeSink(Protocol):
+    """Takes claims of controllers."""
+
+    def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
+        """State which objects `owner` needs on which nodes. It needs nothing else: this replaces its earlier claim.
+
+        `owner` is the job or Dataset that needs them. Claim in each reconcile, and an empty mapping when the owner is
+        gone. Must not block on the network. Thread-safe.
+        """
+
+    def told_since(self, node: str, key: Key) -> float | None:
+        """Return when a node was told the claimed content of an object, by `time.monotonic()`. Thread-safe.
+
+        None if the node has no connection, or has yet to be told.
+        """
+
+
+class NullSink:
+    """Ignores all claims."""
+
+    def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
+        """Do nothing."""
+
+    def told_since(self, node: str, key: Key) -> float | None:
+        """Return None."""
+        return None
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterable, Mapping
 
 from informers import Client, ForbiddenError, NotFoundError, Object, ObjectKey
 from pysedna.controller import EventRecorder
+from pysedna.sedna.edge.claims import EdgeSink
 from pysedna.sedna.edge.errors import InsecureConnection, InvalidCredential
 from pysedna.sedna.edge.objects import EdgeObject, Key
-from pysedna.sedna.edge.sink import EdgeSink
 
 _NEEDED = ("s3-endpoint", "ACCESS_KEY_ID", "SECRET_ACCESS_KEY")
 _SENT = (*_NEEDED, "s3-usehttps")

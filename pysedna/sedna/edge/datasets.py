@@ -8,11 +8,10 @@ from informers import Object, ObjectKey
 from informers.kinds import SECRET
 from pysedna.controller import Context, Manager, Watch
 from pysedna.sedna.api.common import API_VERSION
+from pysedna.sedna.edge.claims import EdgeSink
 from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
-from pysedna.sedna.edge.host_paths import HostPaths
-from pysedna.sedna.edge.locations import check_location
+from pysedna.sedna.edge.locations import HostPaths, check_location
 from pysedna.sedna.edge.objects import EdgeObject, Key, edge_dataset
-from pysedna.sedna.edge.sink import EdgeSink
 
 _BY_SECRET = "edge-secret"
 

@@ -2,12 +2,16 @@
 
 A frame has a header, which names an object and an operation, and as content the object, or a report about it, as base64
 of JSON.
+
+A worker whose node has no local controller posts its reports to the manager instead, at
+`LC_SERVER/sedna/workers/WORKER_NAME/info`.
 """
 
 from __future__ import annotations
 
 import base64
 import json
+import re
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
@@ -21,6 +25,9 @@ Operation: TypeAlias = Literal["insert", "delete"]
 MAX_FRAME = 4 * 1024 * 1024
 """The largest frame that is accepted, in bytes. Reports have a few hundred."""
 _MAX_DECODED = 16 << 20
+WORKER_REPORT_PATH = re.compile(r"/sedna/workers/[^/]+/info")
+_UNNAMED_KIND = "default"
+_FEDERATED_WORKER = re.compile(r"trainworker-(.+)-\d+")
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,3 +94,23 @@ def parse_json(text: str | bytes, what: str) -> Any:
         return json.loads(data.decode())
     except (ValueError, RecursionError) as error:
         raise BadFrame(f"{what} is not JSON: {error}") from error
+
+
+def worker_report(body: bytes) -> Report:
+    """Return what a local controller would report about the owner of the worker. Raises BadFrame.
+
+    Sedna's library gives federated workers an owner of the kind "default", so their owner follows from their name.
+    """
+    message = parse_json(body, "the report")
+    if not isinstance(message, dict):
+        raise BadFrame(f"the report: expected a JSON object, got {type(message).__name__}")
+    kind, name = message.get("ownerKind"), message.get("ownerName")
+    if kind == _UNNAMED_KIND and (worker := _FEDERATED_WORKER.fullmatch(str(message.get("name")))):
+        kind, name = "federatedlearningjob", worker[1]
+    owner = {"ownerKind": kind, "namespace": message.get("namespace"), "ownerName": name}
+    for key, value in owner.items():
+        if not isinstance(value, str) or not value:
+            raise BadFrame(f"the report: expected a text as {key}, got {value!r:.80}")
+    output = {"models": message.get("results"), "ownerInfo": message.get("ownerInfo")}
+    content = {"phase": message.get("kind"), "status": message.get("status"), "output": output}
+    return Report(Key(str(kind).lower(), str(owner["namespace"]), str(name)), content, decoded_size(body))

@@ -1,27 +1,32 @@
-"""`EdgeLayer`: connects the local controllers on edge nodes to the controllers of a manager."""
+"""`EdgeLayer`: connects the local controllers on edge nodes to the controllers of a manager.
+
+Only the leader serves the edge, but a selector would find all replicas. So the leader points the Service at itself.
+"""
 
 from __future__ import annotations
 
 import logging
+import socket
 import ssl
 import threading
 from contextlib import suppress
+from typing import Any
+from urllib.parse import urlsplit
 
-from informers import InformersError, KindNotFoundError, ObjectKey
-from pysedna.controller import Manager
+from informers import Client, InformersError, KindNotFoundError, ObjectKey
+from pysedna.controller import Manager, create_or_update
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.datasets import add_dataset_controller
 from pysedna.sedna.edge.disconnections import DisconnectionWriter
-from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.edge.identity import AnyClient, Identity
 from pysedna.sedna.edge.ledger import Ledger
+from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.edge.metrics import EdgeMetrics
 from pysedna.sedna.edge.node import Record
 from pysedna.sedna.edge.objects import Key
 from pysedna.sedna.edge.report_writer import ReportWriter
 from pysedna.sedna.edge.server import EdgeServer
-from pysedna.sedna.edge.service import own_address, point_service
 from pysedna.serving.addresses import parse_address
 
 _log = logging.getLogger(__name__)
@@ -129,3 +134,36 @@ class EdgeLayer:
                 except KindNotFoundError:  # its objects may still exist, so the nodes must keep them
                     existing |= {key for record in ledger.values() for key in record if key.kind == kind.lower()}
         return existing
+
+
+def point_service(client: Client, service: ObjectKey, address: str, port: int) -> None:
+    """Let `service`, which must have no selector, lead to an IP address. Raises the errors of the client."""
+    metadata = {
+        "name": f"{service.name}-leader",
+        "namespace": service.namespace,
+        "labels": {"kubernetes.io/service-name": service.name, "endpointslice.kubernetes.io/managed-by": "pysedna"},
+    }
+    desired = {
+        "apiVersion": "discovery.k8s.io/v1",
+        "kind": "EndpointSlice",
+        "metadata": metadata,
+        "addressType": "IPv6" if ":" in address else "IPv4",
+    }
+
+    def mutate(slice_: dict[str, Any]) -> None:
+        slice_["endpoints"] = [{"addresses": [address], "conditions": {"ready": True}}]
+        slice_["ports"] = [{"name": "", "port": port, "protocol": "TCP"}]
+
+    create_or_update(client.resource("discovery.k8s.io/v1", "EndpointSlice"), desired, mutate)
+
+
+def own_address(server: str) -> str:
+    """Return the IP address from which this process reaches `server`, a URL. In a pod, this is the pod's address.
+
+    Raises OSError.
+    """
+    url = urlsplit(server)
+    family, kind, _, _, address = socket.getaddrinfo(url.hostname, url.port or 443, type=socket.SOCK_DGRAM)[0]
+    with socket.socket(family, kind) as probe:
+        probe.connect(address)  # sends nothing, but chooses a route
+        return str(probe.getsockname()[0])

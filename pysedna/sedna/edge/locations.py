@@ -1,18 +1,85 @@
-"""The locations that a local controller can open. Pure.
+"""The locations that jobs may use on a node, and those that a local controller can open. Pure.
 
-It ignores a URL that Go's `url.Parse` rejects or that has a scheme other than s3. It panics, again at each start, on
-an s3 URL without keys, and on a directory that `stat` fails on for any other reason than that it is missing.
+A local controller ignores a URL that Go's `url.Parse` rejects or that has a scheme other than s3. It panics, again at
+each start, on an s3 URL without keys, and on a directory that `stat` fails on for any other reason than that it is
+missing.
+
+Only the text of a path is checked: the manager cannot see the symbolic links of a node.
 """
 
 from __future__ import annotations
 
 import re
+from dataclasses import dataclass
+from pathlib import PurePosixPath
 
 from informers.redaction import redact_url
 
+SYSTEM_DIRECTORIES = (
+    *("/bin", "/boot", "/dev", "/efi", "/etc", "/home", "/lib", "/lib32", "/lib64", "/libx32"),
+    *("/proc", "/root", "/run", "/sbin", "/sys", "/usr", "/var"),
+    *("/nix", "/ostree", "/snap", "/sysroot"),  # where some distributions keep the system
+    *("/opt/bin", "/opt/cni", "/opt/containerd", "/opt/nri", "/srv/kubernetes"),
+    "/rootfs",  # where a local controller sees the root of its node
+)
+_SYSTEM = tuple(PurePosixPath(directory).parts for directory in SYSTEM_DIRECTORIES)
+_SCHEME = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*:")
 _MAX_NAME = 255  # bytes: NAME_MAX of Linux
 _MAX_URL = 1024  # bytes: the longest key in S3, and well below PATH_MAX
 _UNPARSABLE = re.compile(r"[\x00-\x1f\x7f]|%(?![0-9A-Fa-f]{2})")
+
+
+@dataclass(frozen=True, slots=True)
+class HostPaths:
+    """The paths of nodes that an operator allows.
+
+    :param allowed: absolute paths, each with everything below it. A path above a system directory does not include
+        that directory: `/` allows `/data`, but neither `/etc/ssl` nor `/` itself. List `/etc/ssl` to allow it
+    :raises ValueError: if a path is relative or contains `..`
+    """
+
+    allowed: tuple[str, ...] = ("/",)
+
+    def __post_init__(self) -> None:
+        for path in self.allowed:
+            if not _is_plain(path):
+                raise ValueError(f"expected an absolute path without '..', got {path!r}")
+
+    def check(self, path: str) -> str | None:
+        """Return why jobs may not use this path of a node, or None if they may."""
+        subject = f"host path {redact_url(path)!r}"
+        if not _is_plain(path):
+            return f"{subject} must be absolute and must not contain '..'"
+        parts = _parts(path)
+        roots = [root for root in map(_parts, self.allowed) if _contains(root, parts)]
+        if not roots:
+            return f"{subject} is not allowed; the manager's --allowed-host-path: {', '.join(self.allowed) or 'none'}"
+        for name, system in zip(SYSTEM_DIRECTORIES, _SYSTEM, strict=True):
+            if _contains(system, parts):
+                if not any(_contains(system, root) for root in roots):
+                    return f"{subject} is in the system directory {name}, and not in the manager's --allowed-host-path"
+            elif _contains(parts, system):
+                return f"{subject} contains the system directory {name}; use a path further down"
+        return None
+
+    def check_url(self, url: str) -> str | None:
+        """Like `check`, for a URL that a local controller opens. A URL with a scheme is not a path of the node."""
+        return None if _SCHEME.match(url) else self.check(url)
+
+
+def _is_plain(path: str) -> bool:
+    return path.startswith("/") and ".." not in path.split("/")
+
+
+def _parts(path: str) -> tuple[str, ...]:
+    return PurePosixPath("/", path.lstrip("/")).parts
+
+
+def _contains(directory: tuple[str, ...], path: tuple[str, ...]) -> bool:
+    return path[: len(directory)] == directory
+
+
+DEFAULT_HOST_PATHS = HostPaths()
 
 
 def check_location(url: str, credential_name: str | None) -> str | None:

@@ -7,8 +7,7 @@ the entry points in the group `pysedna.controllers` name these functions. This p
 
 from __future__ import annotations
 
-from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.limits import completions
+from pysedna.sedna.jobs.children.job import Job, completions
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Input, Worker
 from pysedna.sedna.jobs.errors import ChildrenNotWritten, JobsError

@@ -10,7 +10,7 @@ from pysedna.controller import Controller, Manager
 from pysedna.sedna.edge import EdgeSink, Key, NullSink
 from pysedna.sedna.edge.locations import check_location
 from pysedna.sedna.jobs.children.kinds import DATASET
-from pysedna.sedna.jobs.children.spec_hash import spec_hash
+from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile.conditions import READY, find
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions

@@ -10,8 +10,7 @@ from pysedna.sedna.api import ReidJobSpec
 from pysedna.sedna.edge import EdgeSink
 from pysedna.sedna.jobs.children import names
 from pysedna.sedna.jobs.children.environment import kafka
-from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.limits import completions
+from pysedna.sedna.jobs.children.job import Job, completions
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions

@@ -14,8 +14,7 @@ from informers.objects.timestamps import rfc3339, unix_time
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.kinds import DATASET
 from pysedna.sedna.jobs.kinds import JOB_KINDS
-from pysedna.sedna.status.job_rows import JobRows, Pairs
-from pysedna.sedna.status.observe import Warnings, is_stuck, node_of, troubled_datasets, warnings_of
+from pysedna.sedna.status.observe import JobRows, Pairs, Warnings, is_stuck, node_of, troubled_datasets, warnings_of
 from pysedna.sedna.status.snapshot import Leader, Node, Server, Snapshot, Unreadable
 
 LEASE = ObjectKey("pysedna-system", "pysedna-manager")

@@ -6,12 +6,13 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Container, Mapping, Sequence
+from contextlib import suppress
 from importlib.metadata import version
 from urllib.parse import urlsplit
 
 from msgspec.structs import replace
 
-from informers import InformerStatus
+from informers import Client, InformerStatus, Object, SharedInformerFactory, SyncError
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import Manager
 from pysedna.controller.events.event_correlator import EventRecord
@@ -19,9 +20,16 @@ from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.jobs import cached_jobs
 from pysedna.sedna.jobs.children.kinds import DATASET
 from pysedna.sedna.status.cluster_view import read_warnings
-from pysedna.sedna.status.job_rows import JobRows, Pairs
-from pysedna.sedna.status.node_cache import NodeCache
-from pysedna.sedna.status.observe import Warnings, clean, is_stuck, node_of, troubled_datasets
+from pysedna.sedna.status.observe import (
+    JobRows,
+    Pairs,
+    Warnings,
+    clean,
+    is_stuck,
+    node_of,
+    small_node,
+    troubled_datasets,
+)
 from pysedna.sedna.status.samples import INTERVAL, Samples
 from pysedna.sedna.status.snapshot import Dataset, Event, Job, Leader, Link, Server, Snapshot, ThisManager, Unreadable
 from pysedna.sedna.status.web import StatusPage
@@ -34,6 +42,7 @@ _DOWN = ("refused", "connection", "tls", "unavailable")  # kinds of failures if 
 _ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # and those that somebody has to correct
 
 Links = Callable[[], Mapping[str, NodeStatus]]
+FIRST = 1.0  # seconds that the first reader waits for the nodes
 
 
 class ManagerView:
@@ -169,3 +178,30 @@ def events_of(occurrences: Sequence[tuple[float, EventRecord]], jobs: Container[
         message = what.message if is_known else f"{about['kind']} {about['name']}: {what.message}"
         found[what] = Event(rfc3339(at), what.type, what.reason, job if is_known else "", clean(message))
     return tuple(found.values())
+
+
+class NodeCache:
+    """Watches the nodes from when they are first read until `stop`.
+
+    A manager works without the permission to read nodes, so this is not one of its own caches. Not thread-safe.
+    """
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._factory: SharedInformerFactory | None = None
+
+    def list(self) -> list[Object]:
+        """The nodes as last seen; empty if they cannot be read."""
+        if self._factory is None:
+            self._factory = SharedInformerFactory(self._client)
+            self._factory.informer("v1", "Node", transform=small_node)
+            self._factory.start()
+            with suppress(SyncError):
+                self._factory.informer("v1", "Node").wait_for_sync(FIRST, fail_fast=True)
+        return self._factory.informer("v1", "Node").lister.list()
+
+    def stop(self) -> None:
+        """Stop watching until the nodes are read again."""
+        if self._factory is not None and not self._factory.stop(2.0):
+            _log.warning("the watch of the nodes is still ending")
+        self._factory = None

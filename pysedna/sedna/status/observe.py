@@ -47,6 +47,8 @@ _STATES: Mapping[PodState, WorkerState] = {
 
 Warnings = Mapping[str, tuple[str, str]]
 """Reason and message of the latest warning about each pod, by its uid."""
+Pairs = list[tuple[Object, list[Object]]]
+"""Jobs, each with the pods whose labels have its name."""
 
 
 def clean(message: object) -> str:
@@ -265,3 +267,26 @@ def _cluster_time(pod: Object, node_time: float) -> float:
 def _find(obj: Object, type_: str) -> Mapping[str, Any] | None:
     conditions = (obj.get("status") or {}).get("conditions") or ()
     return next((one for one in conditions if one.get("type") == type_), None)
+
+
+class JobRows:
+    """Reuses the rows of the last call, because each takes half a millisecond to make. Not thread-safe."""
+
+    def __init__(self) -> None:
+        self._rows: dict[str, tuple[tuple[str, ...], Job]] = {}
+
+    def update(self, pairs: Pairs, warnings: Warnings, now: float) -> tuple[Job, ...]:
+        """The jobs by kind, namespace and name."""
+        rows = {}
+        for job, pods in pairs:
+            versions = (job.resource_version, *(f"{pod.uid} {pod.resource_version}" for pod in pods))
+            old = self._rows.get(job.uid)
+            is_true = old is not None and old[0] == versions and _is_settled(old[1])
+            rows[job.uid] = old if old is not None and is_true else (versions, job_of(job, pods, warnings, now))
+        self._rows = rows
+        return tuple(sorted((row for _, row in rows.values()), key=lambda row: row.id))
+
+
+def _is_settled(job: Job) -> bool:
+    """Whether the row depends neither on the time nor on warnings."""
+    return all(worker.state not in ("starting", "trouble") for worker in job.workers)

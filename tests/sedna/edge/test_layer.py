@@ -19,9 +19,8 @@ from pysedna.controller.reconcile.metrics import exposition
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import Key, disconnections, edge_object
 from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, Identity
-from pysedna.sedna.edge.layer import EdgeLayer
+from pysedna.sedna.edge.layer import EdgeLayer, own_address, point_service
 from pysedna.sedna.edge.server import EdgeServer
-from pysedna.sedna.edge.service import own_address, point_service
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import FakeClient
 

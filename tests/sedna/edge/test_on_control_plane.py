@@ -9,8 +9,8 @@ import pytest
 from informers import ObjectKey
 from pysedna.sedna.edge import Key, Refused
 from pysedna.sedna.edge.identity import Credentials, ServiceAccountTokens
+from pysedna.sedna.edge.layer import point_service
 from pysedna.sedna.edge.ledger import Ledger
-from pysedna.sedna.edge.service import point_service
 from pysedna.testing import Cluster
 
 pytestmark = pytest.mark.kube

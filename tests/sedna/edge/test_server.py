@@ -14,9 +14,9 @@ from aiohttp import ClientSession, WSMsgType
 from informers import Object
 from informers.errors import ServiceUnavailableError
 from pysedna.sedna.edge import Key, edge_dataset, edge_object
-from pysedna.sedna.edge.connection import FULL
 from pysedna.sedna.edge.frames import MAX_FRAME, Report
 from pysedna.sedna.edge.identity import NodeTokens
+from pysedna.sedna.edge.server import FULL
 from pysedna.testing import FakeClient
 
 JOB = Key("federatedlearningjob", "default", "job")
@@ -143,7 +143,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
     start_edge: Any, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "pysedna.sedna.edge")
-    monkeypatch.setattr("pysedna.sedna.edge.connection.PATIENCE", 1.0)
+    monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", 1.0)
     edge = start_edge()
     edge.claims.claim(JOB, {"edge-0": [edge_object(job())], "edge-1": [edge_object(job())]})
     edge.full.set()
@@ -163,7 +163,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
 def test_a_second_client_replaces_the_first_if_that_no_longer_answers(
     start_edge: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pysedna.sedna.edge.connection.PATIENCE", 0.2)
+    monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", 0.2)
     edge = start_edge()
 
     def connect_again() -> None:

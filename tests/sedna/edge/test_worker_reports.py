@@ -11,8 +11,8 @@ import pytest
 
 from pysedna.sedna.edge import Key, Report
 from pysedna.sedna.edge.errors import BadFrame
+from pysedna.sedna.edge.frames import worker_report
 from pysedna.sedna.edge.identity import NodeTokens
-from pysedna.sedna.edge.worker_reports import worker_report
 
 SERVICE: dict[str, Any] = {
     "name": "edgeworker-helmets",

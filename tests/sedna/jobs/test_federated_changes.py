@@ -9,8 +9,7 @@ import pytest
 from informers.kinds import POD, SERVICE
 from pysedna.sedna.jobs.children.workload import Children
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING
-from pysedna.sedna.jobs.reconcile.actions import Create, Delete, Patch
-from pysedna.sedna.jobs.reconcile.diff import diff, leftovers, names_taken
+from pysedna.sedna.jobs.reconcile.diff import Create, Delete, Patch, diff, leftovers, names_taken
 
 GENERATION = "sedna.io/job-generation"
 

@@ -12,8 +12,7 @@ from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.workload import Children, manifests
 from pysedna.sedna.jobs.joint_inference import JOINT_INFERENCE
 from pysedna.sedna.jobs.reconcile import conditions as c
-from pysedna.sedna.jobs.reconcile.actions import Create, Delete, Replace
-from pysedna.sedna.jobs.reconcile.diff import diff, names_taken
+from pysedna.sedna.jobs.reconcile.diff import Create, Delete, Replace, diff, names_taken
 from pysedna.sedna.jobs.reconcile.observed import Observed
 from pysedna.sedna.jobs.reconcile.service_status import status
 

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pysedna.sedna.jobs.children import names
-from pysedna.sedna.jobs.children.spec_hash import spec_hash
+from pysedna.sedna.jobs.children.labels import spec_hash
 
 LONG = "a" * 51
 

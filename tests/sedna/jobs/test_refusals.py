@@ -18,7 +18,7 @@ from informers.errors import (
     RequestTimeout,
 )
 from pysedna.sedna.jobs.children.problems import REJECTED, Problem
-from pysedna.sedna.jobs.reconcile.failed_writes import STATUS, FailedWrites
+from pysedna.sedna.jobs.reconcile.executor import STATUS, FailedWrites
 from workqueue.testing import FakeClock
 
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]

@@ -9,8 +9,8 @@ import pytest
 from informers import Object, ObjectKey
 from informers.errors import ConflictError
 from pysedna.sedna.api import crds
+from pysedna.sedna.jobs.children.checks import Occupant, check_ports
 from pysedna.sedna.jobs.children.pod_state import PodState, failure, pod_state, pod_trouble
-from pysedna.sedna.jobs.children.ports import Occupant, check_ports
 from pysedna.sedna.jobs.children.problems import Problem, combined
 from pysedna.sedna.jobs.reconcile import conditions as c
 from pysedna.sedna.jobs.reconcile.status import StatusChange, patch_of, write_status

@@ -14,11 +14,11 @@ import pytest
 from informers import Object
 from informers.errors import ForbiddenError
 from pysedna.controller import owner_reference
-from pysedna.sedna.jobs.children.drift import drift
 from pysedna.sedna.jobs.children.references import Found
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
+from pysedna.sedna.jobs.reconcile.takeover import drift
 from pysedna.testing import FakeRecorder
 
 SEDNA = "sedna.io/v1alpha1"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from informers import Object
-from pysedna.sedna.status.job_rows import JobRows
+from pysedna.sedna.status.observe import JobRows
 from tests.sedna.status.status_scenes import NOW, condition, job, pod, running
 
 

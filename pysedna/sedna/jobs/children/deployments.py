@@ -1,4 +1,4 @@
-"""The Deployment of a service's worker: its manifest, its update and its state.
+"""The Deployment of a service's worker: its manifest, its update, its state and its autoscaler.
 
 The number of replicas is written only if the spec of the service has one. Otherwise it belongs to the user or an
 autoscaler.
@@ -9,9 +9,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+import msgspec
+
 from informers import Object
-from pysedna.sedna.jobs.children import labels, names
+from pysedna.sedna.api import HorizontalPodAutoscaling
+from pysedna.sedna.jobs.children import labels, names, problems
 from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Worker
 
@@ -130,3 +134,26 @@ def trouble(live: Object) -> Problem | None:
             said = condition.get("message") or f"{kind} is {value}"
             return Problem(condition.get("reason") or kind, f"Deployment {live.name}: {said}")
     return None
+
+
+def check_autoscaling(worker_type: str, scaling: HorizontalPodAutoscaling | None) -> Problem | None:
+    """The problem of limits that contradict each other."""
+    if scaling is None or scaling.min_replicas is None or scaling.min_replicas <= scaling.max_replicas:
+        return None
+    return Problem(
+        problems.INVALID_SPEC,
+        f"hpa of the {worker_type} worker: minReplicas ({scaling.min_replicas}) must be less than or equal to "
+        f"maxReplicas ({scaling.max_replicas})",
+    )
+
+
+def autoscaler(job: Job[Any], worker_type: str, deployment: str, scaling: HorizontalPodAutoscaling) -> dict[str, Any]:
+    """The autoscaler of the Deployment of one worker."""
+    limits = msgspec.to_builtins(scaling)
+    own_labels = {**labels.selector(job, worker_type), labels.hash_label(job.kind): spec_hash(limits)}
+    return {
+        "apiVersion": "autoscaling/v2",
+        "kind": "HorizontalPodAutoscaler",
+        "metadata": labels.metadata(job, names.autoscaler_name(deployment), own_labels),
+        "spec": {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": deployment}, **limits},
+    }

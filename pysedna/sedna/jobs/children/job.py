@@ -1,4 +1,4 @@
-"""A job as its controller sees it: the object, the decoded spec and the plain status.
+"""A job as its controller sees it: the object, the decoded spec with its limits, and the plain status.
 
 The status is not decoded, because other writers (local controllers, older managers) may put anything there.
 """
@@ -12,10 +12,12 @@ from typing import Any, Generic, Self, TypeVar
 import msgspec
 
 from informers import Object
+from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import Base
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 
 S = TypeVar("S", bound=Base)
+RETRIES = 6  # the default of Kubernetes
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,3 +69,37 @@ def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:
         spec=decoded,
         status=body.get("status") or {},
     )
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """The limits of a job. None means: no limit.
+
+    - `at_once`: how many pods run at the same time
+    - `retries`: how often pods may fail and containers may restart. With None, the first pod that fails ends the job,
+      and containers restart without end
+    - `seconds`: after this time, the job has failed
+    - `kept`: for how many seconds the job is kept after it has finished
+    """
+
+    at_once: int | None = None
+    retries: int | None = None
+    seconds: int | None = None
+    kept: int | None = None
+
+
+def limits_of(spec: Base) -> Limits:
+    """The limits in the spec of a job."""
+    if not isinstance(spec, JobWorker):
+        return Limits()
+    return Limits(
+        at_once=1 if spec.parallelism is None else spec.parallelism,
+        retries=RETRIES if spec.backoff_limit is None else spec.backoff_limit,
+        seconds=spec.active_deadline_seconds,
+        kept=spec.ttl_seconds_after_finished,
+    )
+
+
+def completions(spec: JobWorker) -> int:
+    """How many workers have to succeed: without `completions`, as many as run at the same time."""
+    return spec.completions or spec.parallelism or 1

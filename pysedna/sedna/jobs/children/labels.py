@@ -1,15 +1,21 @@
-"""The metadata of children: labels, annotations and the owner.
+"""The metadata of children: labels, the spec hash, annotations and the owner.
 
 The labels with the job's name and uid and the worker's type are upstream's; they select the pods of a worker. Added are
 the hash of the spec parts that shape the child (see `spec_hash`) and the generation of the job for which it was made.
 
 Labels do not decide about ownership, the controller reference does. Pods with the name of the job and another uid may
 still run for an earlier job of that name. They are waited for and never changed.
+
+The spec hash is taken from canonical JSON with defaults filled in: the order of fields, a null and a default that is
+written out make no difference. What is not in the spec (labels and status of the job, the URL of a Model or Dataset)
+does not count, so it replaces no worker.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import hashlib
+import json
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from informers import Object
@@ -21,6 +27,7 @@ GENERATION = f"{GROUP}/job-generation"
 ROLL = f"{GROUP}/roll"
 ADOPTED = f"{GROUP}/adopted-spec-hash"
 APP = "app.sedna.io"
+HASH_LENGTH = 16  # hex digits; fits a label
 
 
 def prefix(kind: str) -> str:
@@ -100,3 +107,19 @@ def generation_of(child: Object) -> int:
 def _text(mapping: Mapping[str, str], key: str) -> str:
     value = mapping.get(key)
     return value if isinstance(value, str) else ""
+
+
+def spec_hash(parts: Any) -> str:
+    """The hash of plain JSON data as hex digits. Equal data give equal hashes on every machine and Python version."""
+    text = json.dumps(_canonical(parts), sort_keys=True, separators=(",", ":"), ensure_ascii=True)
+    return hashlib.sha256(text.encode()).hexdigest()[:HASH_LENGTH]
+
+
+def _canonical(value: Any) -> Any:
+    if isinstance(value, Mapping):
+        return {str(key): _canonical(part) for key, part in value.items() if part is not None}
+    if isinstance(value, Sequence) and not isinstance(value, str):
+        return [_canonical(part) for part in value]
+    if isinstance(value, float) and value.is_integer():
+        return int(value)
+    return value

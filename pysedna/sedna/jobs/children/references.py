@@ -13,7 +13,7 @@ from informers.kinds import SECRET, GroupVersionKind
 from informers.redaction import redact_url
 from pysedna.sedna.api import Dataset, Model
 from pysedna.sedna.api.errors import InvalidResource
-from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
 from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
 from pysedna.sedna.jobs.children.problems import Problem

@@ -21,7 +21,7 @@ from typing import Any
 from urllib.parse import SplitResult, urlsplit
 
 from informers.redaction import redact_url
-from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.environment import Variable, literal, secret_variable, variables
 from pysedna.sedna.jobs.children.problems import (
     CREDENTIAL_CLASH,

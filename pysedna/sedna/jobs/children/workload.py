@@ -12,17 +12,16 @@ from typing import Any, TypeAlias
 import msgspec
 
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
-from pysedna.sedna.jobs.children import autoscaling, labels, names
-from pysedna.sedna.jobs.children.deployments import deployment
+from pysedna.sedna.jobs.children import labels, names
+from pysedna.sedna.jobs.children.checks import Occupant, check_ports, needs_node_ports
+from pysedna.sedna.jobs.children.deployments import autoscaler, check_autoscaling, deployment
 from pysedna.sedna.jobs.children.environment import variables
-from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.limits import limits_of
+from pysedna.sedna.jobs.children.job import Job, limits_of
+from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pods import bare_pod, pod_template, with_defaults
-from pysedna.sedna.jobs.children.ports import Occupant, check_ports, needs_node_ports
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 from pysedna.sedna.jobs.children.references import Found, storage_of
 from pysedna.sedna.jobs.children.services import service
-from pysedna.sedna.jobs.children.spec_hash import spec_hash
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.worker import Worker
 
@@ -102,7 +101,7 @@ def check(job: Job[Any], workloads: Sequence[Workload]) -> Problem | None:
     return (
         names.check_names(job.name, services=services, labels=[job.name, *apps])
         or check_ports([Occupant(one.name, one.template["spec"], one.worker.port) for one in at_once])
-        or next(filter(None, (autoscaling.check(one.worker.type, one.worker.autoscaling) for one in workloads)), None)
+        or next(filter(None, (check_autoscaling(one.worker.type, one.worker.autoscaling) for one in workloads)), None)
         or next(filter(None, map(_check_restart_policy, workloads)), None)
     )
 
@@ -132,7 +131,7 @@ def manifests(job: Job[Any], workloads: Iterable[Workload], found: Found) -> tup
         if worker.port is not None:
             children[SERVICE][names.service_name(job.name, worker.type)] = service(job, worker.type, worker.port)
         if worker.autoscaling is not None:
-            scaler = autoscaling.autoscaler(job, worker.type, workload.name, worker.autoscaling)
+            scaler = autoscaler(job, worker.type, workload.name, worker.autoscaling)
             children[AUTOSCALER][scaler["metadata"]["name"]] = scaler
         storage = storage_of(worker.inputs, found)
         if isinstance(storage, Problem):

@@ -20,9 +20,9 @@ from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.model_metrics import status_metrics
 from pysedna.sedna.edge.stages import Condition, models_of, newest, state
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.job import RETRIES, Job
 from pysedna.sedna.jobs.children.kinds import MODEL
-from pysedna.sedna.jobs.children.limits import RETRIES
+from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
     failure,
@@ -36,17 +36,15 @@ from pysedna.sedna.jobs.children.pod_state import (
 )
 from pysedna.sedna.jobs.children.problems import Problem, combined
 from pysedna.sedna.jobs.children.references import Found, missing
-from pysedna.sedna.jobs.children.spec_hash import spec_hash
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.learning import history
 from pysedna.sedna.jobs.learning.refusals import check_references, unfit
 from pysedna.sedna.jobs.learning.rounds import Facts, seconds_left, step
 from pysedna.sedna.jobs.learning.workers import INFERENCE
-from pysedna.sedna.jobs.reconcile.actions import Action, Patch
-from pysedna.sedna.jobs.reconcile.attempts import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.conditions import Note, Said, status_message
-from pysedna.sedna.jobs.reconcile.diff import deletions, names_taken, pod_actions
+from pysedna.sedna.jobs.reconcile.diff import Action, Patch, deletions, names_taken, pod_actions
+from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
 from pysedna.sedna.jobs.reconcile.observed import Observed, old_workers
 from pysedna.sedna.jobs.reconcile.status import StatusChange

@@ -33,7 +33,7 @@ from informers.objects.timestamps import unix_time
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.stages import Condition, base_models, data_of, newest, put, round_of, state
 from pysedna.sedna.jobs.children.pod_state import PodState
-from pysedna.sedna.jobs.reconcile.attempts import FIRST_DELAY, MAX_DELAY
+from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY, MAX_DELAY
 
 UNFIT_ATTEMPTS = 3  # of a round, after which the same samples and workers are not tried again
 _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}

@@ -6,18 +6,72 @@ per kind of child.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Set
-from typing import Any
+from collections.abc import Iterable, Mapping, Sequence, Set
+from dataclasses import dataclass
+from typing import Any, TypeAlias
 
-from informers import Object
-from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
+from informers import Object, ObjectKey
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from pysedna.sedna.jobs.children import deployments, labels, services
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, is_active, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Children
-from pysedna.sedna.jobs.reconcile.actions import Action, Create, Delete, Patch, Replace
 from pysedna.sedna.jobs.reconcile.observed import Observed, is_newer, name_taken
+
+
+@dataclass(frozen=True, slots=True)
+class Create:
+    """Create a missing child."""
+
+    kind: GroupVersionKind
+    manifest: Mapping[str, Any]
+
+
+@dataclass(frozen=True, slots=True)
+class Replace:
+    """Replace a child by the manifest, which has the resourceVersion that it is based on. `why` is for the event."""
+
+    kind: GroupVersionKind
+    manifest: Mapping[str, Any]
+    why: str
+
+
+@dataclass(frozen=True, slots=True)
+class Patch:
+    """Apply a merge patch, which has the resourceVersion that it is based on. `why` is for the event."""
+
+    kind: GroupVersionKind
+    key: ObjectKey
+    patch: Mapping[str, Any]
+    why: str
+    subresource: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Delete:
+    """Delete the child with this uid, but not another object of the same name. `why` is for the event."""
+
+    kind: GroupVersionKind
+    key: ObjectKey
+    uid: str
+    why: str
+
+
+Action: TypeAlias = Create | Replace | Patch | Delete
+
+
+def starts_workers(actions: Sequence[Action]) -> bool:
+    """Whether these actions start new workers."""
+    return any(isinstance(action, Create) and action.kind in (POD, DEPLOYMENT) for action in actions)
+
+
+def key_of(action: Action) -> ObjectKey:
+    """The object that an action changes."""
+    if isinstance(action, Create | Replace):
+        metadata = action.manifest["metadata"]
+        return ObjectKey(metadata.get("namespace", ""), metadata["name"])
+    return action.key
 
 
 def diff(wanted: Children, observed: Observed, job: Job[Any]) -> list[Action]:

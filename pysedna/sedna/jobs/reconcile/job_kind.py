@@ -8,7 +8,7 @@ from typing import Generic, TypeVar
 
 from informers.kinds import GroupVersionKind
 from pysedna.sedna.api.common import API_VERSION, Base
-from pysedna.sedna.edge.host_paths import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Worker

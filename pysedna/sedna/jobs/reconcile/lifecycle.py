@@ -9,15 +9,13 @@ from typing import Any, Protocol
 from informers.kinds import DEPLOYMENT, POD, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.jobs.children import deployments
-from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.limits import limits_of
+from pysedna.sedna.jobs.children.job import Job, limits_of
 from pysedna.sedna.jobs.children.problems import Problem, combined
 from pysedna.sedna.jobs.children.references import Found
 from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.reconcile import job_status, service_status
-from pysedna.sedna.jobs.reconcile.actions import Action, Delete
 from pysedna.sedna.jobs.reconcile.conditions import FAILED, Condition, Said, find, is_true, pending
-from pysedna.sedna.jobs.reconcile.diff import diff, leftovers, names_taken, old_pods, surplus
+from pysedna.sedna.jobs.reconcile.diff import Action, Delete, diff, leftovers, names_taken, old_pods, surplus
 from pysedna.sedna.jobs.reconcile.job_status import Words
 from pysedna.sedna.jobs.reconcile.observed import Observed, old_workers
 from pysedna.sedna.jobs.reconcile.status import StatusChange

@@ -6,7 +6,7 @@ that was made for a later generation of the job than the one in hand is left alo
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -82,3 +82,20 @@ def name_taken(kind: GroupVersionKind, child: Object, job: Job[Any]) -> Problem:
     return Problem(
         problems.NAME_TAKEN, f"{kind[1]} {child.name} already exists and {whose}: delete it, or rename the job"
     )
+
+
+def edge_nodes(job: Job[Any], workloads: Iterable[Workload], observed: Observed) -> Sequence[str]:
+    """The nodes of the workers at the edge: those that the templates name, or else those that the pods are bound to."""
+    nodes: dict[str, None] = {}
+    for workload in workloads:
+        if not workload.worker.at_edge:
+            continue
+        named = workload.template["spec"].get("nodeName")
+        if named:
+            nodes[named] = None
+            continue
+        for pod in observed.pods_of(workload, job):
+            bound = (pod.get("spec") or {}).get("nodeName")
+            if bound and labels.spec_hash_of(pod, job.kind) in (workload.spec_hash, ""):  # "": adopted Deployment
+                nodes[bound] = None
+    return list(nodes)

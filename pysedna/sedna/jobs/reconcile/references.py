@@ -14,7 +14,7 @@ from informers import Lister, Object, ObjectKey
 from informers.errors import InvalidError
 from informers.kinds import SECRET, GroupVersionKind
 from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
-from pysedna.sedna.edge.host_paths import HostPaths
+from pysedna.sedna.edge.locations import HostPaths
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import gather, storage_of
 from pysedna.sedna.jobs.children.worker import Input

@@ -3,28 +3,37 @@
 They already belong to the job, but they have no spec hash, and pods have random names and no index. Each is matched
 with a worker of the spec once, and the result is recorded in its metadata. From then on the usual rules apply. An
 adopted pod stands in for its worker until it is gone; its replacement has the usual name.
+
+The API server, admission webhooks and Sedna's Global Manager all add fields, so only what the worker sets is compared.
 """
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
+from informers.objects.quantity import exact_quantity
 from informers.objects.timestamps import unix_time
+from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children import deployments, labels
-from pysedna.sedna.jobs.children.drift import drift
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import is_active
 from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile.actions import Action, Patch, Replace
+from pysedna.sedna.jobs.reconcile.diff import Action, Patch, Replace
 from pysedna.sedna.jobs.reconcile.observed import Observed
 
 _OUTDATED = "outdated"  # the spec hash of a pod that runs an earlier spec
 _WHY = "adopted from Sedna's Global Manager"
+# Variables that both managers derive from the spec in the same way.
+_SPEC_VARIABLES = ("DATASET_NAME", "MODEL_NAME", "PARTICIPANTS_COUNT", "TRANSMITTER", "HEM_NAME", "KAFKA_ENABLED")
+_ORDERED = ("command", "args")
+_QUANTITIES = ("resources", "sizeLimit", "divisor")
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,3 +142,40 @@ def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], 
 
 def _slot(workload: Workload) -> tuple[str, str]:
     return workload.worker.type, str(workload.worker.index or 0)
+
+
+def drift(worker: Worker, pod_spec: Mapping[str, Any], found: Found) -> int:
+    """Return how many values of the worker are missing or different in a pod spec."""
+    # Sedna's manager overrides the DNS policy of some workers.
+    count = _differences({**worker.template["spec"], "dnsPolicy": None}, pod_spec)
+    live: dict[str, str] = {
+        variable["name"]: variable.get("value", "")
+        for container in pod_spec["containers"]
+        for variable in container.get("env") or ()
+    }
+    count += sum(live.get(name) != value for name, value in worker.environment.items() if name in _SPEC_VARIABLES)
+    for source in worker.inputs:
+        model = found.models.get(source.model or "")
+        if source.url is None and isinstance(model, Model) and source.variable in live:
+            count += posixpath.normpath(model.spec.url.partition("?")[0].split("://")[-1]) not in live[source.variable]
+    return count
+
+
+def _differences(wanted: Any, live: Any, *, quantity: bool = False) -> int:
+    if not wanted or wanted == live:  # Go omits empty values
+        return 0
+    if isinstance(wanted, Mapping):
+        fields = live if isinstance(live, Mapping) else {}
+        unequal = [name for name in _ORDERED if (wanted.get(name) or None) != fields.get(name)]
+        return len(unequal) + sum(
+            _differences(value, fields.get(name), quantity=quantity or name in _QUANTITIES)
+            for name, value in wanted.items()
+        )
+    if isinstance(wanted, list):
+        return sum(min(_differences(item, candidate) for candidate in live or [None]) for item in wanted)
+    if quantity:
+        try:
+            return exact_quantity(str(wanted)) != exact_quantity(str(live))
+        except (ValueError, ArithmeticError):
+            return 1
+    return str(wanted).rstrip("/") != str(live).rstrip("/")
