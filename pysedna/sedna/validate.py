@@ -27,7 +27,7 @@ from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import FakeClient
 
-Found = Iterator[tuple[str, str]]
+ResolvedReferences = Iterator[tuple[str, str]]
 """Paths of fields, and what is wrong with them."""
 
 
@@ -74,7 +74,7 @@ def _split(path: str, value: Any) -> yaml.FieldPath:
     return ()
 
 
-def _problems(obj: Json) -> Found:
+def _problems(obj: Json) -> ResolvedReferences:
     api_version, kind = obj.get("apiVersion"), obj.get("kind")
     if not api_version or not kind:
         yield "apiVersion" if not api_version else "kind", "Required value"
@@ -89,7 +89,7 @@ def _problems(obj: Json) -> Found:
         yield from _server_problems(obj)
 
 
-def _sedna_problems(obj: Json) -> Found:
+def _sedna_problems(obj: Json) -> ResolvedReferences:
     schema = _schemas()[obj["kind"]]
     _, unknown = schema.prune(obj)
     found = [(path, "unknown field") for path in unknown]
@@ -106,7 +106,7 @@ def _sedna_problems(obj: Json) -> Found:
         yield from _job_problems(obj)
 
 
-def _job_problems(obj: Json) -> Found:
+def _job_problems(obj: Json) -> ResolvedReferences:
     """What the controller would report as soon as the job exists."""
     kind = JOB_KINDS[obj["kind"]]
     job = read_job(Object.from_dict(obj), kind.spec)
@@ -133,12 +133,12 @@ def _templates(value: Any, path: str) -> Iterator[tuple[str, Json]]:
             yield from _templates(item, f"{path}[{index}]")
 
 
-def _of_pod(template: Json) -> Found:
+def _of_pod(template: Json) -> ResolvedReferences:
     metadata = {**(template.get("metadata") or {}), "name": "pod"}
     return _server_problems({**template, "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
 
 
-def _server_problems(obj: Json) -> Found:
+def _server_problems(obj: Json) -> ResolvedReferences:
     """What the API server says about a built-in object, or about the metadata of another."""
     resource = _server().resource(obj["apiVersion"], obj["kind"])
     metadata = obj.get("metadata") or {}
@@ -173,6 +173,6 @@ def _server() -> FakeClient:
 @cache
 def _schemas() -> Mapping[str, StructuralSchema]:
     return {
-        one["spec"]["names"]["kind"]: StructuralSchema(one["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
-        for one in crds()
+        crd["spec"]["names"]["kind"]: StructuralSchema(crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
+        for crd in crds()
     }

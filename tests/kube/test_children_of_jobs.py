@@ -18,7 +18,7 @@ from pysedna.sedna.edge.stages import put
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.references import gather, references
+from pysedna.sedna.jobs.children.references import references, resolve
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
@@ -229,7 +229,7 @@ class Player:
     def plan(self, job: Job[Any]) -> Plan:
         lifecycle = self.kind.lifecycle
         workloads = workloads_of(job, self.kind.workers(job, JobOptions()), lifecycle.workload_kind)
-        found = gather(self.inputs(job), self.read, JobOptions().host_paths)
+        found = resolve(self.inputs(job), self.read, JobOptions().host_paths)
         return lifecycle.plan(job, workloads, found, Observed(self.children()), check(job, workloads))
 
     def children(self) -> dict[tuple[str, str], dict[str, Object]]:

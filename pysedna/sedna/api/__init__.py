@@ -13,7 +13,7 @@ from pysedna.sedna.api.common import (
     KeyValue,
     ObjectMeta,
     Reference,
-    Resource,
+    SednaResource,
 )
 from pysedna.sedna.api.crds import KINDS, crds
 from pysedna.sedna.api.dataset import Dataset, DatasetSpec, DatasetStatus
@@ -42,6 +42,9 @@ from pysedna.sedna.api.workloads import DeploymentWorker, JobWorker
 
 __all__ = [
     "API_VERSION",
+    "GROUP",
+    "KINDS",
+    "VERSION",
     "Dataset",
     "DatasetSpec",
     "DatasetStatus",
@@ -51,7 +54,6 @@ __all__ = [
     "FederatedLearningJob",
     "FederatedLearningJobSpec",
     "FederatedLearningJobStatus",
-    "GROUP",
     "HorizontalPodAutoscaling",
     "IncrementalLearningJob",
     "IncrementalLearningJobSpec",
@@ -60,7 +62,6 @@ __all__ = [
     "JointInferenceService",
     "JointInferenceServiceSpec",
     "JointInferenceServiceStatus",
-    "KINDS",
     "KeyValue",
     "LifelongLearningJob",
     "LifelongLearningJobSpec",
@@ -75,10 +76,9 @@ __all__ = [
     "Reference",
     "ReidJob",
     "ReidJobSpec",
-    "Resource",
     "SednaApiError",
+    "SednaResource",
     "TrainingWorker",
-    "VERSION",
     "VideoAnalyticsJob",
     "VideoAnalyticsJobSpec",
     "crds",

@@ -111,7 +111,7 @@ class ObjectMeta(Base, frozen=True, kw_only=True):
     deletion_timestamp: str | None = None
 
 
-class Resource(Base, frozen=True, kw_only=True):
+class SednaResource(Base, frozen=True, kw_only=True):
     """Base class of the Sedna resources: the fields other than spec and status."""
 
     api_version: str = API_VERSION

@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from pysedna.crd import crd
-from pysedna.sedna.api.common import Resource
+from pysedna.sedna.api.common import SednaResource
 from pysedna.sedna.api.dataset import Dataset
 from pysedna.sedna.api.feature_extraction import FeatureExtractionService
 from pysedna.sedna.api.federated_learning import FederatedLearningJob
@@ -29,7 +29,7 @@ from pysedna.sedna.api.object_tracking import ObjectTrackingService
 from pysedna.sedna.api.reid import ReidJob
 from pysedna.sedna.api.video_analytics import VideoAnalyticsJob
 
-KINDS: Mapping[str, type[Resource]] = {
+KINDS: Mapping[str, type[SednaResource]] = {
     type_.__name__: type_
     for type_ in (
         Dataset,
@@ -95,16 +95,16 @@ _WIDE_COLUMNS: Mapping[str, Mapping[str, str]] = {
 
 def crds() -> list[dict[str, Any]]:
     """Return the definitions of all Sedna kinds as new dicts."""
-    found: list[dict[str, Any]] = msgspec.json.decode(_generated())
+    found: list[dict[str, Any]] = msgspec.json.decode(_generate())
     return found
 
 
 @cache
-def _generated() -> bytes:
+def _generate() -> bytes:
     return msgspec.json.encode([_definition(kind, type_) for kind, type_ in KINDS.items()])
 
 
-def _definition(kind: str, type_: type[Resource]) -> dict[str, Any]:
+def _definition(kind: str, type_: type[SednaResource]) -> dict[str, Any]:
     return crd(
         type_,
         short_names=[_SHORT_NAMES[kind]] if kind in _SHORT_NAMES else [],

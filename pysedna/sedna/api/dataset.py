@@ -12,7 +12,7 @@ from pysedna.sedna.api.common import (
     Format,
     Name,
     ReferenceCondition,
-    Resource,
+    SednaResource,
     Time,
     Url,
 )
@@ -46,7 +46,7 @@ class DatasetStatus(Base, frozen=True, kw_only=True):
     disconnected_nodes: list[DisconnectedNode] | None = None
 
 
-class Dataset(Resource, frozen=True, kw_only=True):
+class Dataset(SednaResource, frozen=True, kw_only=True):
     """A dataset on a node or in a store."""
 
     kind: str = "Dataset"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.api.common import KeyValue, Reference, Resource
+from pysedna.sedna.api.common import KeyValue, Reference, SednaResource
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
@@ -19,7 +19,7 @@ class FeatureExtractionServiceStatus(ServiceStatus, frozen=True, kw_only=True):
     metrics: list[KeyValue] | None = None
 
 
-class FeatureExtractionService(Resource, frozen=True, kw_only=True):
+class FeatureExtractionService(SednaResource, frozen=True, kw_only=True):
     """A service that extracts features for the re-identification of objects."""
 
     kind: str = "FeatureExtractionService"

@@ -6,7 +6,16 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from pysedna.sedna.api.common import NOT_EMPTY, Base, Condition, DisconnectedNode, Reference, Resource, Time, Worker
+from pysedna.sedna.api.common import (
+    NOT_EMPTY,
+    Base,
+    Condition,
+    DisconnectedNode,
+    Reference,
+    SednaResource,
+    Time,
+    Worker,
+)
 from pysedna.sedna.api.workloads import CompletionStatus
 
 
@@ -62,7 +71,7 @@ class FederatedLearningJobStatus(CompletionStatus, frozen=True, kw_only=True):
     disconnected_nodes: list[DisconnectedNode] | None = None
 
 
-class FederatedLearningJob(Resource, frozen=True, kw_only=True):
+class FederatedLearningJob(SednaResource, frozen=True, kw_only=True):
     """A job that trains a model on distributed data that stays on its nodes."""
 
     kind: str = "FederatedLearningJob"

@@ -6,7 +6,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from pysedna.sedna.api.common import Base, HardExampleMining, Reference, Resource, Worker
+from pysedna.sedna.api.common import Base, HardExampleMining, Reference, SednaResource, Worker
 from pysedna.sedna.api.learning import OUTPUT_KEYS, LearningDataset, LearningStatus, OutputDir, TrainSpec, Trigger
 
 
@@ -43,7 +43,7 @@ class IncrementalLearningJobSpec(Base, frozen=True, kw_only=True):
     credential_name: str | None = None
 
 
-class IncrementalLearningJob(Resource, frozen=True, kw_only=True):
+class IncrementalLearningJob(SednaResource, frozen=True, kw_only=True):
     """A job that improves a model with hard examples from the edge."""
 
     kind: str = "IncrementalLearningJob"

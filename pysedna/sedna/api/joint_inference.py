@@ -15,7 +15,7 @@ from pysedna.sedna.api.common import (
     KeyValue,
     OpenObject,
     Reference,
-    Resource,
+    SednaResource,
     Worker,
 )
 from pysedna.sedna.api.workloads import ServiceStatus
@@ -70,7 +70,7 @@ class JointInferenceServiceStatus(ServiceStatus, frozen=True, kw_only=True):
     disconnected_nodes: list[DisconnectedNode] | None = None
 
 
-class JointInferenceService(Resource, frozen=True, kw_only=True):
+class JointInferenceService(SednaResource, frozen=True, kw_only=True):
     """An inference service with an edge worker and a cloud worker."""
 
     kind: str = "JointInferenceService"

@@ -6,7 +6,7 @@ from typing import Annotated
 
 import msgspec
 
-from pysedna.sedna.api.common import Base, Resource, Worker
+from pysedna.sedna.api.common import Base, SednaResource, Worker
 from pysedna.sedna.api.learning import OUTPUT_KEYS, LearningDataset, LearningStatus, OutputDir, TrainSpec
 
 
@@ -64,7 +64,7 @@ class LifelongLearningJobStatus(LearningStatus, frozen=True, kw_only=True):
     knowledge_base: KnowledgeBase | None = None
 
 
-class LifelongLearningJob(Resource, frozen=True, kw_only=True):
+class LifelongLearningJob(SednaResource, frozen=True, kw_only=True):
     """A job that learns new tasks while its model is in use."""
 
     kind: str = "LifelongLearningJob"

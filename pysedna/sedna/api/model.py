@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from pysedna.sedna.api.common import Base, Format, KeyValue, ReferenceCondition, Resource, Time, Url
+from pysedna.sedna.api.common import Base, Format, KeyValue, ReferenceCondition, SednaResource, Time, Url
 
 
 class ModelSpec(Base, frozen=True, kw_only=True):
@@ -24,7 +24,7 @@ class ModelStatus(Base, frozen=True, kw_only=True):
     conditions: list[ReferenceCondition] | None = None
 
 
-class Model(Resource, frozen=True, kw_only=True):
+class Model(SednaResource, frozen=True, kw_only=True):
     """A model file or directory."""
 
     kind: str = "Model"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pysedna.sedna.api.common import NOT_EMPTY, Base, Resource, Worker
+from pysedna.sedna.api.common import NOT_EMPTY, Base, SednaResource, Worker
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
@@ -16,7 +16,7 @@ class ObjectSearchServiceSpec(Base, frozen=True, kw_only=True):
     reid_workers: DeploymentWorker
 
 
-class ObjectSearchService(Resource, frozen=True, kw_only=True):
+class ObjectSearchService(SednaResource, frozen=True, kw_only=True):
     """A service that finds an object in the pictures of several cameras."""
 
     kind: str = "ObjectSearchService"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pysedna.sedna.api.common import NOT_EMPTY, Base, Resource, Worker
+from pysedna.sedna.api.common import NOT_EMPTY, Base, SednaResource, Worker
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
@@ -15,7 +15,7 @@ class ObjectTrackingServiceSpec(Base, frozen=True, kw_only=True):
     reid_workers: DeploymentWorker
 
 
-class ObjectTrackingService(Resource, frozen=True, kw_only=True):
+class ObjectTrackingService(SednaResource, frozen=True, kw_only=True):
     """A service that follows objects from camera to camera."""
 
     kind: str = "ObjectTrackingService"

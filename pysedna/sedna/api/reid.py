@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.api.common import Resource
+from pysedna.sedna.api.common import SednaResource
 from pysedna.sedna.api.workloads import JobStatus, JobWorker
 
 
@@ -12,7 +12,7 @@ class ReidJobSpec(JobWorker, frozen=True, kw_only=True):
     kafka_support: bool | None = None
 
 
-class ReidJob(Resource, frozen=True, kw_only=True):
+class ReidJob(SednaResource, frozen=True, kw_only=True):
     """A job that re-identifies objects."""
 
     kind: str = "ReidJob"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.api.common import Reference, Resource
+from pysedna.sedna.api.common import Reference, SednaResource
 from pysedna.sedna.api.workloads import JobStatus, JobWorker
 
 
@@ -13,7 +13,7 @@ class VideoAnalyticsJobSpec(JobWorker, frozen=True, kw_only=True):
     kafka_support: bool | None = None
 
 
-class VideoAnalyticsJob(Resource, frozen=True, kw_only=True):
+class VideoAnalyticsJob(SednaResource, frozen=True, kw_only=True):
     """A job that detects objects in a video."""
 
     kind: str = "VideoAnalyticsJob"

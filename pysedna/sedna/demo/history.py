@@ -80,7 +80,10 @@ class History:
     def includes(self, kind: str, listed: Sequence[Object], version: str) -> bool:
         """Return True if all changes up to this list, with resource version `version`, have been observed."""
         newest = max((int(obj.resource_version) for obj in listed), default=0)
-        seen = max((int(one.object.resource_version) for one in self.sightings if one.object.kind == kind), default=0)
+        seen = max(
+            (int(sighting.object.resource_version) for sighting in self.sightings if sighting.object.kind == kind),
+            default=0,
+        )
         present = {obj.uid for obj in listed}
         unseen_deletions = (
             obj.uid not in present and int(obj.resource_version) <= int(version) for obj in self.live(kind)

@@ -51,8 +51,10 @@ def model_is_trained(story: Story) -> str:
     story.wait_for("the training to end", _is_trained)
     together = _accuracies(_log(story, f"{JOB}-aggregation-0"))[-1]
     if together < max(alone) + 0.2:
-        raise StepFailed(f"expected a better model than those of single nodes ({_listed(alone)}), got {together:.2f}")
-    return f"accuracy {together:.2f}; each node alone: {_listed(alone)}"
+        raise StepFailed(
+            f"expected a better model than those of single nodes ({_format_accuracies(alone)}), got {together:.2f}"
+        )
+    return f"accuracy {together:.2f}; each node alone: {_format_accuracies(alone)}"
 
 
 def service_answers(story: Story) -> str:
@@ -89,7 +91,9 @@ def _hold_back_last_trainer(manifest: dict[str, Any]) -> None:
     """
     if manifest["kind"] == "FederatedLearningJob":
         pod = manifest["spec"]["trainingWorkers"][-1]["template"]["spec"]
-        pod["containers"] = [{**one, "envFrom": [{"configMapRef": {"name": START}}]} for one in pod["containers"]]
+        pod["containers"] = [
+            {**container, "envFrom": [{"configMapRef": {"name": START}}]} for container in pod["containers"]
+        ]
 
 
 def _run(program: Path, *arguments: str) -> str:
@@ -99,8 +103,8 @@ def _run(program: Path, *arguments: str) -> str:
     return done.stdout
 
 
-def _listed(accuracies: Sequence[float]) -> str:
-    return ", ".join(f"{one:.2f}" for one in accuracies)
+def _format_accuracies(accuracies: Sequence[float]) -> str:
+    return ", ".join(f"{accuracy:.2f}" for accuracy in accuracies)
 
 
 def _accuracies(output: str) -> list[float]:
@@ -123,7 +127,10 @@ def _running_trainer(seen: History, unlike: str | None = None) -> Object | None:
 def _ready_pod(seen: History, type: str) -> Object | None:
     labels = {"jointinferenceservice.sedna.io/name": SERVICE, "jointinferenceservice.sedna.io/worker-type": type}
     for pod in seen.live("Pod", labels):
-        if any(one["type"] == "Ready" and one["status"] == "True" for one in pod["status"].get("conditions", ())):
+        if any(
+            condition["type"] == "Ready" and condition["status"] == "True"
+            for condition in pod["status"].get("conditions", ())
+        ):
             return pod
     return None
 
@@ -131,5 +138,5 @@ def _ready_pod(seen: History, type: str) -> Object | None:
 def _counters(seen: History) -> dict[str, int] | None:
     """The counters of the service, as soon as they include all questions."""
     metrics = seen.status("JointInferenceService", SERVICE).get("metrics", ())
-    counters = {one["key"]: int(one["value"]) for one in metrics}
+    counters = {metric["key"]: int(metric["value"]) for metric in metrics}
     return counters if counters.get("inferenceNumber") == QUESTIONS else None

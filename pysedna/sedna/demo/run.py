@@ -92,7 +92,7 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] | 
         finally:
             if outcomes:
                 print_table(console, outcomes)
-        if len(outcomes) == len(steps) and all(one.passed for one in outcomes):
+        if len(outcomes) == len(steps) and all(outcome.passed for outcome in outcomes):
             console.print(f"All {len(steps)} steps passed in {clock.now() - began:.1f} s.", highlight=False)
             return 0
         failed = f"Step {outcomes[-1].number} failed: {outcomes[-1].text}"

@@ -252,9 +252,9 @@ def children_are_collected(story: Story) -> str:
     children = story.recorder.ask(_children)
     inputs = _inputs(story)
     for kind in ("FederatedLearningJob", "JointInferenceService"):
-        for one in story.recorder.ask(partial(History.live, kind=kind)):
-            story.note(f"deleting {kind} {one.name}")
-            story.resource(kind).delete(one.key, propagation="Background")
+        for obj in story.recorder.ask(partial(History.live, kind=kind)):
+            story.note(f"deleting {kind} {obj.name}")
+            story.resource(kind).delete(obj.key, propagation="Background")
     patience = max(story.timeout, COLLECTION_SECONDS)
     story.recorder.wait_for("all children to be deleted", lambda seen: not _children(seen), patience)
     if (left := _inputs(story)) != inputs:
@@ -305,7 +305,7 @@ def _wait_for_service_pod(story: Story, labels: Mapping[str, str], *, unlike: Se
 def _wait_for_round(story: Story, number: int) -> None:
     def reached(seen: History) -> bool:
         conditions = seen.status("FederatedLearningJob", JOB).get("conditions", ())
-        return any(one.get("message", "").startswith(f"Round {number} ") for one in conditions)
+        return any(condition.get("message", "").startswith(f"Round {number} ") for condition in conditions)
 
     story.wait_for(f"the job's status to say that it is in round {number}", reached)
 

@@ -140,7 +140,7 @@ class LiveView:
             outcomes, running, notes, pods = list(self._outcomes), self._running, list(self._notes), self._pods
         steps = Table.grid(padding=(0, 1))
         for number, title in enumerate(self._titles, start=1):
-            outcome = next((one for one in outcomes if one.number == number), None)
+            outcome = next((outcome for outcome in outcomes if outcome.number == number), None)
             if outcome:
                 mark = Text("ok", style="green") if outcome.passed else Text("failed", style="red")
                 steps.add_row(mark, f"{number}. {title}", f"{outcome.seconds:.1f} s")

@@ -116,37 +116,37 @@ class Claims:
         with self._lock:
             return self._node(node).next(now)
 
-    def connected(self, node: str, now: float) -> None:
+    def connect(self, node: str, now: float) -> None:
         """A connection to this node has begun."""
         with self._lock:
             self._node(node).connect(now)
 
-    def disconnected(self, node: str) -> None:
+    def disconnect(self, node: str) -> None:
         """The connection to this node has ended."""
         with self._lock:
             self._node(node).disconnect()
             self._drop_if_empty(node)
 
-    def acknowledged(self, node: str, now: float) -> None:
+    def acknowledge(self, node: str, now: float) -> None:
         """The node has read the last frame."""
         with self._lock:
-            self._node(node).acknowledged(now)
+            self._node(node).acknowledge(now)
 
-    def saved(self, node: str, record: Record) -> None:
+    def on_saved(self, node: str, record: Record) -> None:
         """The ledger has this record of the node."""
         with self._lock:
-            self._node(node).saved(record)
+            self._node(node).on_saved(record)
             self._drop_if_empty(node)
         self.wake(node)
 
-    def reported(self, node: str, key: Key, needs: Memory = Memory.UNKNOWN) -> bool:
+    def on_report(self, node: str, key: Key, needs: Memory = Memory.UNKNOWN) -> bool:
         """The node reports on an object. Returns False if the object does not concern it.
 
         :param needs: the memory without which the report does not count either.
         """
         with self._lock:
             state = self._node(node)
-            state.reported(key)
+            state.on_report(key)
             return state.wants(key) and state.memory(key) >= needs
 
     def told_since(self, node: str, key: Key) -> float | None:

@@ -130,7 +130,7 @@ class EdgeLayer:
             for namespace in sorted(namespace for name, namespace in places if name == kind.lower()):
                 try:
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace)
-                    existing |= {Key(kind.lower(), one.namespace, one.name) for one in found}
+                    existing |= {Key(kind.lower(), obj.namespace, obj.name) for obj in found}
                 except KindNotFoundError:  # its objects may still exist, so the nodes must keep them
                     existing |= {key for record in ledger.values() for key in record if key.kind == kind.lower()}
         return existing

@@ -37,7 +37,7 @@ from pysedna.sedna.edge.stages import (
     state,
 )
 
-HOT_UPDATE_FOLDER = "/var/lib/sedna/model-hot-update"
+HOT_UPDATE_DIRECTORY = "/var/lib/sedna/model-hot-update"
 HOT_UPDATE_FILE = "model_config.json"
 _HOT_UPDATE = "sedna.io/model-hot-update-config"
 _ROUNDS = "sedna.io/rounds"
@@ -49,9 +49,9 @@ _NEVER = {"condition": {"operator": ">", "threshold": 1e18, "metric": "num_of_sa
 _IDLE = {"type": COMPLETED, "status": "True", "stage": DEPLOY}
 
 
-def hot_update_folder(job: Object) -> str:
+def hot_update_directory(job: Object) -> str:
     """Return the directory of the node through which a local controller tells the inference worker of a new model."""
-    return f"{HOT_UPDATE_FOLDER}/{job.namespace}/{job.kind.lower()}/{job.name}"
+    return f"{HOT_UPDATE_DIRECTORY}/{job.namespace}/{job.kind.lower()}/{job.name}"
 
 
 def edge_learning_job(
@@ -93,7 +93,7 @@ def edge_learning_job(
         rehearsal = content([starting_point, waiting], patient, base.get("samples", 0))
     return EdgeObject(
         Key.of(job),
-        content([_IDLE] if rests else _shown(conditions, starting_point), spec, samples),
+        content([_IDLE] if rests else _visible_conditions(conditions, starting_point), spec, samples),
         digest(job.uid, str(base.get("start", 0)), *epoch),
         secret=credential is not None,
         needs=_NEEDS.get(current, Memory.UNKNOWN) if decides else Memory.UNKNOWN,
@@ -112,7 +112,7 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
     return Memory.COMPLETE if reported == (TRAIN, READY) else Memory.UNKNOWN
 
 
-def _shown(conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:
+def _visible_conditions(conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:
     """The last condition, after the results that a local controller looks up in its stage."""
     stage, _ = state(conditions)
     if stage == TRAIN:
@@ -146,7 +146,11 @@ def _hot_update_file(job: Object, shown: tuple[str, str]) -> str:
 
     So at all other times, and before the job is replaced, it is one in a directory that does not exist.
     """
-    return f"{hot_update_folder(job)}/{HOT_UPDATE_FILE}" if shown == (DEPLOY, RUNNING) else f"{HOT_UPDATE_FOLDER}/-/-"
+    return (
+        f"{hot_update_directory(job)}/{HOT_UPDATE_FILE}"
+        if shown == (DEPLOY, RUNNING)
+        else f"{HOT_UPDATE_DIRECTORY}/-/-"
+    )
 
 
 def _spec(job: Object) -> dict[str, Any]:

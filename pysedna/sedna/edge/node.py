@@ -37,7 +37,7 @@ Record: TypeAlias = dict[Key, str]
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Send this frame and a ping. Call `acknowledged` when the pong has arrived."""
+    """Send this frame and a ping. Call `acknowledge` when the pong has arrived."""
 
     operation: Operation
     key: Key
@@ -46,7 +46,7 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class Save:
-    """Write this record to the ledger. Call `saved` when it is written."""
+    """Write this record to the ledger. Call `on_saved` when it is written."""
 
     record: Record
 
@@ -59,7 +59,7 @@ class Wait:
 
 
 @dataclass(frozen=True, slots=True)
-class _Told:
+class _Delivery:
     """What the local controller was told about an object.
 
     `content` is None if it was told nothing on this connection. `since` is the time at which it had read the content,
@@ -106,7 +106,7 @@ class EdgeNode:
     def __init__(self) -> None:
         self.connected = False
         self._wanted: dict[Key, EdgeObject] = {}
-        self._told: dict[Key, _Told] = {}
+        self._told: dict[Key, _Delivery] = {}
         self._open: set[Key] = set()  # keys that may need a frame, now or later
         self._undecided: set[Key] = set()
         self._in_flight: _Task | None = None
@@ -120,7 +120,7 @@ class EdgeNode:
         Objects that nothing claims stay on the node until `release` is called for them.
         """
         self._saved = dict(record)
-        self._told = {key: _Told(identity) for key, identity in record.items()}
+        self._told = {key: _Delivery(identity) for key, identity in record.items()}
         self._undecided = record.keys() - self._wanted.keys()
 
     def release(self, key: Key) -> None:
@@ -163,7 +163,7 @@ class EdgeNode:
     def connect(self, now: float) -> None:
         """A connection has begun. The local controller may have forgotten everything, or just been sent an object."""
         self.connected, self._in_flight, self._quiet_until = True, None, now + GAP
-        self._told = {key: _Told(told.identity, not_before=now + SETTLE) for key, told in self._told.items()}
+        self._told = {key: _Delivery(told.identity, not_before=now + SETTLE) for key, told in self._told.items()}
         self._open = self._wanted.keys() | self._told.keys()
 
     def disconnect(self) -> None:
@@ -188,12 +188,12 @@ class EdgeNode:
         if task.send.operation == "insert" and not task.repeats:
             told = self._after_insert(task.send)
             if self._saved.get(task.send.key) != told.identity:
-                return self._save(self._record(one.send for one in ready if one.send.operation == "insert"))
+                return self._save(self._record(task.send for task in ready if task.send.operation == "insert"))
             self._told[task.send.key] = told
         self._in_flight = task
         return task.send
 
-    def acknowledged(self, now: float) -> None:
+    def acknowledge(self, now: float) -> None:
         """The local controller has read the frame that was sent last."""
         if self._in_flight is None:
             return
@@ -212,13 +212,13 @@ class EdgeNode:
         )
         self._open.add(key)
 
-    def reported(self, key: Key) -> None:
+    def on_report(self, key: Key) -> None:
         """The local controller reported on an object, so it has handled the last frame about it."""
         told = self._told.get(key)
         if told is not None and not told.deleted:
             self._told[key] = replace(told, repeat=None)
 
-    def saved(self, record: Record) -> None:
+    def on_saved(self, record: Record) -> None:
         """The ledger has this record."""
         self._saved, self._saving = record, False
 
@@ -281,11 +281,11 @@ class EdgeNode:
             return False
         return told.identity != wanted.identity or told.memory < wanted.needs
 
-    def _after_insert(self, send: Send) -> _Told:
+    def _after_insert(self, send: Send) -> _Delivery:
         wanted, told = self._wanted[send.key], self._told.get(send.key)
         if told is not None and not told.deleted:
             return replace(told, content=send.content, since=None)
-        return _Told(wanted.identity, send.content, wanted.needs)
+        return _Delivery(wanted.identity, send.content, wanted.needs)
 
     def _save(self, record: Record) -> Save:
         self._saving = True

@@ -129,7 +129,7 @@ def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Repor
 
 @dataclass(frozen=True, slots=True)
 class _LiveObjects:
-    """Implements `Related` without caches: a report that was dropped because of a stale cache would be lost."""
+    """Implements `RelatedObjects` without caches: a report that was dropped because of a stale cache would be lost."""
 
     client: Client
     namespace: str

@@ -12,8 +12,8 @@ from pysedna.sedna.api.lifelong_learning import KnowledgeBase, KnownClasses, Kno
 from pysedna.sedna.edge.errors import BadReport
 from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.model_metrics import is_number, status_metrics
-from pysedna.sedna.edge.screening import Related, has_turn, screen
-from pysedna.sedna.edge.stages import FAILED, put, reported, state
+from pysedna.sedna.edge.screening import RelatedObjects, has_turn, screen
+from pysedna.sedna.edge.stages import FAILED, put, put_report, state
 
 Status: TypeAlias = Mapping[str, Any]
 Fields: TypeAlias = dict[str, Any]
@@ -23,7 +23,7 @@ _ROUND = ("Training", "DoTraining")
 MAX_KNOWLEDGE_LENGTH = 64 << 10  # characters of JSON
 
 
-def apply_report(obj: Mapping[str, Any], report: Report, related: Related, now: str) -> Fields | None:
+def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects, now: str) -> Fields | None:
     """Return the fields of an object's status that an untrusted report changes, or None if it does not count.
 
     If the node whose turn it is sends a bad report, the stage fails and says why: the node will send no other.
@@ -76,20 +76,23 @@ def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | Non
     """All training workers report each round; the status has one condition, for the newest."""
     number = _of_workers(content).get("currentRound")
     conditions = list(status.get("conditions") or ())
-    finished = any(one.get("type") in ("Complete", "Failed") and one.get("status") == "True" for one in conditions)
+    finished = any(
+        condition.get("type") in ("Complete", "Failed") and condition.get("status") == "True"
+        for condition in conditions
+    )
     if type(number) is not int or not 0 < number < 2**31 or finished:
         return None
-    earlier = [one for one in conditions if (one.get("type"), one.get("reason")) == _ROUND]
+    earlier = [condition for condition in conditions if (condition.get("type"), condition.get("reason")) == _ROUND]
     if earlier and str(earlier[-1].get("message", "")).startswith(f"Round {number} "):
         return None
     type_, reason = _ROUND
     message = f"Round {number} reached at {now}"
     condition = {"type": type_, "status": "True", "reason": reason, "message": message, "lastHeartbeatTime": now}
-    return {"conditions": [*(one for one in conditions if one not in earlier), condition]}
+    return {"conditions": [*(condition for condition in conditions if condition not in earlier), condition]}
 
 
 def _stage(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    conditions = reported(status.get("conditions") or (), content, now)
+    conditions = put_report(status.get("conditions") or (), content, now)
     return None if conditions is None else {"conditions": conditions}
 
 
@@ -138,18 +141,18 @@ def knowledge_base(models: Any) -> dict[str, Any] | None:
         KnownModel(
             model_id=name,
             average_precision=metrics[min(metrics)],
-            number_of_train_samples=one.number_of_labeled_unseen_sample,
+            number_of_train_samples=model.number_of_labeled_unseen_sample,
         )
-        for one in reported
-        for name, metrics in sorted(one.current_metric.items())
+        for model in reported
+        for name, metrics in sorted(model.current_metric.items())
         if metrics and is_number(metrics[min(metrics)])
     ]
     if not known:
         return None
     classes = reported[0].classes or []
     samples = UnseenSamples(
-        number_of_labeled_unseen_sample=sum(one.number_of_labeled_unseen_sample for one in reported),
-        number_of_unseen_sample=sum(one.number_of_unseen_sample for one in reported),
+        number_of_labeled_unseen_sample=sum(model.number_of_labeled_unseen_sample for model in reported),
+        number_of_unseen_sample=sum(model.number_of_unseen_sample for model in reported),
     )
     found = KnowledgeBase(
         models=KnownModels(number=len(known), models=known),

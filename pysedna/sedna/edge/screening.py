@@ -28,7 +28,7 @@ _SPECIAL = re.compile(r"[;?#\\]|%(2e|2f|5c)", re.IGNORECASE)  # `;` separates th
 _WORKERS = {TRAIN: ("trainSpec", "train"), EVAL: ("evalSpec", "eval"), DEPLOY: ("deploySpec", "inference")}
 
 
-class Related(Protocol):
+class RelatedObjects(Protocol):
     """Reads the objects in the namespace of a job."""
 
     def spec(self, kind: str, name: str) -> Mapping[str, Any]:
@@ -38,7 +38,7 @@ class Related(Protocol):
         """Return the nodes of the pods with these labels."""
 
 
-def has_turn(node: str | None, job: Mapping[str, Any], related: Related) -> bool:
+def has_turn(node: str | None, job: Mapping[str, Any], related: RelatedObjects) -> bool:
     """Return whether a node may end the current state of a job.
 
     The node of the Dataset starts a stage, and the node of the stage's worker reports the result.
@@ -55,7 +55,7 @@ def has_turn(node: str | None, job: Mapping[str, Any], related: Related) -> bool
     return node in related.nodes({f"{prefix}/uid": job["metadata"]["uid"], f"{prefix}/worker-type": worker})
 
 
-def screen(content: Mapping[str, Any], job: Mapping[str, Any], related: Related) -> dict[str, Any]:
+def screen(content: Mapping[str, Any], job: Mapping[str, Any], related: RelatedObjects) -> dict[str, Any]:
     """Return the parts of a report that may be stored. The report must fit the state of the job.
 
     :raises BadReport: if a location does not follow from the spec, or the report is malformed or too large.
@@ -72,7 +72,7 @@ def screen(content: Mapping[str, Any], job: Mapping[str, Any], related: Related)
     return screened
 
 
-def _input(given: Any, stage: str, job: Mapping[str, Any], related: Related) -> dict[str, Any]:
+def _input(given: Any, stage: str, job: Mapping[str, Any], related: RelatedObjects) -> dict[str, Any]:
     """Screen what a local controller has prepared for a stage."""
     if not isinstance(given, dict):
         raise BadReport(f"input: expected an object, got {type(given).__name__}")
@@ -83,15 +83,15 @@ def _input(given: Any, stage: str, job: Mapping[str, Any], related: Related) -> 
     screened: dict[str, Any] = {
         "models": [_model(model, _input_url(model.get("url"), urls, job)) for model in _models(given)]
     }
-    folder = stage.lower()
-    samples = f"data/{folder}/ROUND/FILE"
-    for field, layout in (("dataURL", samples), ("dataIndexURL", samples), ("outputDir", f"{folder}/ROUND")):
+    directory = stage.lower()
+    samples = f"data/{directory}/ROUND/FILE"
+    for field, layout in (("dataURL", samples), ("dataIndexURL", samples), ("outputDir", f"{directory}/ROUND")):
         # Without its own directory, a trainer would get the job's, and mount the one above it.
         if given.get(field) or (stage, field) == (TRAIN, "outputDir"):
             pattern = layout.replace("ROUND", "[0-9]{1,9}").replace("FILE", r"\w+\.\w+")
             screened[field] = _below(output, given.get(field), pattern)
             if screened[field] is None:
-                raise _misplaced(field, f"{layout} in {redact_url(output)}", given.get(field))
+                raise _location_error(field, f"{layout} in {redact_url(output)}", given.get(field))
     return screened
 
 
@@ -112,7 +112,7 @@ def _input_url(url: Any, model_urls: Sequence[str], job: Mapping[str, Any]) -> s
         # A local controller sees the file system of its node under a prefix.
         if paths := [path for path in model_urls if path.startswith("/") and url.endswith(path)]:
             return max(paths, key=len)
-    raise _misplaced("models.url", f"the URL of the stage's Model, or a location in {redact_url(output)}", url)
+    raise _location_error("models.url", f"the URL of the stage's Model, or a location in {redact_url(output)}", url)
 
 
 def _trained_urls(job: Mapping[str, Any]) -> list[Any]:
@@ -131,7 +131,7 @@ def _result(given: Any, stage: str, spec: Mapping[str, Any]) -> list[dict[str, A
             if is_number(metrics):
                 metrics = {metric_name(trigger["condition"]["metric"]): metrics}
         elif url is None:
-            raise _misplaced("models.url", f"a location in {redact_url(spec['outputDir'])}", model.get("url"))
+            raise _location_error("models.url", f"a location in {redact_url(spec['outputDir'])}", model.get("url"))
         elif len(json.dumps(_finite(metrics))) > MAX_RESULT_BYTES // MAX_MODELS:
             metrics = None  # a long history of losses is no reason to discard a model
         models.append(_model(model, url or "") | ({"metrics": _finite(metrics)} if isinstance(metrics, dict) else {}))
@@ -187,6 +187,6 @@ def _conditions(job: Mapping[str, Any]) -> Sequence[Condition]:
     return (job.get("status") or {}).get("conditions") or ()
 
 
-def _misplaced(field: str, expected: str, url: Any) -> BadReport:
+def _location_error(field: str, expected: str, url: Any) -> BadReport:
     got = repr(redact_url(url[:_MAX_LENGTH])) if isinstance(url, str) else type(url).__name__
     return BadReport(f"{field}: expected {expected}, got {got:.200}")

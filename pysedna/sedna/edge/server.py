@@ -180,7 +180,7 @@ class EdgeServer:
                 _log.warning("node %s: cannot write to the ledger, retrying in %g s: %s", node, pause, error)
                 await asyncio.sleep(pause)
                 pause = min(2 * pause, longest)
-        self._claims.saved(node, record)
+        self._claims.on_saved(node, record)
 
 
 def _ignore(node: str) -> None:
@@ -208,7 +208,7 @@ class Connection:
         self._transport = request.transport
         try:
             await self._socket.prepare(request)
-            self._claims.connected(self.node, time.monotonic())
+            self._claims.connect(self.node, time.monotonic())
             try:
                 reader, writer = asyncio.create_task(self._read()), asyncio.create_task(self._write())
                 self._started = True
@@ -217,7 +217,7 @@ class Connection:
                 writer.cancel()
                 self._log_failures(await asyncio.gather(reader, writer, return_exceptions=True))
             finally:
-                self._claims.disconnected(self.node)
+                self._claims.disconnect(self.node)
         finally:
             self.ended.set()
         return self._socket
@@ -256,7 +256,7 @@ class Connection:
                 async with asyncio.timeout(PATIENCE + transfer):
                     await self._socket.send_str(text)
                 await self._ping(transfer)
-                self._claims.acknowledged(self.node, time.monotonic())
+                self._claims.acknowledge(self.node, time.monotonic())
             elif isinstance(step, Save):
                 self._save(self.node, step.record)
             else:
@@ -319,7 +319,7 @@ class Connection:
 
     async def _pass_on(self, report: Report) -> None:
         await asyncio.sleep(0)  # a flood of reports must not keep other connections waiting
-        if not self._claims.reported(self.node, report.key, needed_memory(report.content)):
+        if not self._claims.on_report(self.node, report.key, needed_memory(report.content)):
             _log.debug("node %s: ignoring a stale or foreign report about %s", self.node, report.key)
             return
         while not self._accept(report):  # meanwhile nothing is read from this node, so it has to wait

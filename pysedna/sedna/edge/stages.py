@@ -40,7 +40,7 @@ def state(conditions: Sequence[Condition]) -> tuple[str, str]:
 
 def newest(conditions: Sequence[Condition], stage: str, type: str) -> Condition | None:
     """Return the newest condition of a stage and type."""
-    return next((one for one in reversed(conditions) if state([one]) == (stage, type)), None)
+    return next((condition for condition in reversed(conditions) if state([condition]) == (stage, type)), None)
 
 
 def data_of(condition: Condition | None) -> dict[str, Any]:
@@ -67,11 +67,11 @@ def put(
     new = {"type": type, "status": "True", "stage": stage, **times, "reason": reason, "message": redact(message)}
     if data:
         new["data"] = json.dumps(data, sort_keys=True)
-    kept = [one for one in conditions if state([one]) != (stage, type)]
+    kept = [condition for condition in conditions if state([condition]) != (stage, type)]
     return [*kept, {name: value for name, value in new.items() if value}]
 
 
-def reported(conditions: Sequence[Condition], content: Mapping[str, Any], now: str) -> list[Condition] | None:
+def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now: str) -> list[Condition] | None:
     """Return the conditions after a report of a local controller or, through it, of a worker.
 
     Returns None if the report does not fit the state: it is late, repeated, or about another stage. Only a local
@@ -95,7 +95,7 @@ def models_of(condition: Condition | None, side: str) -> list[dict[str, Any]]:
     """Return the models in the data of a condition. `side`: "input" or "output"."""
     part = data_of(condition).get(side)
     models = part.get("models") if isinstance(part, dict) else None
-    return [one for one in models if isinstance(one, dict)] if isinstance(models, list) else []
+    return [model for model in models if isinstance(model, dict)] if isinstance(models, list) else []
 
 
 def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:

@@ -56,4 +56,4 @@ def _readiness(dataset: Object, stored: Mapping[str, Any], waited: float) -> Rea
         message = f"node {node} reports no samples in {url}: the file is missing, unreadable or empty"
         return Readiness(False, NO_SAMPLES, message, fields)
     message = f"waiting for the local controller of node {node} to count the samples"
-    return Readiness("Unknown", "NotCounted", message, fields, again=max(1.0, COUNT_SECONDS - waited))
+    return Readiness("Unknown", "NotCounted", message, fields, requeue_after=max(1.0, COUNT_SECONDS - waited))

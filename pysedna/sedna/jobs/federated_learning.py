@@ -16,7 +16,7 @@ from pysedna.sedna.jobs.children.worker import Input, Worker
 from pysedna.sedna.jobs.reconcile.conditions import COMPLETE, TRAINING
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
-from pysedna.sedna.jobs.reconcile.job_status import Words
+from pysedna.sedna.jobs.reconcile.job_status import ConditionTypes
 from pysedna.sedna.jobs.reconcile.lifecycle import RunsToCompletion
 
 AGGREGATION = "aggregation"
@@ -105,7 +105,7 @@ def _shared_inputs(spec: FederatedLearningJobSpec) -> list[Input]:
 FEDERATED_LEARNING = JobKind(
     name="FederatedLearningJob",
     spec=FederatedLearningJobSpec,
-    lifecycle=RunsToCompletion(Words(TRAINING, COMPLETE)),
+    lifecycle=RunsToCompletion(ConditionTypes(TRAINING, COMPLETE)),
     workers=workers,
     check=check,
 )

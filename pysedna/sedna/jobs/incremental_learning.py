@@ -12,20 +12,20 @@ from informers import Object
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import IncrementalLearningJobSpec
 from pysedna.sedna.edge import EdgeSink, stages
-from pysedna.sedna.edge.learning import HOT_UPDATE_FILE, hot_update_folder
+from pysedna.sedna.edge.learning import HOT_UPDATE_FILE, hot_update_directory
 from pysedna.sedna.jobs.children.environment import hard_example_mining
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.learning.checks import check
 from pysedna.sedna.jobs.learning.edge_controller import add_learning_controllers
 from pysedna.sedna.jobs.learning.lifecycle import LearnsInRounds
-from pysedna.sedna.jobs.learning.refusals import check
 from pysedna.sedna.jobs.learning.workers import (
     INFERENCE,
     data_inputs,
     deployment_of,
+    input_at,
     learning_worker,
-    located,
-    prepared,
+    stage_inputs,
 )
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 
@@ -41,7 +41,7 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 def workers(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> list[Worker]:
     """The workers for training, evaluation and inference."""
     spec = job.spec
-    for_training, for_eval = (prepared(job, stage) for stage in (stages.TRAIN, stages.EVAL))
+    for_training, for_eval = (stage_inputs(job, stage) for stage in (stages.TRAIN, stages.EVAL))
     base = next(iter(for_training.models), "")
     new, old = [*for_eval.models, "", ""][:2]
     compared = spec.eval_spec.initial_eval_model or spec.deploy_spec.model
@@ -52,7 +52,7 @@ def workers(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> list[W
             "train",
             spec.train_spec.template,
             [
-                located(job, "BASE_MODEL_URL", base, model=spec.initial_model.name, download=True),
+                input_at(job, "BASE_MODEL_URL", base, model=spec.initial_model.name, download=True),
                 Input("MODEL_URL", url=output, secret=spec.credential_name),
                 *data_inputs(job, "TRAIN_DATASET_URL", for_training),
             ],
@@ -63,8 +63,8 @@ def workers(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> list[W
             "eval",
             spec.eval_spec.template,
             [
-                *([located(job, "MODEL_URLS", new, download=True)] if new else []),
-                located(job, "MODEL_URLS", old, model=compared.name, download=True),
+                *([input_at(job, "MODEL_URLS", new, download=True)] if new else []),
+                input_at(job, "MODEL_URLS", old, model=compared.name, download=True),
                 *data_inputs(job, "TEST_DATASET_URL", for_eval),
             ],
             options,
@@ -98,9 +98,12 @@ def _inference(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> Wor
 def _with_hot_updates(template: Mapping[str, Any], job: Object) -> dict[str, Any]:
     """The template with the directory through which the local controller tells the worker of a new model."""
     spec = template["spec"]
-    volume = {"name": HOT_UPDATE_VOLUME, "hostPath": {"path": hot_update_folder(job), "type": "DirectoryOrCreate"}}
+    volume = {"name": HOT_UPDATE_VOLUME, "hostPath": {"path": hot_update_directory(job), "type": "DirectoryOrCreate"}}
     mount = {"name": HOT_UPDATE_VOLUME, "mountPath": HOT_UPDATE_MOUNT}
-    containers = [{**one, "volumeMounts": [*(one.get("volumeMounts") or ()), mount]} for one in spec["containers"]]
+    containers = [
+        {**container, "volumeMounts": [*(container.get("volumeMounts") or ()), mount]}
+        for container in spec["containers"]
+    ]
     return {**template, "spec": {**spec, "containers": containers, "volumes": [*(spec.get("volumes") or ()), volume]}}
 
 

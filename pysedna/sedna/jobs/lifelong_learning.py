@@ -11,17 +11,17 @@ from pysedna.sedna.edge import EdgeSink, stages
 from pysedna.sedna.edge.stages import base_models
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.learning.checks import check
 from pysedna.sedna.jobs.learning.edge_controller import add_learning_controllers
 from pysedna.sedna.jobs.learning.lifecycle import LearnsInRounds
-from pysedna.sedna.jobs.learning.refusals import check
 from pysedna.sedna.jobs.learning.workers import (
     INFERENCE,
-    Prepared,
+    StageInputs,
     data_inputs,
     deployment_of,
+    input_at,
     learning_worker,
-    located,
-    prepared,
+    stage_inputs,
 )
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 
@@ -36,7 +36,7 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Worker]:
     """The workers for training and evaluation, and the one for inference once there is a model."""
     spec = job.spec
-    for_training, for_eval = (prepared(job, stage) for stage in (stages.TRAIN, stages.EVAL))
+    for_training, for_eval = (stage_inputs(job, stage) for stage in (stages.TRAIN, stages.EVAL))
     knowledge = {"KB_SERVER": options.knowledge_base_server}
     known = [str(model.get("url", "")) for model in base_models(job.conditions)][:1]
     made = [
@@ -46,7 +46,7 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
             spec.train_spec.template,
             [
                 _output(job, for_training),
-                *(located(job, "CLOUD_KB_INDEX", url) for url in known if url),
+                *(input_at(job, "CLOUD_KB_INDEX", url) for url in known if url),
                 *data_inputs(job, "TRAIN_DATASET_URL", for_training),
             ],
             options,
@@ -57,7 +57,7 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
             "eval",
             spec.eval_spec.template,
             [
-                *(located(job, "MODEL_URLS", url, download=True) for url in for_eval.models),
+                *(input_at(job, "MODEL_URLS", url, download=True) for url in for_eval.models),
                 _output(job, for_eval),
                 *data_inputs(job, "TEST_DATASET_URL", for_eval),
             ],
@@ -67,14 +67,14 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
     ]
     deployed = deployment_of(job)
     if deployed is not None:
-        index = located(job, "MODEL_URLS", f"{spec.output_dir.rstrip('/')}/deploy/{INDEX}")
-        inputs = [index, _output(job, Prepared())]
+        index = input_at(job, "MODEL_URLS", f"{spec.output_dir.rstrip('/')}/deploy/{INDEX}")
+        inputs = [index, _output(job, StageInputs())]
         template = spec.deploy_spec.template
         made.append(learning_worker(job, INFERENCE, template, inputs, options, shape={"deployed": deployed}))
     return made
 
 
-def _output(job: Job[LifelongLearningJobSpec], given: Prepared) -> Input:
+def _output(job: Job[LifelongLearningJobSpec], given: StageInputs) -> Input:
     """The directory for results: the one of the round, or else the one of the job."""
     url = given.output or job.spec.output_dir.rstrip("/") + "/"
     return Input("OUTPUT_URL", url=url, secret=job.spec.credential_name)

@@ -46,15 +46,29 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
     """What is wrong with a job. Causes that several jobs share have the same id. `nodes`: by name, if known."""
     if job.state in ENDED:
         return list(_ended(job, now))
-    found = [finding for one in job.conditions if one.type == "Pending" for finding in _condition(job, one)]
+    found = [
+        finding for condition in job.conditions if condition.type == "Pending" for finding in _condition(job, condition)
+    ]
     found += [finding for worker in job.workers for finding in _worker(job, worker, nodes, now)]
     if not found:  # the condition Failed of a service mostly repeats what its pods say
-        found = [finding for one in job.conditions if one.type == "Failed" for finding in _condition(job, one)]
+        found = [
+            finding
+            for condition in job.conditions
+            if condition.type == "Failed"
+            for finding in _condition(job, condition)
+        ]
     return found or list(_slow(job, now))
 
 
 def _ended(job: Job, now: float) -> Iterator[Finding]:
-    failed = next((one for one in reversed(job.conditions) if one.type == "Failed" and one.status == "True"), None)
+    failed = next(
+        (
+            condition
+            for condition in reversed(job.conditions)
+            if condition.type == "Failed" and condition.status == "True"
+        ),
+        None,
+    )
     if job.state == "failed" and failed is not None and now - unix_time(failed.since, now) < FAILED_FOR:
         advice = "The job has ended. To run it again, correct the cause and create a new job."
         yield _own(job, f"{job.name} has failed", failed.message, advice, since=failed.since, ended=True)
@@ -113,8 +127,8 @@ def _slow(job: Job, now: float) -> Iterator[Finding]:
         command = ("kubectl", "get", "pods", "-A", "-l", "app=pysedna-manager")
         yield Finding(title, title, "", advice, command, job.since, jobs=(job.id,))
     elif age > SLOW:
-        said = next((one.message for one in reversed(job.conditions) if one.message), "")
-        yield _own(job, f"{job.name} has not started yet", said, _LOOK, since=job.since)
+        detail = next((condition.message for condition in reversed(job.conditions) if condition.message), "")
+        yield _own(job, f"{job.name} has not started yet", detail, _LOOK, since=job.since)
 
 
 def lost_node(node: Node, job: Job | None = None) -> Finding:

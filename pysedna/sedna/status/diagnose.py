@@ -71,19 +71,23 @@ def _managers(snapshot: Snapshot, now: float) -> Iterator[Finding]:
 
 def _unreadable(api: Server) -> Iterator[Finding]:
     """The kinds that the API server does not serve, and those that the manager has no permission to read."""
-    missing, forbidden = ([one for one in api.unreadable if one.missing is gone] for gone in (True, False))
+    missing, forbidden = (
+        [resource for resource in api.unreadable if resource.missing is gone] for gone in (True, False)
+    )
     until = "" if api.synced else "The manager does nothing until this is corrected. "
     if missing:
         title = "Some kinds that the manager needs are not installed"
         advice = f"{until}Install them: pysedna crds | kubectl apply -f -"
-        names = ", ".join(one.name for one in missing)
+        names = ", ".join(resource.name for resource in missing)
         command: Sequence[str] = ("kubectl", "api-resources", "--api-group=sedna.io")
-        yield Finding(title, title, names, advice, command, min(one.since for one in missing), blocks=not api.synced)
+        yield Finding(
+            title, title, names, advice, command, min(resource.since for resource in missing), blocks=not api.synced
+        )
     if forbidden:
-        title = f"The manager cannot read {', '.join(one.name for one in forbidden)}"
+        title = f"The manager cannot read {', '.join(resource.name for resource in forbidden)}"
         advice = f"{until}Grant the permission: kubectl apply -f deploy/rbac.yaml"
         command = ("kubectl", "describe", "clusterrole", "pysedna-manager")
-        message, since = forbidden[0].message, min(one.since for one in forbidden)
+        message, since = forbidden[0].message, min(resource.since for resource in forbidden)
         yield Finding(title, title, message, advice, command, since, blocks=not api.synced)
 
 

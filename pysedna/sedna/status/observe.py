@@ -18,7 +18,14 @@ from informers.redaction import redact
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.disconnections import disconnected_nodes
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.pod_state import CRASH_LOOP, PodState, failure, pod_state, pod_trouble, restarts
+from pysedna.sedna.jobs.children.pod_state import (
+    CRASH_LOOP,
+    PodState,
+    failure_message,
+    pod_problem,
+    pod_state,
+    restarts,
+)
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.status.snapshot import Condition, Dataset, Job, Link, Node, State, Worker, WorkerState
 
@@ -69,15 +76,15 @@ def is_stuck(jobs: Iterable[Job], now: float) -> bool:
 def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) -> Job:
     """A job or service with its workers. `pods`: those whose labels have its name; `now`: the Unix time."""
     status = obj.get("status") or {}
-    told = status.get("conditions") or ()
+    stored = status.get("conditions") or ()
     created = str(obj.creation_timestamp or "")
     mine = [pod for pod in pods if pod.labels.get(labels.uid_label(obj.kind)) == obj.uid]
     workers = _workers(obj.kind, _current(obj.kind, mine), warnings, now)
     away = disconnected_nodes(obj)
-    if told and told[-1].get("stage"):
-        state, current = _round(told[-1], workers)
+    if stored and stored[-1].get("stage"):
+        state, current = _round(stored[-1], workers)
         return Job(obj.kind, obj.namespace, obj.name, created, state, current.since, (current,), workers, away)
-    conditions = tuple(_condition(one) for one in told)
+    conditions = tuple(_condition(condition) for condition in stored)
     state, since = _state(status, conditions, created)
     return Job(obj.kind, obj.namespace, obj.name, created, state, since, conditions, workers, away)
 
@@ -126,13 +133,13 @@ def warnings_of(events: Iterable[Object]) -> Warnings:
         at = str(event.get("lastTimestamp") or event.get("eventTime") or "")
         if at >= found.get(uid, ("",))[0]:
             found[uid] = at, (str(event.get("reason") or ""), str(event.get("message") or ""))
-    return {uid: said for uid, (_, said) in found.items()}
+    return {uid: warning for uid, (_, warning) in found.items()}
 
 
-def _condition(one: Mapping[str, Any]) -> Condition:
-    since = one.get("lastTransitionTime") or one.get("lastHeartbeatTime") or ""
-    type_, status, reason = (str(one.get(name) or "") for name in ("type", "status", "reason"))
-    return Condition(type_, status, str(since), reason, clean(one.get("message")))
+def _condition(condition: Mapping[str, Any]) -> Condition:
+    since = condition.get("lastTransitionTime") or condition.get("lastHeartbeatTime") or ""
+    type_, status, reason = (str(condition.get(name) or "") for name in ("type", "status", "reason"))
+    return Condition(type_, status, str(since), reason, clean(condition.get("message")))
 
 
 def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: str) -> tuple[State, str]:
@@ -140,9 +147,12 @@ def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: 
     ended = ENDS.get(str(status.get("phase")))
     if ended is not None:
         kinds = ("Failed",) if ended == "failed" else ("Complete", "Completed")
-        end = next((one for one in reversed(conditions) if one.type in kinds and one.status == "True"), None)
+        end = next(
+            (condition for condition in reversed(conditions) if condition.type in kinds and condition.status == "True"),
+            None,
+        )
         return ended, end.since if end else created
-    running = next((one for one in reversed(conditions) if one.type in ("Running", "Training")), None)
+    running = next((condition for condition in reversed(conditions) if condition.type in ("Running", "Training")), None)
     if running is None:
         return "starting", created
     return "running" if running.status == "True" else "starting", running.since or created
@@ -195,7 +205,7 @@ def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) 
 
 
 def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
-    phase, trouble, bad = pod_state(pod), pod_trouble(pod), _bad_container(pod, now)
+    phase, trouble, bad = pod_state(pod), pod_problem(pod), _bad_container(pod, now)
     state, reason, message = _STATES[phase], "", ""
     if trouble is not None or (bad and phase is PodState.RUNNING):
         state = "trouble"
@@ -203,7 +213,7 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
         if reason == CRASH_LOOP and (exit_ := _last_exit(bad)):
             message = f"pod {pod.name}: container {bad.get('name')} keeps exiting with {exit_}"
     elif phase is PodState.FAILED:
-        message = failure(pod)
+        message = failure_message(pod)
     elif phase is PodState.WAITING:
         reason, message = warnings.get(pod.uid, ("", ""))
     return Worker(
@@ -226,16 +236,16 @@ def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
     Between two crashes a container runs for a moment, which does not make it healthy.
     """
     status = pod.get("status") or {}
-    for one in [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]:
-        state = one.get("state") or {}
+    for container in [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]:
+        state = container.get("state") or {}
         if (state.get("waiting") or {}).get("reason") not in (None, "ContainerCreating", "PodInitializing"):
-            return dict(one)
+            return dict(container)
         if (state.get("terminated") or {}).get("exitCode"):
-            return dict(one)
+            return dict(container)
         started = unix_time((state.get("running") or {}).get("startedAt"), None)
         is_new = started is not None and now - _cluster_time(pod, started) < CRASHING
-        if is_new and one.get("restartCount", 0) > 1 and _last_exit(one):
-            return dict(one)
+        if is_new and container.get("restartCount", 0) > 1 and _last_exit(container):
+            return dict(container)
     return {}
 
 
@@ -266,7 +276,7 @@ def _cluster_time(pod: Object, node_time: float) -> float:
 
 def _find(obj: Object, type_: str) -> Mapping[str, Any] | None:
     conditions = (obj.get("status") or {}).get("conditions") or ()
-    return next((one for one in conditions if one.get("type") == type_), None)
+    return next((condition for condition in conditions if condition.get("type") == type_), None)
 
 
 class JobRows:

@@ -56,8 +56,8 @@ def duration(seconds: float) -> str:
     return f"{whole // 86400} days"
 
 
-def _count(number: int, one: str) -> str:
-    return f"{number} {one}{'' if number == 1 else 's'}"
+def _count(number: int, singular: str) -> str:
+    return f"{number} {singular}{'' if number == 1 else 's'}"
 
 
 def _shown(text: str) -> str:

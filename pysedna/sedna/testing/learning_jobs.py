@@ -84,7 +84,7 @@ class LearningJobs:
             return None
         if (stage, type) == (DEPLOY, RUNNING) and memory.spec["deploySpec"].get("model", {}).get("hotUpdateEnabled"):
             deployed = _model(key, memory, objects, memory.spec["deploySpec"]["model"])
-            self.hot_updates.append(_trained(key, conditions, deployed)["url"])
+            self.hot_updates.append(_trained_model(key, conditions, deployed)["url"])
             memory.handled.add((stage, type))
         if type != WAITING:
             return None
@@ -111,7 +111,7 @@ def _train(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int)
     memory.rounds, memory.used = memory.rounds + 1, count
     folder = memory.spec["outputDir"]
     if memory.rounds > 1:
-        models = [_trained(key, conditions, initial) for initial in models]
+        models = [_trained_model(key, conditions, initial) for initial in models]
     urls = {"dataURL": f"{folder}/data/train/{memory.rounds}/data.txt", "outputDir": f"{folder}/train/{memory.rounds}"}
     return {"status": "Ready", "input": {"models": models, **urls}}
 
@@ -123,7 +123,7 @@ def _evaluate(key: Key, memory: _Memory, conditions: Any, objects: Any, count: i
     if "initialModel" in memory.spec:
         reference = memory.spec["evalSpec"].get("initialEvalModel") or memory.spec["deploySpec"]["model"]
         compared = _model(key, memory, objects, reference)
-        models = [_trained(key, conditions, compared), compared]
+        models = [_trained_model(key, conditions, compared), compared]
     memory.evaluation = False
     folder = memory.spec["outputDir"]
     urls = {"dataURL": f"{folder}/data/eval/{memory.rounds}/data.txt"}
@@ -146,13 +146,13 @@ def _deploy(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int
         if new - old <= trigger["condition"]["threshold"]:
             return {"status": "Completed"}
         deployed = _model(key, memory, objects, memory.spec["deploySpec"]["model"])
-        models = [_trained(key, conditions, deployed), deployed]
+        models = [_trained_model(key, conditions, deployed), deployed]
     elif not models:
         raise LocalControllerCrashed(f"{key}: the evaluation has no model to deploy")
     return {"status": "Ready", "input": {"models": models}}
 
 
-def _trained(key: Key, conditions: Any, like: Mapping[str, Any]) -> dict[str, Any]:
+def _trained_model(key: Key, conditions: Any, like: Mapping[str, Any]) -> dict[str, Any]:
     """The first trained model with the format and device of a Model. One value of a wrong type hides all models."""
     models = models_of(newest(conditions, TRAIN, COMPLETED), "output")
     if all(isinstance(model.get(name), type | None) for model in models for name, type in _MODEL_FIELDS.items()):

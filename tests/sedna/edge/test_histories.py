@@ -86,13 +86,13 @@ class World:
             return step.seconds
         if isinstance(step, Save):
             self.ledger[node] = dict(step.record)
-            self.claims.saved(node, step.record)
+            self.claims.on_saved(node, step.record)
         elif outcome == "lost":
             self.cut(node, restart=False)
         else:
             self.deliver(node, step)
             if outcome == "arrives":
-                self.claims.acknowledged(node, self.now)
+                self.claims.acknowledge(node, self.now)
             else:
                 self.cut(node, restart=False)
         return 0.0
@@ -105,7 +105,7 @@ class World:
     def cut(self, node: str, restart: bool) -> None:
         if node in self.connected:
             self.connected.discard(node)
-            self.claims.disconnected(node)
+            self.claims.disconnect(node)
         if restart:
             self.nodes[node].restart(self.now)
 
@@ -113,7 +113,7 @@ class World:
         for node in NODES:
             if node not in self.connected:
                 self.connected.add(node)
-                self.claims.connected(node, self.now)
+                self.claims.connect(node, self.now)
 
     def take_over(self, order: list[Key], early: int) -> None:
         """Another manager starts. Some controllers claim before it has read the ledger, others after."""

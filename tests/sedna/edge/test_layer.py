@@ -116,7 +116,7 @@ def test_without_a_ledger_nodes_are_served_only_after_learning_jobs_have_claimed
     layer = EdgeLayer(Manager(client, name="edge-test", http=None), "127.0.0.1:0", identity=AnyClient())
     stop, accepted = threading.Event(), []
     monkeypatch.setattr(stop, "wait", lambda _: layer.claims.claim(Key.of(job), {"edge-0": [edge_object(job)]}))
-    monkeypatch.setattr(EdgeServer, "run", lambda *_: accepted.append(layer.claims.reported("edge-0", Key.of(job))))
+    monkeypatch.setattr(EdgeServer, "run", lambda *_: accepted.append(layer.claims.on_report("edge-0", Key.of(job))))
     layer.run(stop)
     assert accepted == [True]
 

@@ -34,13 +34,13 @@ def shown(job: Object, **more: Any) -> dict[str, Any]:
 
 
 def test_it_learns_the_round_and_the_samples_that_are_in_use() -> None:
-    notes = shown(job("Train/Running"))["metadata"]["annotations"]
-    assert (notes["sedna.io/rounds"], notes["sedna.io/number-of-samples"]) == ("5", "50")
+    events = shown(job("Train/Running"))["metadata"]["annotations"]
+    assert (events["sedna.io/rounds"], events["sedna.io/number-of-samples"]) == ("5", "50")
 
 
 def test_annotations_of_users_are_not_sent_because_it_deletes_the_directory_that_one_of_them_names() -> None:
-    notes = shown(job("Train/Running", annotations={"sedna.io/model-hot-update-config": "/etc/passwd"}))["metadata"]
-    assert notes["annotations"]["sedna.io/model-hot-update-config"] == "/var/lib/sedna/model-hot-update/-/-"
+    events = shown(job("Train/Running", annotations={"sedna.io/model-hot-update-config": "/etc/passwd"}))["metadata"]
+    assert events["annotations"]["sedna.io/model-hot-update-config"] == "/var/lib/sedna/model-hot-update/-/-"
 
 
 def test_conditions_have_every_field() -> None:

@@ -35,7 +35,7 @@ class Player:
         self.claims.restore({NODE: ledger} if ledger else {}, existing or [])
         self.sent: list[tuple[float, Send]] = []
         self.saved: list[Record] = []
-        self.claims.connected(NODE, self.now)
+        self.claims.connect(NODE, self.now)
 
     def claim(self, owner: str, *objects: EdgeObject) -> None:
         self.claims.claim(named(owner).key, {NODE: objects})
@@ -48,10 +48,10 @@ class Player:
             if isinstance(step, Send):
                 self.sent.append((self.now, step))
                 self.now += ANSWER
-                self.claims.acknowledged(NODE, self.now)
+                self.claims.acknowledge(NODE, self.now)
             elif isinstance(step, Save):
                 self.saved.append(step.record)
-                self.claims.saved(NODE, step.record)
+                self.claims.on_saved(NODE, step.record)
             else:
                 self.now = end if step.seconds is None else min(end, self.now + step.seconds)
         return [f"{send.operation} {send.key.kind}/{send.key.name}" for _, send in self.sent[before:]]
@@ -72,7 +72,7 @@ def test_the_ledger_knows_an_object_before_the_node_does_and_until_it_is_deleted
     key = named("job/j").key
     assert isinstance(player.claims.next(NODE, 1.0), Save)
     assert isinstance(player.claims.next(NODE, 1.0), Wait), "until it is saved"
-    player.claims.saved(NODE, {key: "1"})
+    player.claims.on_saved(NODE, {key: "1"})
     player.now = 1.0
     assert player.until(40.0) == ["insert job/j", "insert job/j"]
     player.claim("job/j")
@@ -95,7 +95,7 @@ def test_the_last_frame_is_repeated_unless_the_node_reports_on_the_object() -> N
     player.claim("job/a", named("job/a"))
     player.claim("job/b", named("job/b"))
     assert player.until(10.0) == ["insert job/a", "insert job/b"]
-    assert player.claims.reported(NODE, named("job/b").key)
+    assert player.claims.on_report(NODE, named("job/b").key)
     assert player.until(100.0) == ["insert job/a"]
 
 
@@ -109,7 +109,7 @@ def test_a_node_knows_an_object_since_it_was_first_told_its_present_content() ->
     assert player.claims.told_since(NODE, key) is None
     player.until(50.0)
     assert player.claims.told_since(NODE, key) == pytest.approx(40.0, abs=1.0)
-    player.claims.disconnected(NODE)
+    player.claims.disconnect(NODE)
     assert player.claims.told_since(NODE, key) is None
 
 
@@ -140,8 +140,8 @@ def test_an_object_is_rehearsed_if_the_node_may_have_forgotten_what_it_needs() -
     player.claim("job/j", evaluated)
     player.until(10.0)
     assert [send.content for _, send in player.sent] == [b"train", b"evaluate"], "it has collected the samples itself"
-    player.claims.disconnected(NODE)
-    player.claims.connected(NODE, player.now)
+    player.claims.disconnect(NODE)
+    player.claims.connect(NODE, player.now)
     assert player.until(39.0) == ["delete job/j", "insert job/j", "insert job/j"]
     (rehearsed, first), (shown, second) = player.sent[-2:]
     assert (first.content, second.content) == (b"train", b"evaluate")
@@ -161,8 +161,8 @@ def test_a_job_waits_until_its_dataset_is_back() -> None:
     player = Player()
     player.claim("dataset/d", named("dataset/d", needs=Memory.COMPLETE))
     player.until(5.0)
-    player.claims.disconnected(NODE)
-    player.claims.connected(NODE, player.now)
+    player.claims.disconnect(NODE)
+    player.claims.connect(NODE, player.now)
     player.claim("job/j", named("job/j"))
     assert player.until(10.0) == ["delete dataset/d", "insert dataset/d", "insert job/j"]
 
@@ -191,9 +191,9 @@ def test_what_an_earlier_manager_left_stays_until_those_who_may_want_it_have_cla
 def test_a_node_may_report_on_an_object_of_an_earlier_manager_before_its_controller_has_claimed() -> None:
     job, gone = (named(key).key for key in ("job/a", "job/gone"))
     claims = Player(dict.fromkeys((job, gone), ""), [job]).claims
-    assert (claims.reported(NODE, job), claims.reported(NODE, gone)) == (True, False)
+    assert (claims.on_report(NODE, job), claims.on_report(NODE, gone)) == (True, False)
     claims.claim(job, {})
-    assert not claims.reported(NODE, job)
+    assert not claims.on_report(NODE, job)
 
 
 def test_a_late_report_on_an_object_that_was_replaced_is_dropped() -> None:
@@ -201,9 +201,9 @@ def test_a_late_report_on_an_object_that_was_replaced_is_dropped() -> None:
     player.claim("job/j", named("job/j", identity="1"))
     player.until(5.0)
     player.claim("job/j", named("job/j", identity="2"))
-    assert not player.claims.reported(NODE, key)
+    assert not player.claims.on_report(NODE, key)
     player.until(7.0)
-    assert player.claims.reported(NODE, key)
+    assert player.claims.on_report(NODE, key)
 
 
 def test_credentials_are_claimed_for_encrypted_connections_only() -> None:
@@ -281,7 +281,7 @@ def test_the_objects_of_a_recorded_round_give_the_same_frames() -> None:
     player.claim("dataset/helmets", edge_dataset(data))
     for time, state in STATES:
         player.until(time)
-        player.claims.reported(NODE, named("incrementallearningjob/helmet").key)
+        player.claims.on_report(NODE, named("incrementallearningjob/helmet").key)
         player.claim("incrementallearningjob/helmet", *models, named("incrementallearningjob/helmet", state))
     player.until(62.0)
     sent = [(f"{send.key.kind}/{send.key.name}", send.content.decode()) for _, send in player.sent]

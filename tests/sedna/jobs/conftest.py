@@ -14,8 +14,8 @@ from informers.kinds import POD, SERVICE, GroupVersionKind
 from pysedna.sedna.api import Dataset, FederatedLearningJobSpec, JointInferenceServiceSpec, Model
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.children.problems import Problem, combined
-from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.problems import Problem, combine
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Children, Workload, check, manifests, workloads_of
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind
 from pysedna.sedna.jobs.reconcile.observed import Observed
@@ -163,11 +163,11 @@ def secret(name: str, **annotations: str) -> dict[str, Any]:
     }
 
 
-def found(*manifests: Mapping[str, Any]) -> Found:
+def found(*manifests: Mapping[str, Any]) -> ResolvedReferences:
     models = {m["metadata"]["name"]: Model.from_dict(m) for m in manifests if m["kind"] == "Model"}
     datasets = {d["metadata"]["name"]: Dataset.from_dict(d) for d in manifests if d["kind"] == "Dataset"}
     secrets = {s["metadata"]["name"]: s["metadata"]["annotations"] for s in manifests if s["kind"] == "Secret"}
-    return Found(models, datasets, secrets)
+    return ResolvedReferences(models, datasets, secrets)
 
 
 def federated_job(manifest: Mapping[str, Any] | None = None, **more: Any) -> Job[FederatedLearningJobSpec]:
@@ -210,15 +210,17 @@ def workloads(kind: JobKind[Any], job: Job[Any], options: JobOptions | None = No
     return workloads_of(job, kind.workers(job, options or JobOptions()), kind.lifecycle.workload_kind)
 
 
-def children(kind: JobKind[Any], job: Job[Any], found: Found, options: JobOptions | None = None) -> Children:
+def children(
+    kind: JobKind[Any], job: Job[Any], found: ResolvedReferences, options: JobOptions | None = None
+) -> Children:
     """The manifests of the children that can be created."""
     return manifests(job, workloads(kind, job, options), found)[0]
 
 
-def problem(kind: JobKind[Any], job: Job[Any], found: Found) -> Problem | None:
+def problem(kind: JobKind[Any], job: Job[Any], found: ResolvedReferences) -> Problem | None:
     """Why some workers of a job cannot be created."""
     planned = workloads(kind, job)
-    return kind.check(job) or check(job, planned) or combined(list(manifests(job, planned, found)[1].values()))
+    return kind.check(job) or check(job, planned) or combine(list(manifests(job, planned, found)[1].values()))
 
 
 class Make:

@@ -83,22 +83,22 @@ class Scene:
 
     def connect(self) -> None:
         for node in NODES:
-            self.claims.connected(node, self.now)
+            self.claims.connect(node, self.now)
 
     def cut(self, node: str, *, restart: bool = False) -> None:
         """A connection breaks and comes back."""
-        self.claims.disconnected(node)
+        self.claims.disconnect(node)
         if restart:
             self.nodes[node].restart(self.now)
-        self.claims.connected(node, self.now)
+        self.claims.connect(node, self.now)
 
     @contextmanager
     def offline(self, node: str) -> Iterator[None]:
         """The node works on without a connection, and sends its reports afterwards."""
-        self.claims.disconnected(node)
+        self.claims.disconnect(node)
         self._unsent[node] = []
         yield
-        self.claims.connected(node, self.now)
+        self.claims.connect(node, self.now)
         for report in self._unsent.pop(node):
             self._deliver(node, report)
 
@@ -161,10 +161,10 @@ class Scene:
             report = self.nodes[node].handle(encode(step.operation, step.key, step.content), self.now)
             if report is not None:
                 self._deliver(node, report)
-            self.claims.acknowledged(node, self.now)
+            self.claims.acknowledge(node, self.now)
         elif isinstance(step, Save):
             self.ledger[node] = dict(step.record)
-            self.claims.saved(node, step.record)
+            self.claims.on_saved(node, step.record)
         else:
             return LOOK if step.seconds is None else step.seconds
         return 0.0
@@ -178,7 +178,7 @@ class Scene:
         if node in self._unsent:
             self._unsent[node].append(report)
             return
-        if not self.claims.reported(node, report.key, needed_memory(report.content)):
+        if not self.claims.on_report(node, report.key, needed_memory(report.content)):
             return
         kind = next(kind for kind in ("Dataset", self.kind[1]) if kind.lower() == report.key.kind)
         found = self.cluster.find((self.kind[0], kind), report.key.name)

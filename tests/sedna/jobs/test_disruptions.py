@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.sedna.jobs.children.pod_state import pod_trouble
+from pysedna.sedna.jobs.children.pod_state import pod_problem
 
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
 
@@ -72,4 +72,4 @@ def test_an_exit_is_trouble_unless_the_container_is_done(policy: str, name: str,
     status = {"phase": "Running", field: [{"name": name, "state": {"terminated": {"exitCode": code}}}]}
     spec = {"restartPolicy": policy, "initContainers": [{"name": "init"}]}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec, "status": status}
-    assert (pod_trouble(Object.from_dict(pod)) is not None) is is_trouble
+    assert (pod_problem(Object.from_dict(pod)) is not None) is is_trouble

@@ -9,7 +9,7 @@ import pytest
 from informers.kinds import POD
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import workloads_of
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING, workers
 from pysedna.sedna.jobs.reconcile import conditions as c
@@ -34,7 +34,12 @@ def pods(make: Any, *phases: str | None, **metadata: Any) -> list[Any]:
 def status(job: Any, pods: list[Any], *, problem: Problem | None, now: str) -> Any:
     observed = Observed({POD: {pod.name: pod for pod in pods}})
     return FEDERATED_LEARNING.lifecycle.status(
-        job, workloads_of(job, workers(job, JobOptions()), POD), Found(), observed, problem=problem, now=now
+        job,
+        workloads_of(job, workers(job, JobOptions()), POD),
+        ResolvedReferences(),
+        observed,
+        problem=problem,
+        now=now,
     )
 
 
@@ -83,7 +88,7 @@ def test_a_job_has_succeeded_when_every_worker_has(make: Any) -> None:
         NOW,
     )
     assert condition(change, "Complete")["status"] == "True"
-    assert [(note.type, note.reason) for note in change.notes] == [("Normal", "Completed")]
+    assert [(note.type, note.reason) for note in change.events] == [("Normal", "Completed")]
 
 
 def test_the_trainers_decide_if_the_job_says_so(make: Any) -> None:
@@ -107,7 +112,7 @@ def test_a_failed_worker_fails_the_job_and_says_which_and_why(make: Any) -> None
     assert failed["message"] == (
         "pod defects-train-1 failed: Evicted, out of memory, container worker exited with code 137 (OOMKilled)"
     )
-    assert [(note.type, note.reason) for note in change.notes] == [("Warning", "workerFailed")]
+    assert [(note.type, note.reason) for note in change.events] == [("Warning", "workerFailed")]
     assert "completionTime" not in change.fields
 
 
@@ -135,7 +140,7 @@ def test_what_has_ended_stays_as_told_when_its_pods_go_away(make: Any) -> None:
     change = status(job, [], problem=None, now="later")
     assert change.fields == {"active": 0, "observedGeneration": 1}
     assert list(change.conditions) == list(job.conditions)
-    assert not change.notes
+    assert not change.events
 
 
 def test_an_edit_of_a_finished_job_is_answered_by_a_condition_and_once_by_an_event(make: Any) -> None:
@@ -145,9 +150,9 @@ def test_an_edit_of_a_finished_job_is_answered_by_a_condition_and_once_by_an_eve
     assert (said["status"], said["reason"]) == ("True", "JobFinished")
     assert "create a new job" in said["message"]
     assert condition(change, "Complete")["status"] == "True"
-    assert [note.reason for note in change.notes] == ["JobFinished"]
+    assert [note.reason for note in change.events] == ["JobFinished"]
     again = status(job.with_status({**job.status, "conditions": change.conditions}), [], problem=None, now="later")
-    assert (list(again.conditions), again.notes) == (list(change.conditions), [])
+    assert (list(again.conditions), again.events) == (list(change.conditions), [])
 
 
 def test_a_problem_is_a_condition_and_an_event_once_and_goes_when_it_is_solved(make: Any) -> None:
@@ -163,10 +168,10 @@ def test_a_problem_is_a_condition_and_an_event_once_and_goes_when_it_is_solved(m
         "lastTransitionTime": NOW,
     }
     assert "startTime" not in first.fields
-    assert [(note.type, note.reason) for note in first.notes] == [("Warning", "ModelNotFound")]
+    assert [(note.type, note.reason) for note in first.events] == [("Warning", "ModelNotFound")]
     job = job.with_status({**first.fields, "conditions": first.conditions})
     again = status(job, [], problem=problem, now="later")
-    assert (list(again.conditions), again.notes) == (list(first.conditions), [])
+    assert (list(again.conditions), again.events) == (list(first.conditions), [])
     solved = status(job, pods(make, *["Running"] * 3), problem=None, now="later")
     assert condition(solved, "Pending")["status"] == "False"
 

@@ -356,9 +356,9 @@ def test_a_crash_looping_edge_worker_shows_and_is_forgotten_when_it_is_well(make
     message = "edge worker: pod edge-pod: container worker is in CrashLoopBackOff: exited with code 1"
     assert (change.fields["active"], change.fields["failed"]) == (1, 1)
     assert said(change, "Failed") == ("True", "CrashLoopBackOff", message)
-    assert [(note.type, note.reason, note.message) for note in change.notes] == [("Warning", "workerFailed", message)]
+    assert [(note.type, note.reason, note.message) for note in change.events] == [("Warning", "workerFailed", message)]
     job = make.inference_service().with_status({**change.fields, "conditions": change.conditions})
-    assert state(make, cloud, make.live(stuck), pods=[crashing_pod(make, children, "edge")], job=job).notes == []
+    assert state(make, cloud, make.live(stuck), pods=[crashing_pod(make, children, "edge")], job=job).events == []
     well = state(make, cloud, edge, job=job)
     assert said(well, "Failed")[0] == "False"
     assert said(well, "Running")[0] == "True"

@@ -14,7 +14,7 @@ from informers import Lister, Object, ObjectKey
 from pysedna.cli.validate import command as validate
 from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.learning.workers import located
+from pysedna.sedna.jobs.learning.workers import input_at
 from pysedna.sedna.jobs.lifelong_learning import LIFELONG_LEARNING
 
 SAMPLES = "SEDNA_SAMPLES"  # names a folder with the samples that Sedna publishes
@@ -342,7 +342,7 @@ def test_the_secret_of_the_job_is_for_its_output_only(make: Any, url: str, secre
     manifest = {"apiVersion": "sedna.io/v1alpha1", "kind": "LifelongLearningJob", "metadata": {"name": "a"}}
     job = read_job(Object.from_dict({**manifest, "spec": spec}), LIFELONG_LEARNING.spec)
     assert isinstance(job, Job)
-    assert located(job, "MODEL_URLS", url).secret == secret
+    assert input_at(job, "MODEL_URLS", url).secret == secret
 
 
 @pytest.mark.parametrize(

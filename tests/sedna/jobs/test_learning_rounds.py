@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from pysedna.sedna.edge.stages import put, reported, state
+from pysedna.sedna.edge.stages import put, put_report, state
 from pysedna.sedna.jobs.children.pod_state import PodState
-from pysedna.sedna.jobs.learning.rounds import Facts, seconds_left, step
+from pysedna.sedna.jobs.learning.rounds import RoundInputs, seconds_left, step
 
 BEGAN, NOW, LATER = "2026-01-02T03:04:00Z", "2026-01-02T03:04:05Z", "2026-01-02T03:05:05Z"
 BASE = {"dataset": "d", "basis": "b", "round": 1, "samples": 20, "start": 3, "failures": 0, "models": []}
@@ -54,7 +54,7 @@ def conditions(stage: str, type: str, **base: Any) -> Any:
 )
 def test_the_manager_takes_one_step(before: str, facts: dict[str, Any], after: str) -> None:
     stage, type = before.split("/")
-    found = step(conditions(stage, type), Facts(**{**FACTS, **facts}), NOW)
+    found = step(conditions(stage, type), RoundInputs(**{**FACTS, **facts}), NOW)
     assert "/".join(state(found)) == after
 
 
@@ -75,18 +75,18 @@ def test_the_pause_after_a_failure_doubles(failures: int, seconds: int) -> None:
     ids=["next round", "next round despite an edit", "failure", "new spec", "new data"],
 )
 def test_a_round_starts_with_the_samples_that_were_not_used(before: Any, facts: Any, base: dict[str, Any]) -> None:
-    found = step(conditions(*before), Facts(**{**FACTS, **facts}), LATER)
+    found = step(conditions(*before), RoundInputs(**{**FACTS, **facts}), LATER)
     assert json.loads(str(found[-1]["data"])) == {**BASE, **base}
 
 
 def test_a_round_starts_over_if_the_node_has_skipped_one() -> None:
-    found = step(conditions("Train", "Ready", round=0), Facts(**FACTS), NOW)
+    found = step(conditions("Train", "Ready", round=0), RoundInputs(**FACTS), NOW)
     assert json.loads(str(found[-1]["data"])) == {**BASE, "round": 0, "start": 4}
 
 
 def test_samples_that_arrive_before_the_worker_starts_belong_to_the_next_round() -> None:
-    ready = step(conditions("Train", "Ready"), Facts(**FACTS, blocked=True), NOW)
-    started = step(ready, Facts(dataset="d", basis="b", samples=99), NOW)
+    ready = step(conditions("Train", "Ready"), RoundInputs(**FACTS, blocked=True), NOW)
+    started = step(ready, RoundInputs(dataset="d", basis="b", samples=99), NOW)
     assert json.loads(str(started[-1]["data"])) == {"samples": 45}
 
 
@@ -110,10 +110,10 @@ def test_samples_that_arrive_before_the_worker_starts_belong_to_the_next_round()
 def test_a_report_counts_only_if_it_fits_the_state(before: str, report: str, after: str | None) -> None:
     stage, type = before.split("/")
     phase, status = report.split("/")
-    found = reported(conditions(stage, type), {"phase": phase, "status": status, **OUTPUT}, NOW)
+    found = put_report(conditions(stage, type), {"phase": phase, "status": status, **OUTPUT}, NOW)
     assert (None if found is None else "/".join(state(found))) == after
 
 
 def test_a_stage_is_ready_only_with_its_input() -> None:
     report = {"phase": "train", "status": "ready", "output": {"models": None}}
-    assert reported(conditions("Train", "Waiting"), report, NOW) is None
+    assert put_report(conditions("Train", "Waiting"), report, NOW) is None

@@ -60,8 +60,8 @@ def summary(content: Mapping[str, Any]) -> str:
     if "status" not in content:
         return ""
     stage, type = state(content["status"]["conditions"])
-    notes = content["metadata"]["annotations"]
-    rounds, samples = (notes[f"sedna.io/{name}"] for name in ("rounds", "number-of-samples"))
+    events = content["metadata"]["annotations"]
+    rounds, samples = (events[f"sedna.io/{name}"] for name in ("rounds", "number-of-samples"))
     return f"{stage}/{'at work' if type in AT_WORK else type} {rounds} {samples}"
 
 

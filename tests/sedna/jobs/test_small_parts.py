@@ -9,9 +9,9 @@ import pytest
 from informers import Object, ObjectKey
 from informers.errors import ConflictError
 from pysedna.sedna.api import crds
-from pysedna.sedna.jobs.children.checks import Occupant, check_ports
-from pysedna.sedna.jobs.children.pod_state import PodState, failure, pod_state, pod_trouble
-from pysedna.sedna.jobs.children.problems import Problem, combined
+from pysedna.sedna.jobs.children.checks import PortUser, check_ports
+from pysedna.sedna.jobs.children.pod_state import PodState, failure_message, pod_problem, pod_state
+from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.reconcile import conditions as c
 from pysedna.sedna.jobs.reconcile.status import StatusChange, patch_of, write_status
 from pysedna.testing import FakeClient, FakeRecorder
@@ -46,15 +46,15 @@ def test_clearing_what_was_never_said_says_nothing() -> None:
 
 
 def test_several_problems_are_told_as_one() -> None:
-    assert combined([]) is None
-    assert combined([Problem("A", "one"), Problem("B", "two"), Problem("A", "one")]) == Problem("A", "one; two")
+    assert combine([]) is None
+    assert combine([Problem("A", "one"), Problem("B", "two"), Problem("A", "one")]) == Problem("A", "one; two")
 
 
 # Ports
 
 
-def worker(name: str, *ports: dict[str, Any], listens: int | None = None, **spec: Any) -> Occupant:
-    return Occupant(name, {"containers": [{"name": "c", "ports": list(ports)}], **spec}, listens)
+def worker(name: str, *ports: dict[str, Any], listens: int | None = None, **spec: Any) -> PortUser:
+    return PortUser(name, {"containers": [{"name": "c", "ports": list(ports)}], **spec}, listens)
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def worker(name: str, *ports: dict[str, Any], listens: int | None = None, **spec
         ([worker("a", {"hostPort": 80}, {"hostPort": 80})], "a needs TCP port 80 of its node twice"),
     ],
 )
-def test_workers_pinned_to_one_node_may_not_want_one_port_of_it(workers: list[Occupant], clash: str | None) -> None:
+def test_workers_pinned_to_one_node_may_not_want_one_port_of_it(workers: list[PortUser], clash: str | None) -> None:
     problem = check_ports(workers)
     assert (problem is None) == (clash is None)
     assert problem is None or (clash or "") in problem.message
@@ -128,19 +128,19 @@ def test_a_pod_that_finds_no_node_and_an_init_container_that_cannot_start_are_to
     unbound = {
         "conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "full"}]
     }
-    assert pod_trouble(pod(status=unbound)) == Problem("Unschedulable", "pod p cannot be scheduled: full")
+    assert pod_problem(pod(status=unbound)) == Problem("Unschedulable", "pod p cannot be scheduled: full")
     waiting = {"waiting": {"reason": "ImagePullBackOff", "message": "no such image"}}
     init = {"initContainerStatuses": [{"name": "storage-initializer", "state": waiting}]}
-    assert pod_trouble(pod(status=init)) == Problem(
+    assert pod_problem(pod(status=init)) == Problem(
         "ImagePullBackOff", "pod p: container storage-initializer is in ImagePullBackOff: no such image"
     )
     creating = {"containerStatuses": [{"name": "c", "state": {"waiting": {"reason": "ContainerCreating"}}}]}
-    assert pod_trouble(pod(status=creating)) is None
-    assert pod_trouble(pod()) is None
+    assert pod_problem(pod(status=creating)) is None
+    assert pod_problem(pod()) is None
 
 
 def test_a_failure_without_words_still_names_the_pod() -> None:
-    assert failure(pod(status={"phase": "Failed"})) == "pod p failed"
+    assert failure_message(pod(status={"phase": "Failed"})) == "pod p failed"
 
 
 # Status
@@ -206,7 +206,7 @@ def test_an_event_is_recorded_only_when_the_status_was_written(client: FakeClien
     recorder = FakeRecorder()
 
     def compute(status: Any) -> StatusChange:
-        return StatusChange({"active": 1}, [], [c.Note("Warning", "R", "m")])
+        return StatusChange({"active": 1}, [], [c.StatusEvent("Warning", "R", "m")])
 
     for _ in range(2):
         write_status(jobs(client), jobs(client).get(KEY), compute, recorder)

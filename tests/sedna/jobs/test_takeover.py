@@ -14,7 +14,7 @@ import pytest
 from informers import Object
 from informers.errors import ForbiddenError
 from pysedna.controller import owner_reference
-from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
@@ -205,7 +205,7 @@ def test_a_refused_adoption_is_reported_and_costs_no_worker(switch: Switch) -> N
 )
 def test_what_the_cluster_adds_or_normalizes_is_no_drift(wanted: Any, live: Any, same: bool) -> None:
     worker = Worker("train", {"spec": {"containers": [{"name": "c", **wanted}]}}, {}, [])
-    assert (drift(worker, {"containers": [{"name": "c", **live}]}, Found({}, {}, {})) == 0) is same
+    assert (drift(worker, {"containers": [{"name": "c", **live}]}, ResolvedReferences({}, {}, {})) == 0) is same
 
 
 INCREMENTAL, LIFELONG = "IncrementalLearningJob", "LifelongLearningJob"

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from informers import ObjectKey
-from pysedna.sedna.edge.learning import HOT_UPDATE_FOLDER
+from pysedna.sedna.edge.learning import HOT_UPDATE_DIRECTORY
 from pysedna.sedna.jobs.learning.edge_controller import CHECK_SECONDS, RESULT_SECONDS
 from tests.sedna.scenarios.edge_site import LearningJob, Site
 
@@ -91,7 +91,7 @@ def test_a_result_counts_after_a_long_outage(real: Site) -> None:
 
 def test_the_second_hot_update_reaches_inference_on_another_node(real: Site) -> None:
     job, node = LearningJob(real, hot=True, inference="edge-1"), real.node("edge-1")
-    folder = f"{HOT_UPDATE_FOLDER}/{job.key.namespace}/{job.key.kind}/{job.key.name}"
+    folder = f"{HOT_UPDATE_DIRECTORY}/{job.key.namespace}/{job.key.kind}/{job.key.name}"
     node.write(f"{folder}/model.pb", "")
     node.write(f"{folder}/mounted", "")
     for number in (1, 2):

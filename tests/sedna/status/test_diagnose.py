@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from informers import Object
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.references import Found, storage_of
+from pysedna.sedna.jobs.children.references import ResolvedReferences, storage_of
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.observe import Warnings, job_of, node_of, small_node
@@ -186,7 +186,7 @@ def test_a_cause_is_named_with_what_to_do(scene: list[Object], title: str, advic
     ],
 )
 def test_a_missing_object_is_recognized_in_the_controllers_own_words(missing: Input, title: str) -> None:
-    problem = storage_of([missing], Found())
+    problem = storage_of([missing], ResolvedReferences())
     assert isinstance(problem, Problem)
     found = only(diagnose(snapshot(seen(pending(f"edge worker: {problem.message}", problem.reason))), NOW))
     assert (found.title, found.message) == (title, "")

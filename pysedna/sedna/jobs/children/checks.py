@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from pysedna.sedna.edge.learning import hot_update_folder
+from pysedna.sedna.edge.learning import hot_update_directory
 from pysedna.sedna.edge.locations import HostPaths
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import ACCOUNT_FORBIDDEN, HOST_PATH_FORBIDDEN, PORT_CLASH, Problem
@@ -33,7 +33,7 @@ def check_access(
             message = f"service account {account!r} is reserved; set serviceAccountName to another one"
             return Problem(ACCOUNT_FORBIDDEN, f"{worker.type} worker: {message}")
         for path in _host_paths(spec):
-            if path != hot_update_folder(job.object) and (refusal := host_paths.check(path)):
+            if path != hot_update_directory(job.object) and (refusal := host_paths.check(path)):
                 return Problem(HOST_PATH_FORBIDDEN, f"{worker.type} worker: {refusal}")
     return None
 
@@ -48,7 +48,7 @@ def _host_paths(spec: Mapping[str, Any]) -> Iterator[str]:
 
 
 @dataclass(frozen=True, slots=True)
-class Occupant:
+class PortUser:
     """A worker by its name, the pod spec with which it is created, and the port on which it listens by contract."""
 
     name: str
@@ -56,23 +56,23 @@ class Occupant:
     listens: int | None = None
 
 
-def check_ports(occupants: Sequence[Occupant]) -> Problem | None:
+def check_ports(users: Sequence[PortUser]) -> Problem | None:
     """The first conflict, within one worker or between two that are pinned to one node."""
     taken: dict[tuple[str, str, int], str] = {}
-    for occupant in occupants:
-        node = occupant.spec.get("nodeName") or f"\0{occupant.name}"  # not pinned: conflicts with itself only
-        for protocol, port in _occupied(occupant):
-            other = taken.setdefault((node, protocol, port), occupant.name)
-            if other is not occupant.name:
+    for user in users:
+        node = user.spec.get("nodeName") or f"\0{user.name}"  # not pinned: conflicts with itself only
+        for protocol, port in _used_ports(user):
+            other = taken.setdefault((node, protocol, port), user.name)
+            if other is not user.name:
                 return Problem(
                     PORT_CLASH,
-                    f"{other} and {occupant.name} both need {protocol} port {port} of node {node}: "
+                    f"{other} and {user.name} both need {protocol} port {port} of node {node}: "
                     f"move one of them to another node or change its port",
                 )
-        inside = _twice(_declared(occupant))
+        inside = _first_duplicate(_declared_ports(user))
         if inside is not None:
             return Problem(
-                PORT_CLASH, f"{occupant.name} needs {inside[0]} port {inside[1]} of its node twice: change one of them"
+                PORT_CLASH, f"{user.name} needs {inside[0]} port {inside[1]} of its node twice: change one of them"
             )
     return None
 
@@ -89,23 +89,23 @@ def needs_node_ports(spec: Mapping[str, Any]) -> bool:
     )
 
 
-def _occupied(occupant: Occupant) -> Iterable[tuple[str, int]]:
-    ports = list(_declared(occupant))
-    if occupant.listens is not None and occupant.spec.get("hostNetwork"):
-        ports.append(("TCP", occupant.listens))
+def _used_ports(user: PortUser) -> Iterable[tuple[str, int]]:
+    ports = list(_declared_ports(user))
+    if user.listens is not None and user.spec.get("hostNetwork"):
+        ports.append(("TCP", user.listens))
     return dict.fromkeys(ports)
 
 
-def _declared(occupant: Occupant) -> Iterable[tuple[str, int]]:
-    shared = bool(occupant.spec.get("hostNetwork"))
-    for container in occupant.spec.get("containers") or ():
+def _declared_ports(user: PortUser) -> Iterable[tuple[str, int]]:
+    shared = bool(user.spec.get("hostNetwork"))
+    for container in user.spec.get("containers") or ():
         for port in container.get("ports") or ():
             number = port.get("hostPort") or (port.get("containerPort") if shared else None)
             if isinstance(number, int):
                 yield port.get("protocol") or "TCP", number
 
 
-def _twice(ports: Iterable[tuple[str, int]]) -> tuple[str, int] | None:
+def _first_duplicate(ports: Iterable[tuple[str, int]]) -> tuple[str, int] | None:
     seen: set[tuple[str, int]] = set()
     for port in ports:
         if port in seen:

@@ -42,7 +42,7 @@ def deployment(
     }
 
 
-def updated(live: Object, desired: Mapping[str, Any]) -> dict[str, Any]:
+def update(live: Object, desired: Mapping[str, Any]) -> dict[str, Any]:
     """The live Deployment with the desired template, strategy and replicas.
 
     The selector (which is immutable), the labels and annotations of others and the resourceVersion are kept.
@@ -72,7 +72,7 @@ def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dic
     return result
 
 
-def scaled(live: Object, desired: Mapping[str, Any]) -> dict[str, Any] | None:
+def scale(live: Object, desired: Mapping[str, Any]) -> dict[str, Any] | None:
     """The live Deployment with the desired number of replicas; None if it has that, or none is desired."""
     wanted = desired["spec"].get("replicas")
     if wanted is None or wanted == replicas(live):
@@ -112,7 +112,7 @@ def replicas(live: Object) -> int:
     return 1 if wanted is None else int(wanted)
 
 
-def available(live: Object) -> bool:
+def is_available(live: Object) -> bool:
     """Whether all replicas are up to date and available. A Deployment that is scaled to 0 is not available."""
     status, wanted = live.get("status") or {}, replicas(live)
     return bool(
@@ -123,7 +123,7 @@ def available(live: Object) -> bool:
     )
 
 
-def trouble(live: Object) -> Problem | None:
+def rollout_problem(live: Object) -> Problem | None:
     """Why the rollout is stuck, in the words of the Deployment's conditions; None if it is not."""
     status = live.get("status") or {}
     if status.get("observedGeneration", 0) < live.generation:
@@ -131,8 +131,8 @@ def trouble(live: Object) -> Problem | None:
     for condition in status.get("conditions") or ():
         kind, value = condition.get("type"), condition.get("status")
         if (kind, value) in (("ReplicaFailure", "True"), ("Progressing", "False")):
-            said = condition.get("message") or f"{kind} is {value}"
-            return Problem(condition.get("reason") or kind, f"Deployment {live.name}: {said}")
+            detail = condition.get("message") or f"{kind} is {value}"
+            return Problem(condition.get("reason") or kind, f"Deployment {live.name}: {detail}")
     return None
 
 

@@ -50,7 +50,7 @@ def secret_variable(name: str, *, secret: str, key: str) -> Variable:
     return {"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": key}}}
 
 
-def merged(user: Iterable[Mapping[str, Any]], ours: Sequence[Variable]) -> list[dict[str, Any]]:
+def merge_variables(user: Iterable[Mapping[str, Any]], ours: Sequence[Variable]) -> list[dict[str, Any]]:
     """The user's variables without those that are ours, then ours."""
     names = {variable["name"] for variable in ours}
     return [dict(variable) for variable in user if variable.get("name") not in names] + list(ours)

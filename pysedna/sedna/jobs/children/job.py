@@ -75,17 +75,17 @@ def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:
 class Limits:
     """The limits of a job. None means: no limit.
 
-    - `at_once`: how many pods run at the same time
+    - `parallelism`: how many pods run at the same time
     - `retries`: how often pods may fail and containers may restart. With None, the first pod that fails ends the job,
       and containers restart without end
-    - `seconds`: after this time, the job has failed
-    - `kept`: for how many seconds the job is kept after it has finished
+    - `deadline_seconds`: after this time, the job has failed
+    - `ttl_seconds`: for how many seconds the job is kept after it has finished
     """
 
-    at_once: int | None = None
+    parallelism: int | None = None
     retries: int | None = None
-    seconds: int | None = None
-    kept: int | None = None
+    deadline_seconds: int | None = None
+    ttl_seconds: int | None = None
 
 
 def limits_of(spec: Base) -> Limits:
@@ -93,10 +93,10 @@ def limits_of(spec: Base) -> Limits:
     if not isinstance(spec, JobWorker):
         return Limits()
     return Limits(
-        at_once=1 if spec.parallelism is None else spec.parallelism,
+        parallelism=1 if spec.parallelism is None else spec.parallelism,
         retries=RETRIES if spec.backoff_limit is None else spec.backoff_limit,
-        seconds=spec.active_deadline_seconds,
-        kept=spec.ttl_seconds_after_finished,
+        deadline_seconds=spec.active_deadline_seconds,
+        ttl_seconds=spec.ttl_seconds_after_finished,
     )
 
 

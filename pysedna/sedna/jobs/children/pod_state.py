@@ -74,7 +74,7 @@ def may_run(pod: Object) -> bool:
     return (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
 
 
-def pod_trouble(pod: Object) -> Problem | None:
+def pod_problem(pod: Object) -> Problem | None:
     """What keeps an active pod from running; None if nothing is known to."""
     if not is_active(pod):
         return None
@@ -83,8 +83,8 @@ def pod_trouble(pod: Object) -> Problem | None:
         waiting = (container.get("state") or {}).get("waiting") or {}
         reason = waiting.get("reason")
         if reason in _WAITING_TROUBLE:
-            said = _last_exit(container) or waiting.get("message") or ""
-            return Problem(reason, f"pod {pod.name}: container {container.get('name')} is in {reason}{_tail(said)}")
+            detail = _last_exit(container) or waiting.get("message") or ""
+            return Problem(reason, f"pod {pod.name}: container {container.get('name')} is in {reason}{_tail(detail)}")
         if (crash := _crash(pod, container)) is not None:
             return crash
     for condition in status.get("conditions") or ():
@@ -94,13 +94,13 @@ def pod_trouble(pod: Object) -> Problem | None:
     return None
 
 
-def not_started(pod: Object) -> str:
+def pending_message(pod: Object) -> str:
     """Why a pod has no containers yet, as one sentence; empty once a kubelet has accepted it.
 
     A pod whose template names its node bypasses the scheduler, so no condition says that the node does not exist.
     """
     status = pod.get("status") or {}
-    if pod_state(pod) is not PodState.WAITING or status.get("startTime") or pod_trouble(pod) is not None:
+    if pod_state(pod) is not PodState.WAITING or status.get("startTime") or pod_problem(pod) is not None:
         return ""
     node = _node(pod)
     if not node:
@@ -108,7 +108,7 @@ def not_started(pod: Object) -> str:
     return f"node {node} has not accepted pod {pod.name}: check that the node exists and is ready"
 
 
-def still_there(pod: Object) -> str:
+def lingering_message(pod: Object) -> str:
     """Why an old pod that others wait for still exists, and what to do if it stays."""
     where = f" on node {_node(pod)}" if _node(pod) else ""
     if pod.deletion_timestamp is not None:
@@ -118,7 +118,7 @@ def still_there(pod: Object) -> str:
     return f"pod {pod.name} is still running{where} (if nothing else deletes it: kubectl delete {left})"
 
 
-def failure(pod: Object) -> str:
+def failure_message(pod: Object) -> str:
     """Why a pod has failed, as one sentence."""
     status = pod.get("status") or {}
     cause = status if status.get("reason") else _disruption(status) or status
@@ -178,5 +178,5 @@ def _exit(ended: Mapping[str, Any]) -> str:
     return f"exited with code {ended.get('exitCode')}" + (f" ({reason})" if reason and reason != "Error" else "")
 
 
-def _tail(said: str) -> str:
-    return f": {said}" if said else ""
+def _tail(detail: str) -> str:
+    return f": {detail}" if detail else ""

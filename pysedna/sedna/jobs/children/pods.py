@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.environment import Variable, merged
+from pysedna.sedna.jobs.children.environment import Variable, merge_variables
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.storage import Storage
 
@@ -67,7 +67,7 @@ def bare_pod(job: Job[Any], name: str, template: Mapping[str, Any]) -> dict[str,
 def _container(container: Mapping[str, Any], environment: Sequence[Variable], storage: Storage) -> dict[str, Any]:
     result = dict(container)
     # The API server drops empty lists, so the stored pod would differ.
-    if env := merged(container.get("env") or (), [*environment, *storage.environment]):
+    if env := merge_variables(container.get("env") or (), [*environment, *storage.environment]):
         result["env"] = env
     mounts = [*(container.get("volumeMounts") or ())]
     taken = {_path(mount) for mount in mounts}

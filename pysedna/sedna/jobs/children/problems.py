@@ -38,7 +38,7 @@ class Problem:
     message: str
 
 
-def combined(problems: Sequence[Problem]) -> Problem | None:
+def combine(problems: Sequence[Problem]) -> Problem | None:
     """Several problems as one: the first reason, every different message. None if there are none."""
     if not problems:
         return None

@@ -24,7 +24,7 @@ Annotations = Mapping[str, str]
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class ResolvedReferences:
     """What the inputs of a job can use: the referenced objects that exist, by name, and the allowed host paths.
 
     Of a Secret, only the annotations are known.
@@ -39,16 +39,16 @@ class Found:
 def references(inputs: Iterable[Input]) -> list[tuple[GroupVersionKind, str]]:
     """Kind and name of each object that the inputs name, without the Secrets that Models and Datasets name."""
     named: dict[tuple[GroupVersionKind, str], None] = {}
-    for one in inputs:
-        for kind, name in ((MODEL, one.model), (DATASET, one.dataset), (SECRET, one.secret)):
+    for input_ in inputs:
+        for kind, name in ((MODEL, input_.model), (DATASET, input_.dataset), (SECRET, input_.secret)):
             if name:
                 named[kind, name] = None
     return list(named)
 
 
-def gather(
+def resolve(
     inputs: Iterable[Input], look_up: Callable[[GroupVersionKind, str], Object | None], host_paths: HostPaths
-) -> Found:
+) -> ResolvedReferences:
     """Look up the objects that the inputs name, and the Secrets that those Models and Datasets name."""
     models: dict[str, Model | Problem] = {}
     datasets: dict[str, Dataset | Problem] = {}
@@ -65,7 +65,7 @@ def gather(
         if not isinstance(found, Problem) and found.spec.credential_name:
             secrets[found.spec.credential_name] = None
     present = {name: obj.annotations for name in secrets if (obj := look_up(SECRET, name)) is not None}
-    return Found(models, datasets, present, host_paths)
+    return ResolvedReferences(models, datasets, present, host_paths)
 
 
 def read_model(obj: Object) -> Model | Problem:
@@ -84,39 +84,39 @@ def read_dataset(obj: Object) -> Dataset | Problem:
         return Problem(problems.DATASET_INVALID, f"Dataset {obj.name} is invalid: {error}")
 
 
-def storage_of(inputs: Sequence[Input], found: Found) -> Storage | Problem:
+def storage_of(inputs: Sequence[Input], found: ResolvedReferences) -> Storage | Problem:
     """What a pod needs for its inputs; all problems at once if some of them cannot be used."""
-    sources = [_source(one, found) for one in inputs]
+    sources = [_source(input_, found) for input_ in inputs]
     wrong = [source for source in sources if isinstance(source, Problem)]
     usable = [source for source in sources if not isinstance(source, Problem)]
-    return problems.combined(wrong) or storage(usable, found.host_paths)
+    return problems.combine(wrong) or storage(usable, found.host_paths)
 
 
-def missing(inputs: Iterable[Input], found: Found) -> Problem | None:
+def check_exist(inputs: Iterable[Input], found: ResolvedReferences) -> Problem | None:
     """The Models and Datasets among the inputs that do not exist or are invalid."""
-    objects = [_referenced(one, found) for one in inputs]
-    return problems.combined([one for one in objects if isinstance(one, Problem)])
+    objects = [_referent(input_, found) for input_ in inputs]
+    return problems.combine([input_ for input_ in objects if isinstance(input_, Problem)])
 
 
-def _referenced(one: Input, found: Found) -> Model | Dataset | Problem | None:
+def _referent(input_: Input, found: ResolvedReferences) -> Model | Dataset | Problem | None:
     """The Model or Dataset of an input."""
-    if one.model is not None:
-        return found.models.get(one.model) or Problem(problems.MODEL_NOT_FOUND, f'Model "{one.model}" not found')
-    if one.dataset is not None:
-        missing = Problem(problems.DATASET_NOT_FOUND, f'Dataset "{one.dataset}" not found')
-        return found.datasets.get(one.dataset) or missing
+    if input_.model is not None:
+        return found.models.get(input_.model) or Problem(problems.MODEL_NOT_FOUND, f'Model "{input_.model}" not found')
+    if input_.dataset is not None:
+        missing = Problem(problems.DATASET_NOT_FOUND, f'Dataset "{input_.dataset}" not found')
+        return found.datasets.get(input_.dataset) or missing
     return None
 
 
-def _source(one: Input, found: Found) -> Source | Problem:
+def _source(input_: Input, found: ResolvedReferences) -> Source | Problem:
     """The URL of an input, with the credential if the URL needs one."""
-    url, secret = one.url or "", one.secret
-    referenced = _referenced(one, found)
+    url, secret = input_.url or "", input_.secret
+    referenced = _referent(input_, found)
     if isinstance(referenced, Problem):
         return referenced
     if referenced is not None:
         url, secret = url or referenced.spec.url, secret or referenced.spec.credential_name
-    source = Source(one.variable, url, download=bool(one.download), indirect=one.download == "index")
+    source = Source(input_.variable, url, download=bool(input_.download), indirect=input_.download == "index")
     if not secret or not needs_credential(url, indirect=source.indirect):
         return source
     if secret not in found.secrets:

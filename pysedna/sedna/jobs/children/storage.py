@@ -83,7 +83,7 @@ class Storage:
 
 
 @dataclass(frozen=True, slots=True)
-class _Place:
+class _Location:
     """The location of one source.
 
     `host_path`: what to mount, which may be a file unless `is_directory`. `fetch`: what to download, and where to.
@@ -120,9 +120,9 @@ def needs_credential(url: str, *, indirect: bool = False) -> bool:
 
 def storage(sources: Sequence[Source], host_paths: HostPaths = DEFAULT_HOST_PATHS) -> Storage | Problem:
     """What a pod needs for these sources, or what is wrong with one of them."""
-    places: list[tuple[Source, _Place]] = []
+    places: list[tuple[Source, _Location]] = []
     for source in sources:
-        place = _place(source, host_paths)
+        place = _locate(source, host_paths)
         if isinstance(place, Problem):
             return place
         places.append((source, place))
@@ -136,7 +136,7 @@ def storage(sources: Sequence[Source], host_paths: HostPaths = DEFAULT_HOST_PATH
 
 
 def _assemble(
-    places: Sequence[tuple[Source, _Place]], inside: Sequence[Variable], before: Sequence[Variable]
+    places: Sequence[tuple[Source, _Location]], inside: Sequence[Variable], before: Sequence[Variable]
 ) -> Storage:
     own = {place.host_path: place for source, place in places if place.host_path and not source.indirect}
     initial = {place.host_path: place for source, place in places if place.host_path and source.indirect}
@@ -172,7 +172,7 @@ def _initializer(
     }
 
 
-def _place(source: Source, host_paths: HostPaths) -> _Place | Problem:
+def _locate(source: Source, host_paths: HostPaths) -> _Location | Problem:
     try:
         url = urlsplit(source.url)
     except ValueError:  # its message may quote the password
@@ -180,18 +180,18 @@ def _place(source: Source, host_paths: HostPaths) -> _Place | Problem:
     if ".." in url.path.split("/"):
         return _invalid(source, "must not contain '..'")
     if not url.scheme:
-        return _host_place(source, host_paths)
+        return _locate_on_host(source, host_paths)
     if url.scheme.lower() not in _DOWNLOADABLE:
-        return _Place(source.url)
+        return _Location(source.url)
     if not url.netloc:
         return _invalid(source, f"has no {'bucket' if url.scheme.lower() == 's3' else 'host'}")
     if not source.download:
-        return _Place(source.url)
+        return _Location(source.url)
     path = _download_path(url)
-    return _Place(path, fetch=(source.url, _mark(source) + _folder(path)))
+    return _Location(path, fetch=(source.url, _mark(source) + _directory(path)))
 
 
-def _host_place(source: Source, host_paths: HostPaths) -> _Place | Problem:
+def _locate_on_host(source: Source, host_paths: HostPaths) -> _Location | Problem:
     if not source.url.startswith("/"):
         return _invalid(source, "must be an absolute path of the node or have a scheme")
     if refusal := host_paths.check(source.url):
@@ -202,9 +202,9 @@ def _host_place(source: Source, host_paths: HostPaths) -> _Place | Problem:
     host_path = directory if is_directory else path
     inside = HOST_PREFIX + path
     if not source.indirect:
-        return _Place(inside, host_path, is_directory)
+        return _Location(inside, host_path, is_directory)
     fetched = DOWNLOADS + path
-    return _Place(fetched, host_path, is_directory, (inside, _mark(source) + _folder(fetched)))
+    return _Location(fetched, host_path, is_directory, (inside, _mark(source) + _directory(fetched)))
 
 
 def _download_path(url: SplitResult) -> str:
@@ -212,7 +212,7 @@ def _download_path(url: SplitResult) -> str:
     return posixpath.normpath(f"{DOWNLOADS}/{host}{url.path}")
 
 
-def _folder(path: str) -> str:
+def _directory(path: str) -> str:
     return posixpath.dirname(path) + "/"
 
 
@@ -241,12 +241,12 @@ def _credentials(sources: Iterable[Source]) -> list[Variable] | Problem:
     return chosen.environment() if chosen is not None else []
 
 
-def _host_volume(place: _Place) -> dict[str, Any]:
+def _host_volume(place: _Location) -> dict[str, Any]:
     source = {"path": place.host_path, "type": "Directory" if place.is_directory else ""}
     return {"name": _volume_name(place.host_path), "hostPath": source}
 
 
-def _host_mount(place: _Place) -> dict[str, Any]:
+def _host_mount(place: _Location) -> dict[str, Any]:
     return {"name": _volume_name(place.host_path), "mountPath": HOST_PREFIX + place.host_path}
 
 

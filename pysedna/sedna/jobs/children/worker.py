@@ -1,7 +1,7 @@
 """What a kind of job says about its workers.
 
-A kind lists the workers of a job once per run. Everything else is computed from that list: names, manifests, references
-to Models and Datasets, checks, and in the end the status.
+A kind lists the workers of a job once per reconcile. Everything else is computed from that list: names, manifests,
+references to Models and Datasets, checks, and in the end the status.
 """
 
 from __future__ import annotations

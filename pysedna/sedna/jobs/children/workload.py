@@ -13,14 +13,14 @@ import msgspec
 
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from pysedna.sedna.jobs.children import labels, names
-from pysedna.sedna.jobs.children.checks import Occupant, check_ports, needs_node_ports
+from pysedna.sedna.jobs.children.checks import PortUser, check_ports, needs_node_ports
 from pysedna.sedna.jobs.children.deployments import autoscaler, check_autoscaling, deployment
 from pysedna.sedna.jobs.children.environment import variables
 from pysedna.sedna.jobs.children.job import Job, limits_of
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pods import bare_pod, pod_template, with_defaults
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
-from pysedna.sedna.jobs.children.references import Found, storage_of
+from pysedna.sedna.jobs.children.references import ResolvedReferences, storage_of
 from pysedna.sedna.jobs.children.services import service
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.worker import Worker
@@ -95,13 +95,22 @@ def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKin
 
 def check(job: Job[Any], workloads: Sequence[Workload]) -> Problem | None:
     """Why these workloads can never run; None if nothing is known to prevent it."""
-    at_once = workloads[: limits_of(job.spec).at_once]
-    services = [names.service_name(job.name, one.worker.type) for one in workloads if one.worker.port is not None]
-    apps = [names.app_label(job.name, one.worker.type) for one in workloads if one.kind == DEPLOYMENT]
+    parallelism = workloads[: limits_of(job.spec).parallelism]
+    services = [
+        names.service_name(job.name, workload.worker.type) for workload in workloads if workload.worker.port is not None
+    ]
+    apps = [names.app_label(job.name, workload.worker.type) for workload in workloads if workload.kind == DEPLOYMENT]
     return (
         names.check_names(job.name, services=services, labels=[job.name, *apps])
-        or check_ports([Occupant(one.name, one.template["spec"], one.worker.port) for one in at_once])
-        or next(filter(None, (check_autoscaling(one.worker.type, one.worker.autoscaling) for one in workloads)), None)
+        or check_ports(
+            [PortUser(workload.name, workload.template["spec"], workload.worker.port) for workload in parallelism]
+        )
+        or next(
+            filter(
+                None, (check_autoscaling(workload.worker.type, workload.worker.autoscaling) for workload in workloads)
+            ),
+            None,
+        )
         or next(filter(None, map(_check_restart_policy, workloads)), None)
     )
 
@@ -117,7 +126,9 @@ def _check_restart_policy(workload: Workload) -> Problem | None:
     )
 
 
-def manifests(job: Job[Any], workloads: Iterable[Workload], found: Found) -> tuple[Children, dict[str, Problem]]:
+def manifests(
+    job: Job[Any], workloads: Iterable[Workload], found: ResolvedReferences
+) -> tuple[Children, dict[str, Problem]]:
     """The children of a job, and by name the workloads that cannot be created, with the reason."""
     children: dict[GroupVersionKind, dict[str, Mapping[str, Any]]] = {
         SERVICE: {},

@@ -29,10 +29,10 @@ from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
 from pysedna.sedna.jobs.children.pod_state import PodState, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.references import gather, references
+from pysedna.sedna.jobs.children.references import references, resolve
 from pysedna.sedna.jobs.children.worker import Worker
-from pysedna.sedna.jobs.learning.lifecycle import NOT_SENT, explained, facts_of_round
-from pysedna.sedna.jobs.learning.refusals import check_references, unfit
+from pysedna.sedna.jobs.learning.checks import check_references, check_results
+from pysedna.sedna.jobs.learning.lifecycle import NOT_SENT, round_inputs, with_problem
 from pysedna.sedna.jobs.learning.rounds import is_based_on
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile import indexes
@@ -48,7 +48,7 @@ CHECK_SECONDS = 15.0  # between two checks for an answer; a gap of twice as much
 
 
 @dataclass(frozen=True, slots=True)
-class _Answer:
+class _ExpectedReport:
     """What a node owes within `seconds`. `reason` and `omission` describe the failure if it does not come."""
 
     node: str
@@ -61,7 +61,7 @@ class _Answer:
 class _Timer:
     """Since when the manager has waited for an answer without interruption, and when it last checked."""
 
-    answer: _Answer
+    answer: _ExpectedReport
     started: float
     checked: float
 
@@ -119,7 +119,7 @@ class LearningClaims:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """State which nodes have to know a job, unless its state is about to change."""
-        timer = self._timers.pop(key, None)  # it goes on only if this run gets to the end
+        timer = self._timers.pop(key, None)  # it goes on only if this reconcile gets to the end
         seen = self._listers[self._kind.resource].get(key)
         job = read_job(seen, self._kind.spec) if seen is not None else None
         if seen is None or not isinstance(job, Job):
@@ -129,7 +129,7 @@ class LearningClaims:
             return None
         workers = self._kind.workers(job, self._options)
         find = functools.cache(functools.partial(self._find, job))  # once each, because they may be deleted meanwhile
-        found = gather((one for worker in workers for one in worker.inputs), find, self._options.host_paths)
+        found = resolve((input_ for worker in workers for input_ in worker.inputs), find, self._options.host_paths)
         if self._kind.check(job) or check_references(job, workers, found):
             self._sink.claim(Key.of(seen), {})
             return None
@@ -137,7 +137,7 @@ class LearningClaims:
         _, type = state(job.conditions)
         if type == stages.COMPLETED or (type == stages.READY and not job.conditions[-1].get("reason")):
             return None
-        if not is_based_on(job.conditions, facts_of_round(job, workers, found)) or unfit(job, found):
+        if not is_based_on(job.conditions, round_inputs(job, workers, found)) or check_results(job, found):
             return None
 
         def wanted() -> Mapping[str, Iterable[EdgeObject]]:
@@ -147,7 +147,7 @@ class LearningClaims:
         if obstacle is not None or job.conditions[-1].get("reason") == NOT_SENT:
             self._write(job, functools.partial(_with_obstacle, obstacle=obstacle), context)
             return None
-        answer = self._due_answer(job, found.datasets[job.spec.dataset.name])
+        answer = self._expected_report(job, found.datasets[job.spec.dataset.name])
         return None if answer is None else self._expect(job, answer, timer, context)
 
     def _find(self, job: Job[Any], of: GroupVersionKind, name: str) -> Object | None:
@@ -161,11 +161,11 @@ class LearningClaims:
         find: Callable[[GroupVersionKind, str], Object | None],
     ) -> Mapping[str, Iterable[EdgeObject]]:
         """The objects for each node."""
-        named = references(one for worker in workers for one in worker.inputs)
+        named = references(input_ for worker in workers for input_ in worker.inputs)
         objects = [found for of, name in named if of in (MODEL, DATASET) and (found := find(of, name))]
         root = self._options.local_controller_root
-        models = [edge_model(one, credential_of(one, client), root=root) for one in objects if one.kind == MODEL[1]]
-        (dataset,) = (one for one in objects if one.kind == DATASET[1])
+        models = [edge_model(obj, credential_of(obj, client), root=root) for obj in objects if obj.kind == MODEL[1]]
+        (dataset,) = (obj for obj in objects if obj.kind == DATASET[1])
         credential = credential_of(job.object, client)
         relayed = edge_learning_job(job.object, credential, decides=False)
         wanted = {node: [*models, relayed] for node in self._nodes_of_workers(job)}
@@ -189,20 +189,22 @@ class LearningClaims:
         here = (pod for pod in pods if pod.namespace == job.namespace)
         return next((pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")), None)
 
-    def _due_answer(self, job: Job[Any], dataset: Any) -> _Answer | None:
+    def _expected_report(self, job: Job[Any], dataset: Any) -> _ExpectedReport | None:
         """The answer that the job waits for, if it has a time limit."""
         stage, type = state(job.conditions)
         if type == stages.WAITING and stage != stages.TRAIN:
-            return _Answer(dataset.spec.node_name, ANSWER_SECONDS)
+            return _ExpectedReport(dataset.spec.node_name, ANSWER_SECONDS)
         if (stage, type) == (stages.DEPLOY, stages.RUNNING) and isinstance(job.spec, IncrementalLearningJobSpec):
             node = _node_of(self._pod(job, INFERENCE)) or dataset.spec.node_name
-            return _Answer(node, HOT_UPDATE_SECONDS + job.spec.deploy_spec.model.poll_period_seconds)
+            return _ExpectedReport(node, HOT_UPDATE_SECONDS + job.spec.deploy_spec.model.poll_period_seconds)
         pod = self._pod(job, stage.lower()) if type in stages.AT_WORK else None
         if pod is not None and pod_state(pod) is PodState.SUCCEEDED:
-            return _Answer(_node_of(pod), RESULT_SECONDS, "NoResult", f"has not reported the result of pod {pod.name}")
+            return _ExpectedReport(
+                _node_of(pod), RESULT_SECONDS, "NoResult", f"has not reported the result of pod {pod.name}"
+            )
         return None
 
-    def _expect(self, job: Job[Any], answer: _Answer, timer: _Timer | None, context: Context) -> Result | None:
+    def _expect(self, job: Job[Any], answer: _ExpectedReport, timer: _Timer | None, context: Context) -> Result | None:
         """Let the stage fail if the answer is overdue."""
         key, now = job.object.key, self._clock.now()
         told = self._sink.told_since(answer.node, Key.of(job.object))
@@ -245,7 +247,7 @@ def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> 
     """The conditions with the reason why a node does not get the job. Reasons of the job's own controller stay."""
     if conditions[-1].get("reason") not in (None, "", NOT_SENT):
         return conditions
-    return explained(conditions, Problem(NOT_SENT, obstacle) if obstacle is not None else None)
+    return with_problem(conditions, Problem(NOT_SENT, obstacle) if obstacle is not None else None)
 
 
 def _node_of(pod: Object | None) -> str:

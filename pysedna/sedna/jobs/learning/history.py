@@ -32,7 +32,7 @@ from pysedna.sedna.edge.stages import (
     state,
 )
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.learning.rounds import Facts
+from pysedna.sedna.jobs.learning.rounds import RoundInputs
 
 _RESULT_DUE = {(TRAIN, COMPLETED): TRAIN, (EVAL, WAITING): TRAIN, (EVAL, COMPLETED): EVAL, (DEPLOY, WAITING): EVAL}
 
@@ -43,7 +43,7 @@ def is_inherited(conditions: Sequence[Condition]) -> bool:
     return waiting is not None and not data_of(waiting)
 
 
-def convert(job: Job[Any], facts: Facts, pod: Object | None, now: str) -> list[Condition]:
+def convert(job: Job[Any], inputs: RoundInputs, pod: Object | None, now: str) -> list[Condition]:
     """Return inherited conditions as this manager would have written them.
 
     :param pod: the newest pod of the current stage.
@@ -53,13 +53,13 @@ def convert(job: Job[Any], facts: Facts, pod: Object | None, now: str) -> list[C
     past, current = _compact(job.conditions[:start]), _compact(job.conditions[start:])
     current = _resume(current, pod, now)
     number = round_of(newest(job.conditions, TRAIN, READY))
-    used = facts.samples if number else 0
+    used = inputs.samples if number else 0
     if (stated := job.annotations.get(SAMPLES, "")).isdecimal() and len(stated) < 19:
         used = int(stated)
     before = {"round": number, "samples": used}
     if newest(current, TRAIN, READY) is not None:
         before = {"round": max(0, number - 1), "samples": max(0, used - _smallest_round(job)) if number > 1 else 0}
-    origin = {"dataset": facts.dataset, "basis": facts.basis, "models": base_models(job.conditions)}
+    origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(job.conditions)}
     added: dict[tuple[str, str], dict[str, Any]] = {
         (TRAIN, WAITING): {**before, **origin, "start": 0, "failures": 0},
         (TRAIN, READY): {"samples": used},

@@ -25,24 +25,24 @@ from pysedna.sedna.jobs.children.kinds import MODEL
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
-    failure,
+    failure_message,
     is_active,
+    lingering_message,
     may_run,
-    not_started,
+    pending_message,
+    pod_problem,
     pod_state,
-    pod_trouble,
     restarts,
-    still_there,
 )
-from pysedna.sedna.jobs.children.problems import Problem, combined
-from pysedna.sedna.jobs.children.references import Found, missing
+from pysedna.sedna.jobs.children.problems import Problem, combine
+from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exist
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.learning import history
-from pysedna.sedna.jobs.learning.refusals import check_references, unfit
-from pysedna.sedna.jobs.learning.rounds import Facts, seconds_left, step
+from pysedna.sedna.jobs.learning.checks import check_references, check_results
+from pysedna.sedna.jobs.learning.rounds import RoundInputs, seconds_left, step
 from pysedna.sedna.jobs.learning.workers import INFERENCE
-from pysedna.sedna.jobs.reconcile.conditions import Note, Said, status_message
+from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusEvent, status_message
 from pysedna.sedna.jobs.reconcile.diff import Action, Patch, deletions, names_taken, pod_actions
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
@@ -62,7 +62,7 @@ class LearnsInRounds:
         self,
         job: Job[Any],
         workloads: Sequence[Workload],
-        found: Found,
+        found: ResolvedReferences,
         observed: Observed,
         invalid: Problem | None,
         *,
@@ -74,90 +74,105 @@ class LearnsInRounds:
         """
         if invalid is not None:
             return Plan(problem=invalid)
-        lacking = check_references(job, [one.worker for one in workloads], found)
+        lacking = check_references(job, [workload.worker for workload in workloads], found)
         if history.is_inherited(job.conditions):  # `status` converts them first
             return Plan(problem=lacking)
         _, type = state(job.conditions)
         current = _current(job, workloads) if lacking is None else None
-        due = [one for one in workloads if one.worker.type == INFERENCE or (one is current and type in stages.AT_WORK)]
+        due = [
+            workload
+            for workload in workloads
+            if workload.worker.type == INFERENCE or (workload is current and type in stages.AT_WORK)
+        ]
         soon = [current] if current is not None and type == stages.READY else []
         wanted, problems = manifests(job, [*due, *soon], found)
         pods = observed.of(POD)
-        actions = [*_over(job, workloads, due, observed), *_update_model(job, found)]
-        for one in due:
-            if one.name in wanted[POD]:
-                own = {POD: {one.name: pods[one.name]} if one.name in pods else {}}
-                actions += pod_actions({POD: {one.name: wanted[POD][one.name]}}, replace(observed, owned=own), job)
+        actions = [*_delete_past_workers(job, workloads, due, observed), *_update_model(job, found)]
+        for workload in due:
+            if workload.name in wanted[POD]:
+                own = {POD: {workload.name: pods[workload.name]} if workload.name in pods else {}}
+                actions += pod_actions(
+                    {POD: {workload.name: wanted[POD][workload.name]}}, replace(observed, owned=own), job
+                )
         failed, pause = _failed_inference(due, observed, now)
         actions += deletions(failed, job, "it has failed")
-        missing_pods = any(one.name not in pods for one in [*due, *soon])
+        missing_pods = any(workload.name not in pods for workload in [*due, *soon])
         old = old_workers(observed.earlier) if missing_pods else []
         left = seconds_left(job.conditions, now)
-        again = min([wait for wait in (left, pause) if wait is not None and wait > 0], default=None)
-        waits = combined([*problems.values(), *old, *names_taken(wanted, observed, job)])
-        return Plan(actions, lacking or waits, again)
+        requeue_after = min([wait for wait in (left, pause) if wait is not None and wait > 0], default=None)
+        waits = combine([*problems.values(), *old, *names_taken(wanted, observed, job)])
+        return Plan(actions, lacking or waits, requeue_after)
 
     def status(
         self,
         job: Job[Any],
         workloads: Sequence[Workload],
-        found: Found,
+        found: ResolvedReferences,
         observed: Observed,
         *,
         problem: Problem | None,
         now: str,
     ) -> StatusChange:
         """The next step of the job, or what it waits for."""
-        facts = _facts(job, workloads, found, observed, blocked=problem is not None)
+        inputs = _step_inputs(job, workloads, found, observed, blocked=problem is not None)
         conditions = job.conditions
         if not history.is_inherited(conditions):
-            conditions = step(conditions, facts, now)
-        elif facts.basis:
+            conditions = step(conditions, inputs, now)
+        elif inputs.basis:
             current = _current(job, workloads)
-            conditions = history.convert(job, facts, observed.of(POD).get(current.name) if current else None, now)
-        trouble = problem or _trouble(job, workloads, observed)
+            conditions = history.convert(job, inputs, observed.of(POD).get(current.name) if current else None, now)
+        trouble = problem or _worker_problem(job, workloads, observed)
         if trouble is not None or conditions[-1].get("reason") != NOT_SENT:
-            conditions = explained(conditions, trouble)
+            conditions = with_problem(conditions, trouble)
         fields = {} if job.status.get("startTime") else {"startTime": now}
         last, before = conditions[-1], job.conditions[-1] if job.conditions else {}
-        said = (last.get("reason", ""), last.get("message", ""))
+        detail = (last.get("reason", ""), last.get("message", ""))
         is_trouble = problem is not None or last.get("type") == stages.FAILED
-        is_news = is_trouble and said != (before.get("reason", ""), before.get("message", ""))
-        notes = [Note("Warning", *said)] if is_news else []
-        return StatusChange(fields, conditions, [*notes, *_overwrite_warning(job, found)])
+        is_news = is_trouble and detail != (before.get("reason", ""), before.get("message", ""))
+        events = [StatusEvent("Warning", *detail)] if is_news else []
+        return StatusChange(fields, conditions, [*events, *_overwrite_warning(job, found)])
 
-    def refused(self, conditions: Sequence[Condition], problem: Problem, now: str) -> Said:
+    def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
         """The conditions of a job whose spec cannot be read."""
-        return explained(conditions or step((), Facts(), now), problem), []
+        return with_problem(conditions or step((), RoundInputs(), now), problem), []
 
-    def standing(self, conditions: Sequence[Condition]) -> object:
+    def phase(self, conditions: Sequence[Condition]) -> object:
         """The state of the job, and the round."""
         base = newest(conditions, stages.TRAIN, stages.WAITING) or {}
         return state(conditions), base.get("data")
 
 
-def facts_of_round(job: Job[Any], workers: Iterable[Worker], found: Found) -> Facts:
+def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedReferences) -> RoundInputs:
     """What identifies the data, and everything else that local controllers use. Empty if something is missing."""
     spec = msgspec.to_builtins(job.spec)
     dataset = found.datasets.get(spec["dataset"]["name"])
     models = [found.models[name] for name in sorted(found.models)]
-    if not isinstance(dataset, Dataset) or missing((one for worker in workers for one in worker.inputs), found):
-        return Facts()
+    if not isinstance(dataset, Dataset) or check_exist(
+        (input_ for worker in workers for input_ in worker.inputs), found
+    ):
+        return RoundInputs()
     for part in ("trainSpec", "evalSpec", "deploySpec"):
         for of_workers in ("template", "hardExampleMining"):
             spec[part].pop(of_workers, None)
-    objects = [[one.metadata.uid, msgspec.to_builtins(one.spec)] for one in models if not isinstance(one, Problem)]
+    objects = [
+        [model.metadata.uid, msgspec.to_builtins(model.spec)] for model in models if not isinstance(model, Problem)
+    ]
     samples = dataset.status.number_of_samples if dataset.status is not None else None
-    return Facts(
+    return RoundInputs(
         dataset=spec_hash([dataset.metadata.uid, dataset.spec.url, dataset.spec.node_name]),
         basis=spec_hash([spec, msgspec.to_builtins(dataset.spec), objects]),
         samples=samples or 0,
     )
 
 
-def _facts(
-    job: Job[Any], workloads: Sequence[Workload], found: Found, observed: Observed, *, blocked: bool = False
-) -> Facts:
+def _step_inputs(
+    job: Job[Any],
+    workloads: Sequence[Workload],
+    found: ResolvedReferences,
+    observed: Observed,
+    *,
+    blocked: bool = False,
+) -> RoundInputs:
     current = _current(job, workloads)
     pod = observed.of(POD).get(current.name) if current is not None else None
     at_work = state(job.conditions)[1] in stages.AT_WORK
@@ -165,17 +180,17 @@ def _facts(
         pod = None  # it is about to be replaced
     failed = ""
     if pod is not None and pod_state(pod) is PodState.FAILED:
-        failed = failure(pod)
+        failed = failure_message(pod)
     elif pod is not None and is_active(pod) and restarts(pod) > RETRIES:
         failed = f"pod {pod.name}: containers were restarted more than {RETRIES} times"
     model = job.spec.deploy_spec.model if isinstance(job.spec, IncrementalLearningJobSpec) else None
     return replace(
-        facts_of_round(job, [one.worker for one in workloads], found),
+        round_inputs(job, [workload.worker for workload in workloads], found),
         generation=job.generation,
         blocked=blocked,
         worker=None if pod is None else pod_state(pod),
         failure=failed,
-        unfit=unfit(job, found),
+        unfit=check_results(job, found),
         hot_update=model is not None and bool(model.hot_update_enabled),
     )
 
@@ -183,7 +198,7 @@ def _facts(
 def _current(job: Job[Any], workloads: Sequence[Workload]) -> Workload | None:
     """What runs the worker of the current stage; None in the stage Deploy, which has none."""
     stage, _ = state(job.conditions)
-    return next((one for one in workloads if one.worker.type == stage.lower()), None)
+    return next((workload for workload in workloads if workload.worker.type == stage.lower()), None)
 
 
 def _failed_inference(due: Sequence[Workload], observed: Observed, now: str) -> tuple[list[Object], float | None]:
@@ -191,7 +206,7 @@ def _failed_inference(due: Sequence[Workload], observed: Observed, now: str) -> 
 
     The kubelet restarts containers, but not a pod that was evicted. Inference never ends, so any end is a failure.
     """
-    pods = [observed.of(POD).get(one.name) for one in due if one.worker.type == INFERENCE]
+    pods = [observed.of(POD).get(workload.name) for workload in due if workload.worker.type == INFERENCE]
     failed = [pod for pod in pods if pod is not None and not may_run(pod)]
     left = max([observed.ended.get(pod.uid, 0.0) + FIRST_DELAY - unix_time(now, 0.0) for pod in failed], default=0.0)
     return ([], left) if left > 0 else (failed, None)
@@ -201,7 +216,7 @@ def _is_up_to_date(pod: Object, workload: Workload, job: Job[Any]) -> bool:
     return labels.spec_hash_of(pod, job.kind) == workload.spec_hash
 
 
-def _over(
+def _delete_past_workers(
     job: Job[Any], workloads: Sequence[Workload], due: Sequence[Workload], observed: Observed
 ) -> Sequence[Action]:
     """Deletes pods whose stage is over.
@@ -211,15 +226,15 @@ def _over(
     """
     stage, type = state(job.conditions)
     current = _current(job, workloads)
-    others = [pod for name, pod in observed.of(POD).items() if name not in {one.name for one in due}]
+    others = [pod for name, pod in observed.of(POD).items() if name not in {workload.name for workload in due}]
     next_round = type == stages.FAILED or (stage == stages.TRAIN and type in (stages.WAITING, stages.READY))
     replaced = current.name if current is not None and type == stages.READY else ""
-    names = {one.name for one in workloads}
+    names = {workload.name for workload in workloads}
     old = [pod for pod in others if pod.name == replaced or pod.name not in names or (next_round and is_active(pod))]
     return deletions(old, job, "its stage is over")
 
 
-def _update_model(job: Job[Any], found: Found) -> list[Action]:
+def _update_model(job: Job[Any], found: ResolvedReferences) -> list[Action]:
     """Writes the metrics of a new model into the status of the Model that was updated."""
     if not isinstance(job.spec, IncrementalLearningJobSpec):
         return []
@@ -228,7 +243,7 @@ def _update_model(job: Job[Any], found: Found) -> list[Action]:
     if deployed is None or not isinstance(model, Model):
         return []
     time, updated = deployed.get("lastTransitionTime"), model.status.update_time if model.status is not None else None
-    before = max(unix_time(one, 0.0) for one in (updated, model.metadata.creation_timestamp))
+    before = max(unix_time(stamp, 0.0) for stamp in (updated, model.metadata.creation_timestamp))
     # The report of a deployment has the metrics of the training, so take those of the evaluation before it.
     evaluation = newest(job.conditions[: job.conditions.index(deployed)], stages.EVAL, stages.COMPLETED)
     metrics = status_metrics(next(iter(models_of(evaluation, "output")), {}).get("metrics"))
@@ -242,7 +257,7 @@ def _update_model(job: Job[Any], found: Found) -> list[Action]:
     return [Patch(MODEL, key, patch, f"{job.kind} {job.name} has deployed a new version", subresource="status")]
 
 
-def _overwrite_warning(job: Job[Any], found: Found) -> list[Note]:
+def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusEvent]:
     """Warns of a deployment that copies a model between paths of a node, which does not truncate the target.
 
     The index of a lifelong job is safe: it is a pickle, which marks its own end.
@@ -260,25 +275,25 @@ def _overwrite_warning(job: Job[Any], found: Found) -> list[Note]:
         f"the local controller overwrites {' and '.join(files)} without truncating, so a smaller model keeps the end "
         "of the old one; if the size of the model can shrink, use an s3 URL as outputDir"
     )
-    return [Note("Warning", "ModelNotTruncated", message)]
+    return [StatusEvent("Warning", "ModelNotTruncated", message)]
 
 
-def _trouble(job: Job[Any], workloads: Sequence[Workload], observed: Observed) -> Problem | None:
+def _worker_problem(job: Job[Any], workloads: Sequence[Workload], observed: Observed) -> Problem | None:
     """Why the workers do not run, if it is known."""
     pods = list(observed.of(POD).values())
-    troubles = [trouble for pod in pods if (trouble := pod_trouble(pod)) is not None]
-    waits = [said for pod in pods if (said := not_started(pod))]
+    troubles = [trouble for pod in pods if (trouble := pod_problem(pod)) is not None]
+    waits = [detail for pod in pods if (detail := pending_message(pod))]
     current = _current(job, workloads)
     old = observed.of(POD).get(current.name) if current is not None else None
     if old is not None and pod_state(old) is PodState.STOPPING:
-        waits.append(still_there(old))
+        waits.append(lingering_message(old))
     if old is not None and pod_state(old) is PodState.SUCCEEDED and state(job.conditions)[1] in stages.AT_WORK:
         message = f"pod {old.name} has succeeded; the local controller of its node has yet to report the result"
         troubles.append(Problem("WaitingForResult", message))
-    return combined([*troubles, *(Problem("WorkersStarting", said) for said in waits)])
+    return combine([*troubles, *(Problem("WorkersStarting", detail) for detail in waits)])
 
 
-def explained(conditions: Sequence[Condition], problem: Problem | None) -> list[Condition]:
+def with_problem(conditions: Sequence[Condition], problem: Problem | None) -> list[Condition]:
     """The conditions, the last of which says what the job waits for. A failure keeps its own reason."""
     *before, last = conditions
     if last.get("type") == stages.FAILED or (problem is None and not last.get("reason")):

@@ -40,7 +40,7 @@ _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Facts:
+class RoundInputs:
     """What the next step depends on, apart from the conditions.
 
     - `dataset` and `basis`: identify the data, and what else a round is based on. Empty if something is missing
@@ -64,24 +64,24 @@ class Facts:
     hot_update: bool = False
 
 
-def step(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Condition]:
+def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequence[Condition]:
     """Return the conditions after the next step of the manager; the same ones if there is none. `now`: RFC 3339."""
     stage, type = state(conditions)
     if (stage, type) == (stages.DEPLOY, stages.COMPLETED):  # it counts even if the spec has just changed
         return _next_round(conditions, now)
-    if not conditions or (facts.basis and not is_based_on(conditions, facts)):
-        return _start_over(conditions, facts, now)
-    if facts.unfit:
-        return _reject(conditions, facts, now)
+    if not conditions or (inputs.basis and not is_based_on(conditions, inputs)):
+        return _start_over(conditions, inputs, now)
+    if inputs.unfit:
+        return _reject(conditions, inputs, now)
     if type == stages.READY:
-        return _prepare(conditions, facts, now)
+        return _prepare(conditions, inputs, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
-        return _watch(conditions, facts, now)
-    if type in stages.AT_WORK and not facts.hot_update:  # left by Sedna's manager; no worker will report
+        return _watch(conditions, inputs, now)
+    if type in stages.AT_WORK and not inputs.hot_update:  # left by Sedna's manager; no worker will report
         return put(conditions, stage, stages.COMPLETED, now)
     if type == stages.COMPLETED:
         return put(conditions, _NEXT[stage], stages.WAITING, now)
-    if seconds_left(conditions, now) == 0 and data_of(conditions[-1]) != _attempt(facts):
+    if seconds_left(conditions, now) == 0 and data_of(conditions[-1]) != _attempt(inputs):
         base = _base(conditions)
         again = {"start": base.get("start", 0) + 1, "failures": base.get("failures", 0) + 1}
         return put(conditions, stages.TRAIN, stages.WAITING, now, data={**base, **again})
@@ -96,23 +96,23 @@ def seconds_left(conditions: Sequence[Condition], now: str) -> float | None:
     return max(0.0, unix_time(conditions[-1].get("lastTransitionTime"), 0.0) + pause - unix_time(now, 0.0))
 
 
-def is_based_on(conditions: Sequence[Condition], facts: Facts) -> bool:
+def is_based_on(conditions: Sequence[Condition], inputs: RoundInputs) -> bool:
     """Whether the round was started for this data, spec and these Models."""
     base = _base(conditions)
-    return (base.get("dataset"), base.get("basis")) == (facts.dataset, facts.basis)
+    return (base.get("dataset"), base.get("basis")) == (inputs.dataset, inputs.basis)
 
 
-def _reject(conditions: Sequence[Condition], facts: Facts, now: str) -> list[Condition]:
+def _reject(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> list[Condition]:
     """Fail because of an unfit result. The last attempt is recorded, so that it is not repeated."""
     stage, _ = state(conditions)
-    message, data = facts.unfit, None
+    message, data = inputs.unfit, None
     if _base(conditions).get("failures", 0) + 1 >= UNFIT_ATTEMPTS:
-        message, data = f"{message}; waiting for new samples or a change of the spec", _attempt(facts)
+        message, data = f"{message}; waiting for new samples or a change of the spec", _attempt(inputs)
     return put(conditions, stage, stages.FAILED, now, data=data, reason="UnfitResult", message=message)
 
 
-def _attempt(facts: Facts) -> dict[str, int]:
-    return {"samples": facts.samples, "generation": facts.generation}
+def _attempt(inputs: RoundInputs) -> dict[str, int]:
+    return {"samples": inputs.samples, "generation": inputs.generation}
 
 
 def _next_round(conditions: Sequence[Condition], now: str) -> list[Condition]:
@@ -124,41 +124,41 @@ def _next_round(conditions: Sequence[Condition], now: str) -> list[Condition]:
     return put(conditions, stages.TRAIN, stages.WAITING, now, data={**_base(conditions), **done})
 
 
-def _start_over(conditions: Sequence[Condition], facts: Facts, now: str) -> list[Condition]:
+def _start_over(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> list[Condition]:
     base = _base(conditions)
     before = {
         "round": base.get("round", round_of(newest(conditions, stages.TRAIN, stages.READY))),
-        "samples": base.get("samples", 0) if base.get("dataset") == facts.dataset else 0,
+        "samples": base.get("samples", 0) if base.get("dataset") == inputs.dataset else 0,
         "start": base["start"] + 1 if "start" in base else 0,
         "failures": 0,
         "models": base["models"],
     }
-    data = {**before, "dataset": facts.dataset, "basis": facts.basis}
+    data = {**before, "dataset": inputs.dataset, "basis": inputs.basis}
     return put(conditions, stages.TRAIN, stages.WAITING, now, data=data)
 
 
-def _prepare(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Condition]:
+def _prepare(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequence[Condition]:
     """From Ready to the worker. The samples are counted at once, because more may arrive before the worker starts."""
     stage, _ = state(conditions)
     if stage == stages.DEPLOY:
-        return put(conditions, stage, stages.RUNNING if facts.hot_update else stages.COMPLETED, now)
-    if stage == stages.TRAIN and facts.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
-        return _start_over(conditions, facts, now)  # it lacks the samples of trainings that only the node knows of
+        return put(conditions, stage, stages.RUNNING if inputs.hot_update else stages.COMPLETED, now)
+    if stage == stages.TRAIN and inputs.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
+        return _start_over(conditions, inputs, now)  # it lacks the samples of trainings that only the node knows of
     data = data_of(conditions[-1])
-    taken = {} if stage == stages.EVAL else {"samples": data.get("samples", facts.samples)}
-    if facts.worker is None and not facts.blocked:
+    taken = {} if stage == stages.EVAL else {"samples": data.get("samples", inputs.samples)}
+    if inputs.worker is None and not inputs.blocked:
         return put(conditions, stage, stages.STARTING, now, data=taken)
     if taken.keys() <= data.keys():
         return conditions
     return put(conditions, stage, stages.READY, now, data={**data, **taken})
 
 
-def _watch(conditions: Sequence[Condition], facts: Facts, now: str) -> Sequence[Condition]:
+def _watch(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequence[Condition]:
     """From the start of a worker to its result, which it reports through the local controller."""
     stage, type = state(conditions)
-    if facts.failure:
-        return put(conditions, stage, stages.FAILED, now, reason="WorkerFailed", message=facts.failure)
-    if type == stages.STARTING and facts.worker is PodState.RUNNING:
+    if inputs.failure:
+        return put(conditions, stage, stages.FAILED, now, reason="WorkerFailed", message=inputs.failure)
+    if type == stages.STARTING and inputs.worker is PodState.RUNNING:
         return put(conditions, stage, stages.RUNNING, now)
     return conditions
 

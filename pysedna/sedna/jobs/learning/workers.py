@@ -17,7 +17,7 @@ INFERENCE = "inference"
 
 
 @dataclass(frozen=True, slots=True)
-class Prepared:
+class StageInputs:
     """What the local controller has prepared for a stage; empty before it has.
 
     - `models`: the URLs of the models to start from, or to compare
@@ -31,26 +31,26 @@ class Prepared:
     output: str = ""
 
 
-def prepared(job: Job[Any], stage: str) -> Prepared:
+def stage_inputs(job: Job[Any], stage: str) -> StageInputs:
     """Read the condition Ready of a stage, whose locations `pysedna.sedna.edge.screening` has checked."""
     ready = newest(job.conditions, stage, stages.READY)
     given = data_of(ready).get("input")
     given = given if isinstance(given, dict) else {}
     models = [str(model.get("url") or "") for model in models_of(ready, "input")]
-    return Prepared(models, *(str(given.get(name) or "") for name in ("dataURL", "dataIndexURL", "outputDir")))
+    return StageInputs(models, *(str(given.get(name) or "") for name in ("dataURL", "dataIndexURL", "outputDir")))
 
 
-def located(job: Job[Any], variable: str, url: str, **more: Any) -> Input:
+def input_at(job: Job[Any], variable: str, url: str, **more: Any) -> Input:
     """An input at a URL that the local controller has given. What the job itself wrote needs the job's Secret."""
     written_by_job = url.startswith(job.spec.output_dir.rstrip("/") + "/")
     return Input(variable, url=url or None, secret=job.spec.credential_name if written_by_job else None, **more)
 
 
-def data_inputs(job: Job[Any], variable: str, given: Prepared) -> list[Input]:
+def data_inputs(job: Job[Any], variable: str, given: StageInputs) -> list[Input]:
     """The samples for a stage, and the Dataset that they are from."""
     dataset, index = job.spec.dataset.name, given.index
     return [
-        located(job, variable, given.data, dataset=dataset, download=True),
+        input_at(job, variable, given.data, dataset=dataset, download=True),
         Input("ORIGINAL_DATASET_URL", dataset=dataset, url=index or None, download="index" if index else True),
     ]
 

@@ -30,7 +30,7 @@ Condition = Mapping[str, Any]
 
 
 @dataclass(frozen=True, slots=True)
-class Note:
+class StatusEvent:
     """An event to record when the status has been written."""
 
     type: Literal["Normal", "Warning"]
@@ -38,7 +38,7 @@ class Note:
     message: str
 
 
-Said = tuple[list[Condition], list[Note]]
+ConditionUpdate = tuple[list[Condition], list[StatusEvent]]
 """Conditions, and the events to record with them."""
 
 
@@ -87,16 +87,16 @@ def clear(conditions: Sequence[Condition], type: str, *, now: str) -> list[Condi
     return set_condition(conditions, type, False, now=now)
 
 
-def warn(conditions: Sequence[Condition], type: str, *, reason: str, message: str, now: str) -> Said:
+def warn(conditions: Sequence[Condition], type: str, *, reason: str, message: str, now: str) -> ConditionUpdate:
     """Set a condition that reports a problem, with an event unless it said the same before."""
     message = status_message(message)
     old = find(conditions, type) or {}
     known = (old.get("status"), old.get("reason"), old.get("message")) == ("True", reason, message)
     changed = set_condition(conditions, type, True, now=now, reason=reason, message=message)
-    return changed, [] if known else [Note("Warning", reason, message)]
+    return changed, [] if known else [StatusEvent("Warning", reason, message)]
 
 
-def pending(conditions: Sequence[Condition], problem: Problem | None, *, now: str) -> Said:
+def pending(conditions: Sequence[Condition], problem: Problem | None, *, now: str) -> ConditionUpdate:
     """Set the condition that says what a job waits for, with an event if that is new."""
     if problem is None:
         return clear(conditions, PENDING, now=now), []

@@ -1,10 +1,10 @@
 """The controller of a kind of job: reads the caches, lets the pure parts decide, writes children and status.
 
-A run compares what the job wants with what exists and does what is missing. Between runs it remembers only which writes
-have failed, so that events do not repeat them too early, and when it saw pods end.
+A reconcile compares what the job wants with what exists and does what is missing. Between reconciles it remembers only
+which writes have failed, so that events do not repeat them too early, and when it saw pods end.
 
-Before a run changes children it reads the job itself from the server. So a run with an old copy of the job does
-nothing, and nothing is created for a job that has been deleted or has finished meanwhile.
+Before a reconcile changes children it reads the job itself from the server. So a reconcile with an old copy of the job
+does nothing, and nothing is created for a job that has been deleted or has finished meanwhile.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ from pysedna.sedna.jobs.children.checks import check_access
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
 from pysedna.sedna.jobs.children.pod_state import may_run
-from pysedna.sedna.jobs.children.problems import Problem, combined
-from pysedna.sedna.jobs.children.references import gather
+from pysedna.sedna.jobs.children.problems import Problem, combine
+from pysedna.sedna.jobs.children.references import resolve
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import check, child_names, workload_name, workloads_of
 from pysedna.sedna.jobs.errors import ChildrenNotWritten
@@ -36,17 +36,17 @@ from pysedna.sedna.jobs.reconcile.diff import starts_workers
 from pysedna.sedna.jobs.reconcile.executor import (
     MAX_DELAY,
     STATUS,
+    ExecutionResult,
     FailedWrites,
     FailureMemory,
-    Outcome,
     Write,
-    carry_out,
+    execute,
     write_of,
 )
 from pysedna.sedna.jobs.reconcile.indexes import label_index, owner_index
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.observed import Observed, any_newer, edge_nodes
-from pysedna.sedna.jobs.reconcile.status import StatusChange, why, write_status
+from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields, write_status
 from pysedna.sedna.jobs.reconcile.takeover import take_over
 from workqueue import Clock, ItemExponentialFailureRateLimiter
 
@@ -92,7 +92,7 @@ def add_job_controller(
 def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
     """The jobs of all job controllers of a manager, each with the pods whose labels have its name, from the caches."""
     reconcilers = [controller.reconciler for controller in manager.controllers()]
-    return [pair for one in reconcilers if isinstance(one, JobReconciler) for pair in one.jobs()]
+    return [pair for reconciler in reconcilers if isinstance(reconciler, JobReconciler) for pair in reconciler.jobs()]
 
 
 def _caches(manager: Manager, kind: JobKind[S], options: JobOptions) -> dict[GroupVersionKind, SharedInformer]:
@@ -138,18 +138,18 @@ class JobReconciler(Generic[S]):
 
     def jobs(self) -> list[tuple[Object, list[Object]]]:
         """The jobs in the cache, each with the pods whose labels have its name."""
-        return [(job, self._labelled(job.key)) for job in self._listers[self._kind.resource].list()]
+        return [(job, self._pods_by_label(job.key)) for job in self._listers[self._kind.resource].list()]
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Bring one job closer to what its spec asks for. Changes that this causes, or waits for, come back as events.
 
-        A run whose caches are behind the server does what is safe and asks to be run again. Raises
-        `ChildrenNotWritten`, or an error of the client, when a write has failed. The next run skips that write and asks
-        to be run again when it is due.
+        A reconcile whose caches are behind the server does what is safe and asks to be run again. Raises
+        `ChildrenNotWritten`, or an error of the client, when a write has failed. The next reconcile skips that write
+        and asks to be run again when it is due.
         """
         seen = self._listers[self._kind.resource].get(key)
         if seen is None:
-            self._failed.gone(key)
+            self._failed.forget(key)
             self._ended.pop(key, None)
             self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
             return None
@@ -157,7 +157,7 @@ class JobReconciler(Generic[S]):
         job = read_job(seen, self._kind.spec)
         if isinstance(job, Problem):
             if seen.deletion_timestamp is None:
-                self._write(context, seen, self._unreadable(seen, job), failed)
+                self._write(context, seen, self._invalid_spec_status(seen, job), failed)
             return _retry(failed, [])
         return None if job.deleting else self._run(seen, job, failed, context)
 
@@ -170,8 +170,8 @@ class JobReconciler(Generic[S]):
             job = replace(job, newest=True)
         lifecycle = self._kind.lifecycle
         workloads = workloads_of(job, workers, lifecycle.workload_kind)
-        found = gather(
-            (one for worker in workers for one in worker.inputs),
+        found = resolve(
+            (input_ for worker in workers for input_ in worker.inputs),
             lambda kind, name: self._listers[kind].get(ObjectKey(job.namespace, name)),
             self._options.host_paths,
         )
@@ -183,21 +183,21 @@ class JobReconciler(Generic[S]):
         plan = lifecycle.plan(job, workloads, found, observed, invalid, now=now)
         actions = [*takeover.actions, *plan.actions]
         due = failed.due(actions)
-        outcome = Outcome()
+        outcome = ExecutionResult()
         if due:
             if not self._is_current(job, context):
                 return _BEHIND
             if starts_workers(due) and self._misses_pods(job, observed, context):
                 outcome.behind = True
             else:
-                outcome = carry_out(due, failed, client=context.client, recorder=self._recorder, job=job)
+                outcome = execute(due, failed, client=context.client, recorder=self._recorder, job=job)
         writes = [write_of(action) for action in actions]
-        problem = combined([*([plan.problem] if plan.problem else []), *outcome.problems, *failed.problems(writes)])
+        problem = combine([*([plan.problem] if plan.problem else []), *outcome.problems, *failed.problems(writes)])
         done = not outcome.behind and failed.retry_after(writes) is None
 
         def status(stored: Mapping[str, Any]) -> StatusChange:
             conditions = stored.get("conditions") or ()
-            if lifecycle.standing(conditions) != lifecycle.standing(job.conditions):
+            if lifecycle.phase(conditions) != lifecycle.phase(job.conditions):
                 return StatusChange(conditions=conditions)
             change = lifecycle.status(job.with_status(stored), workloads, found, observed, problem=problem, now=now)
             return change if done else change.without("observedGeneration")
@@ -206,12 +206,12 @@ class JobReconciler(Generic[S]):
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(job, workloads, observed)})
         if outcome.failures:
             raise ChildrenNotWritten(f"{job.kind} {seen.key}", outcome.failures)
-        return _BEHIND if outcome.behind else _retry(failed, writes, plan.again)
+        return _BEHIND if outcome.behind else _retry(failed, writes, plan.requeue_after)
 
     def _observe(self, job: Job[S], workers: Sequence[Worker], context: Context) -> Observed:
         workload_kind = self._kind.lifecycle.workload_kind
         # Read first: a pod that the cache receives meanwhile then counts as unknown, and no worker is started.
-        pods = sorted(self._labelled(ObjectKey(job.namespace, job.name)), key=_name)
+        pods = sorted(self._pods_by_label(ObjectKey(job.namespace, job.name)), key=_name)
         owned: dict[GroupVersionKind, dict[str, Object]] = {}
         for kind in (workload_kind, SERVICE):
             children = self._listers[kind].by_index(owner_index(job.kind), job.uid)
@@ -237,10 +237,10 @@ class JobReconciler(Generic[S]):
             pods=[pod for pod in pods if _is_for(pod, job)],
             earlier=[pod for pod in pods if not _is_for(pod, job) and may_run(pod)],
             known=frozenset(pod.uid for pod in pods),
-            ended=self._note_ends(job.object.key, owned.get(POD, {})),
+            ended=self._record_ends(job.object.key, owned.get(POD, {})),
         )
 
-    def _note_ends(self, job: ObjectKey, pods: Mapping[str, Object]) -> Mapping[str, float]:
+    def _record_ends(self, job: ObjectKey, pods: Mapping[str, Object]) -> Mapping[str, float]:
         """Record which pods of a job have ended, and return `Observed.ended`."""
         known, now = self._ended.get(job, {}), unix_time(self._now(), 0.0)
         self._ended[job] = {pod.uid: known.get(pod.uid, now) for pod in pods.values() if not may_run(pod)}
@@ -265,12 +265,12 @@ class JobReconciler(Generic[S]):
                 continue
         return found
 
-    def _labelled(self, job: ObjectKey) -> list[Object]:
+    def _pods_by_label(self, job: ObjectKey) -> list[Object]:
         """The pods whose labels name this job, or an earlier one of the same name."""
         return self._listers[POD].by_index(label_index(self._kind.name), str(job))
 
     def _is_current(self, job: Job[S], context: Context) -> bool:
-        """Whether the server has the same job with the same spec and standing, and it is not being deleted."""
+        """Whether the server has the same job with the same spec and phase, and it is not being deleted."""
         try:
             live = context.client.resource(self._kind.resource).get(ObjectKey(job.namespace, job.name))
         except NotFoundError:
@@ -278,8 +278,8 @@ class JobReconciler(Generic[S]):
         if live.uid != job.uid or live.generation != job.generation or live.deletion_timestamp:
             return False
         status: Mapping[str, Any] = live.to_dict().get("status") or {}
-        standing = self._kind.lifecycle.standing
-        return standing(status.get("conditions") or ()) == standing(job.conditions)
+        phase = self._kind.lifecycle.phase
+        return phase(status.get("conditions") or ()) == phase(job.conditions)
 
     def _misses_pods(self, job: Job[S], observed: Observed, context: Context) -> bool:
         """Whether the server has an unknown pod of this job's name, for which a new worker may have to wait."""
@@ -287,12 +287,12 @@ class JobReconciler(Generic[S]):
         live = context.client.resource(POD).list(namespace=job.namespace, label_selector=selector)
         return any(pod.uid not in observed.known and may_run(pod) for pod in live.items)
 
-    def _unreadable(self, seen: Object, problem: Problem) -> Callable[[Mapping[str, Any]], StatusChange]:
+    def _invalid_spec_status(self, seen: Object, problem: Problem) -> Callable[[Mapping[str, Any]], StatusChange]:
         now = self._now()
 
         def status(stored: Mapping[str, Any]) -> StatusChange:
-            conditions, notes = self._kind.lifecycle.refused(stored.get("conditions") or (), problem, now)
-            return StatusChange({"observedGeneration": seen.generation, **why(problem)}, conditions, notes)
+            conditions, events = self._kind.lifecycle.refuse(stored.get("conditions") or (), problem, now)
+            return StatusChange({"observedGeneration": seen.generation, **problem_fields(problem)}, conditions, events)
 
         return status
 
@@ -304,14 +304,14 @@ class JobReconciler(Generic[S]):
         try:
             write_status(context.client.resource(self._kind.resource), seen, status, self._recorder)
         except InformersError:
-            failed.failed({STATUS: None})
+            failed.record_failures({STATUS: None})
             raise
-        failed.succeeded(STATUS)
+        failed.record_success(STATUS)
 
 
-def _retry(failed: FailedWrites, writes: Sequence[Write], again: float | None = None) -> Result | None:
-    """When to run again: to repeat these writes or that of the status, or in `again` seconds."""
-    delays = [delay for delay in (failed.retry_after([*writes, STATUS]), again) if delay is not None]
+def _retry(failed: FailedWrites, writes: Sequence[Write], requeue_after: float | None = None) -> Result | None:
+    """When to run again: to repeat these writes or that of the status, or in `requeue_after` seconds."""
+    delays = [delay for delay in (failed.retry_after([*writes, STATUS]), requeue_after) if delay is not None]
     return Result(requeue_after=min(delays)) if delays else None
 
 

@@ -146,9 +146,9 @@ def deployment_actions(wanted: Children, observed: Observed, job: Job[Any]) -> l
             if (DEPLOYMENT, name) not in observed.taken and not old_pods(manifest, observed, job):
                 result.append(Create(DEPLOYMENT, manifest))
         elif _may_change(found, job) and deployments.template_hash(found, job.kind) != _hash(manifest, job):
-            updated = deployments.updated(found, manifest)
+            updated = deployments.update(found, manifest)
             result.append(Replace(DEPLOYMENT, updated, "its pod template did not match the spec of the service"))
-        elif _may_change(found, job) and (scaled := deployments.scaled(found, manifest)) is not None:
+        elif _may_change(found, job) and (scaled := deployments.scale(found, manifest)) is not None:
             result.append(Replace(DEPLOYMENT, scaled, "the spec of the service has another number of replicas"))
     return result
 
@@ -189,7 +189,7 @@ def pod_actions(wanted: Children, observed: Observed, job: Job[Any]) -> list[Act
     not change.
     """
     pods, desired = observed.of(POD), wanted.get(POD, {})
-    outdated = {name: why for name, pod in pods.items() if (why := _outdated(pod, desired.get(name), job))}
+    outdated = {name: why for name, pod in pods.items() if (why := _replacement_reason(pod, desired.get(name), job))}
     if outdated:
         return [
             Delete(POD, pods[name].key, pods[name].uid, why)
@@ -205,7 +205,7 @@ def pod_actions(wanted: Children, observed: Observed, job: Job[Any]) -> list[Act
     ]
 
 
-def _outdated(pod: Object, manifest: Mapping[str, Any] | None, job: Job[Any]) -> str:
+def _replacement_reason(pod: Object, manifest: Mapping[str, Any] | None, job: Job[Any]) -> str:
     """Why a pod must be replaced; empty if it may stay."""
     if manifest is None or labels.spec_hash_of(pod, job.kind) != _hash(manifest, job):
         return "the spec of the job has changed"

@@ -1,13 +1,13 @@
 """Executes the actions of a reconcile, and remembers which have failed.
 
 A failed write does not stop the others, unless it took long. An object that is gone or has changed is not a failure:
-the caches will show it, and the next run decides again. All other errors are retried with backoff
+the caches will show it, and the next reconcile decides again. All other errors are retried with backoff
 and reported in the conditions of the job.
 
 A write that failed waits for 1 s, and twice as long after each further failure, up to a minute. Events do not shorten
-that wait: they run the job, and the run skips the writes that still wait. So the number of attempts depends on time
-alone, however many events arrive, even if our own writes cause them. A new generation of the job has no failures yet
-and is tried at once.
+that wait: they run the job, and the reconcile skips the writes that still wait. So the number of attempts depends on
+time alone, however many events arrive, even if our own writes cause them. A new generation of the job has no failures
+yet and is tried at once.
 """
 
 from __future__ import annotations
@@ -94,10 +94,10 @@ class FailedWrites:
 
         return sorted((action for action in actions if self.may_try(write_of(action))), key=order)
 
-    def failed(
+    def record_failures(
         self, problems: Mapping[Write, Problem | None], *, slow: bool = False, untried: Iterable[Write] = ()
     ) -> None:
-        """Record the failed writes of one run, with what the status may say about them.
+        """Record the failed writes of one reconcile, with what the status may say about them.
 
         Writes that fail together are retried together. `slow`: the last one took long, and the `untried` ones wait as
         long as that one. If they time out too, the wait goes on growing, so that many workers do not keep a thread busy
@@ -122,7 +122,7 @@ class FailedWrites:
             last = self._last(write)
             self._failures[write] = replace(last, delay=max(last.delay, delay), due=due)
 
-    def succeeded(self, write: Write) -> None:
+    def record_success(self, write: Write) -> None:
         """The write was made."""
         self._failures.pop(write, None)
 
@@ -158,7 +158,7 @@ class FailureMemory:
             known = self._jobs[job.key] = FailedWrites(version, self._clock)
         return known
 
-    def gone(self, key: ObjectKey) -> None:
+    def forget(self, key: ObjectKey) -> None:
         """The job does not exist any more."""
         self._jobs.pop(key, None)
 
@@ -171,7 +171,7 @@ def _gist(problem: Problem | None) -> tuple[str, list[str]] | None:
 
 
 @dataclass(slots=True)
-class Outcome:
+class ExecutionResult:
     """The result of the actions. `behind`: the caches lack recent changes, so the job must be run again."""
 
     problems: list[Problem] = field(default_factory=list)
@@ -179,26 +179,26 @@ class Outcome:
     behind: bool = False
 
 
-def carry_out(
+def execute(
     actions: Sequence[Action],
     failed: FailedWrites,
     *,
     client: Client,
     recorder: EventRecorder,
     job: Job[Any],
-) -> Outcome:
+) -> ExecutionResult:
     """Do the actions in order and record in `failed` which of them have failed.
 
-    Raises only the errors that say that this run may no longer act.
+    Raises only the errors that say that this reconcile may no longer act.
     """
-    outcome = Outcome()
+    outcome = ExecutionResult()
     failures: dict[Write, Problem | None] = {}
     slow = False
     left = list(actions)
     while left and not slow:
         action = left.pop(0)
         if outcome.behind and isinstance(action, Create):
-            continue  # the child may exist already; the next run, with a newer cache, will know
+            continue  # the child may exist already; the next reconcile, with a newer cache, will know
         began = failed.clock.now()
         try:
             done = _act(action, client.resource(action.kind), job, outcome)
@@ -207,17 +207,17 @@ def carry_out(
                 failures[write_of(action)] = _problem(action, error)
                 slow = failed.clock.now() - began > SLOW
         else:
-            failed.succeeded(write_of(action))
+            failed.record_success(write_of(action))
             if done:
                 recorder.event(job.object, "Normal", "Successful" + _VERBS[type(action)], done)
-    failed.failed(failures, slow=slow, untried=map(write_of, left))
+    failed.record_failures(failures, slow=slow, untried=map(write_of, left))
     return outcome
 
 
 _VERBS: Mapping[type, str] = {Create: "Create", Replace: "Update", Patch: "Update", Delete: "Delete"}
 
 
-def _act(action: Action, resource: Resource, job: Job[Any], outcome: Outcome) -> str:
+def _act(action: Action, resource: Resource, job: Job[Any], outcome: ExecutionResult) -> str:
     """Do one action; returns the message of its event, empty if nothing was done."""
     key = key_of(action)
     what = f"{action.kind[1]} {key.name}"
@@ -240,9 +240,10 @@ def _act(action: Action, resource: Resource, job: Job[Any], outcome: Outcome) ->
 
 
 def _expect_labels(wanted: Mapping[str, Any], live: Mapping[str, Any], job: Job[Any]) -> None:
-    """Raise InvalidError if the stored object lacks labels by which the next run knows that it is up to date.
+    """Raise InvalidError if the stored object lacks labels by which the next reconcile knows that it is up to date.
 
-    That run would replace the object, and so on without end. As a failure, it is retried with backoff and reported.
+    That reconcile would replace the object, and so on without end. As a failure, it is retried with backoff and
+    reported.
     """
     kept = _labels(live)
     lost = [
@@ -262,7 +263,7 @@ def _labels(manifest: Mapping[str, Any]) -> Mapping[str, Any]:
     return (template.get("metadata") or {}).get("labels") or {}
 
 
-def _already_exists(action: Create, resource: Resource, job: Job[Any], outcome: Outcome) -> None:
+def _already_exists(action: Create, resource: Resource, job: Job[Any], outcome: ExecutionResult) -> None:
     """The name is taken: by a child of the job that the cache does not have yet, or by another object."""
     outcome.behind = True
     try:
@@ -273,11 +274,11 @@ def _already_exists(action: Create, resource: Resource, job: Job[Any], outcome: 
         outcome.problems.append(name_taken(action.kind, live, job))
 
 
-def _is_failure(action: Action, error: InformersError, outcome: Outcome) -> bool:
-    """Whether the write has to be tried again. Otherwise the next run decides again, with newer caches."""
+def _is_failure(action: Action, error: InformersError, outcome: ExecutionResult) -> bool:
+    """Whether the write has to be tried again. Otherwise the next reconcile decides again, with newer caches."""
     if isinstance(error, KindNotFoundError) and action.kind == AUTOSCALER:
-        said = f"cannot create {key_of(action).name}: the cluster does not serve {action.kind[0]}; remove hpa"
-        outcome.problems.append(Problem(problems.AUTOSCALING_UNAVAILABLE, said))
+        detail = f"cannot create {key_of(action).name}: the cluster does not serve {action.kind[0]}; remove hpa"
+        outcome.problems.append(Problem(problems.AUTOSCALING_UNAVAILABLE, detail))
         return False
     if isinstance(error, NotFoundError | ConflictError) and not isinstance(action, Create):
         outcome.behind = True
@@ -292,10 +293,10 @@ def _problem(action: Action, error: InformersError) -> Problem | None:
     if _is_terminating(error):
         return None
     refused = isinstance(error, ForbiddenError | InvalidError | BadRequestError)
-    said = error.message if isinstance(error, ApiError) else str(error)
+    detail = error.message if isinstance(error, ApiError) else str(error)
     return Problem(
         problems.REJECTED if refused else problems.SERVER_ERROR,
-        f"cannot {_VERBS[type(action)].lower()} {action.kind[1]} {key_of(action).name}: {said}",
+        f"cannot {_VERBS[type(action)].lower()} {action.kind[1]} {key_of(action).name}: {detail}",
     )
 
 

@@ -69,7 +69,7 @@ def by_name(kind: JobKind[Any], options: JobOptions) -> IndexFunction:
         if isinstance(job, Problem):
             return []
         workers = kind.workers(job, options)
-        named = references(one for worker in workers for one in worker.inputs)
+        named = references(input_ for worker in workers for input_ in worker.inputs)
         named += child_names(job, workers, kind.lifecycle.workload_kind)
         return [_value(of, obj.namespace, name) for of, name in named]
 

@@ -44,7 +44,7 @@ class JobKind(Generic[S]):
 
     - `name`, `api_version` and `spec`: the kind in the API, and the type of its spec
     - `lifecycle`: whether the workers run to completion or keep running
-    - `workers`: lists the workers of a job. It is called once per run, and for an invalid spec too
+    - `workers`: lists the workers of a job. It is called once per reconcile, and for an invalid spec too
     - `check`: says what is wrong with a job, apart from what is checked for all kinds
     """
 

@@ -21,15 +21,15 @@ from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job, Limits, limits_of
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
-    failure,
+    failure_message,
     is_active,
-    not_started,
+    lingering_message,
+    pending_message,
+    pod_problem,
     pod_state,
-    pod_trouble,
     restarts,
-    still_there,
 )
-from pysedna.sedna.jobs.children.problems import Problem, combined
+from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.conditions import (
     COMPLETED,
@@ -39,7 +39,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     SPEC_CHANGED,
     TRAINING,
     Condition,
-    Note,
+    StatusEvent,
     clear,
     find,
     is_true,
@@ -47,7 +47,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     set_condition,
 )
 from pysedna.sedna.jobs.reconcile.observed import Observed
-from pysedna.sedna.jobs.reconcile.status import StatusChange, why
+from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields
 
 FIRST_DELAY = 10.0  # seconds; as Kubernetes waits between the pods of a Job
 MAX_DELAY = 360.0
@@ -108,7 +108,7 @@ def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, r
 
 
 @dataclass(frozen=True, slots=True)
-class Words:
+class ConditionTypes:
     """The types of two conditions: `running` is True while all workers run, `complete` after they have succeeded."""
 
     running: str = RUNNING
@@ -135,28 +135,28 @@ class Progress:
         self.workloads, self.pods = tries.workloads, tries.pods
         states = {name: pod_state(pod) for name, pod in self.pods.items()}
         current = {
-            one.name: self.pods[one.name]
-            for one in self.workloads
-            if one.name in self.pods
-            and labels.spec_hash_of(self.pods[one.name], job.kind) == one.spec_hash
-            and states[one.name] is not PodState.STOPPING
+            workload.name: self.pods[workload.name]
+            for workload in self.workloads
+            if workload.name in self.pods
+            and labels.spec_hash_of(self.pods[workload.name], job.kind) == workload.spec_hash
+            and states[workload.name] is not PodState.STOPPING
         }
         self.active = sum(1 for pod in self.pods.values() if is_active(pod))
-        self.missing = [one.name for one in self.workloads if one.name not in current]
-        self.together, free = limits.at_once is None, len(self.missing)
-        if limits.at_once is not None:
-            free = max(0, limits.at_once - self.active)
+        self.missing = [workload.name for workload in self.workloads if workload.name not in current]
+        self.together, free = limits.parallelism is None, len(self.missing)
+        if limits.parallelism is not None:
+            free = max(0, limits.parallelism - self.active)
         self.queued = self.missing[free:]
         self.running = [name for name in current if states[name] is PodState.RUNNING]
         self.succeeded = [name for name in current if states[name] is PodState.SUCCEEDED]
         failed = [pod for name, pod in current.items() if states[name] is PodState.FAILED]
         soon = {*self.missing[:free], *(name for name in current if states[name] is PodState.WAITING)}
-        self.starting = [one.name for one in self.workloads if one.name in soon]
-        self.troubles = [trouble for pod in current.values() if (trouble := pod_trouble(pod)) is not None]
-        self.waits = [still_there(pod) for name, pod in self.pods.items() if states[name] is PodState.STOPPING]
-        self.waits += [said for pod in current.values() if (said := not_started(pod))]
-        self.waits += [f"{failure(pod)} and is tried again" for pod in tries.past[-1:] if self.missing]
-        decisive = {one.name for one in self.workloads if one.worker.must_succeed}
+        self.starting = [workload.name for workload in self.workloads if workload.name in soon]
+        self.troubles = [trouble for pod in current.values() if (trouble := pod_problem(pod)) is not None]
+        self.waits = [lingering_message(pod) for name, pod in self.pods.items() if states[name] is PodState.STOPPING]
+        self.waits += [detail for pod in current.values() if (detail := pending_message(pod))]
+        self.waits += [f"{failure_message(pod)} and is tried again" for pod in tries.past[-1:] if self.missing]
+        decisive = {workload.name for workload in self.workloads if workload.worker.must_succeed}
         self.complete = bool(decisive) and decisive <= set(self.succeeded)
         self.counts = {
             "active": self.active,
@@ -165,20 +165,22 @@ class Progress:
         }
         self.delay = max(0.0, tries.next_start(observed) - time)
         started = unix_time(job.status.get("startTime"), None)
-        self.left = None if limits.seconds is None or started is None else started + limits.seconds - time
+        self.left = (
+            None if limits.deadline_seconds is None or started is None else started + limits.deadline_seconds - time
+        )
         self.failure = _failure(limits, tries, failed, self.left)
 
 
 def _failure(limits: Limits, tries: Attempts, failed: Sequence[Object], left: float | None) -> Problem | None:
     """Why a job with these failed pods has failed; None if it has not."""
-    said = [failure(pod) for pod in failed or tries.past]
+    detail = [failure_message(pod) for pod in failed or tries.past]
     if limits.retries is not None and tries.count > limits.retries:
         message = f"pods failed or restarted more often than backoffLimit allows ({limits.retries})"
-        return Problem("BackoffLimitExceeded", "; ".join([message, *said[-1:]]))
+        return Problem("BackoffLimitExceeded", "; ".join([message, *detail[-1:]]))
     if failed:
-        return Problem("workerFailed", "; ".join(said))
+        return Problem("workerFailed", "; ".join(detail))
     if left is not None and left <= 0:
-        message = f"the job ran longer than activeDeadlineSeconds allows ({limits.seconds})"
+        message = f"the job ran longer than activeDeadlineSeconds allows ({limits.deadline_seconds})"
         return Problem("DeadlineExceeded", message)
     return None
 
@@ -187,34 +189,36 @@ def status(
     job: Job[Any],
     workloads: Sequence[Workload],
     observed: Observed,
-    words: Words,
+    types: ConditionTypes,
     *,
     problem: Problem | None,
     now: str,
 ) -> StatusChange:
     """The status of a job. `problem`: why workers cannot be created; `now`: the time as RFC 3339."""
-    if words.is_finished(job.conditions):
-        return _after_the_end(job, observed, words, now)
+    if types.is_finished(job.conditions):
+        return _final_status(job, observed, types, now)
     progress = Progress(job, workloads, observed, now)
     if progress.complete:
-        return _succeeded(job, progress, words, now)
+        return _success_status(job, progress, types, now)
     if progress.failure is not None:
-        return _failed(job, progress, progress.failure, words, now)
-    return _unfinished(job, progress, words, problem, now)
+        return _failure_status(job, progress, progress.failure, types, now)
+    return _active_status(job, progress, types, problem, now)
 
 
-def _unfinished(job: Job[Any], progress: Progress, words: Words, problem: Problem | None, now: str) -> StatusChange:
-    waiting = _waiting(progress)
+def _active_status(
+    job: Job[Any], progress: Progress, types: ConditionTypes, problem: Problem | None, now: str
+) -> StatusChange:
+    waiting = _wait_reason(progress)
     fields = {
         **progress.counts,
         "phase": "Running" if _has_started(progress) else "Pending",
         "observedGeneration": job.generation,
-        **why(combined([*([problem] if problem else []), *([waiting] if waiting else [])])),
+        **problem_fields(combine([*([problem] if problem else []), *([waiting] if waiting else [])])),
     }
     if not job.status.get("startTime") and problem is None:
         fields["startTime"] = now
-    conditions, notes = pending(job.conditions, problem, now=now)
-    return StatusChange(fields, _running(conditions, progress, words, waiting, now), notes)
+    conditions, events = pending(job.conditions, problem, now=now)
+    return StatusChange(fields, _update_running(conditions, progress, types, waiting, now), events)
 
 
 def _has_started(progress: Progress) -> bool:
@@ -223,7 +227,7 @@ def _has_started(progress: Progress) -> bool:
     return bool(progress.running or progress.succeeded)
 
 
-def _waiting(progress: Progress) -> Problem | None:
+def _wait_reason(progress: Progress) -> Problem | None:
     """What keeps the workers from running; None if they run, apart from those whose turn comes later."""
     if progress.troubles:
         message = "; ".join([*(trouble.message for trouble in progress.troubles), *progress.waits])
@@ -235,31 +239,37 @@ def _waiting(progress: Progress) -> Problem | None:
     return None
 
 
-def _running(
-    conditions: Sequence[Condition], progress: Progress, words: Words, waiting: Problem | None, now: str
+def _update_running(
+    conditions: Sequence[Condition], progress: Progress, types: ConditionTypes, waiting: Problem | None, now: str
 ) -> list[Condition]:
     if waiting is not None:
-        return _set_running(conditions, words, False, now=now, reason=waiting.reason, message=waiting.message)
-    old = find(conditions, words.running)
+        return _set_running(conditions, types, False, now=now, reason=waiting.reason, message=waiting.message)
+    old = find(conditions, types.running)
     if old is not None and old.get("status") == "True" and _is_round(old):
         return list(conditions)  # a local controller has reported more than we know: the current round
     all_run = not progress.succeeded and not progress.queued
     message = "all workers are running" if all_run else f"still running: {', '.join(progress.running)}"
-    return _set_running(conditions, words, True, now=now, reason="WorkersRunning", message=message)
+    return _set_running(conditions, types, True, now=now, reason="WorkersRunning", message=message)
 
 
 def _set_running(
-    conditions: Sequence[Condition], words: Words, status: bool, *, now: str, reason: str = "", message: str = ""
+    conditions: Sequence[Condition],
+    types: ConditionTypes,
+    status: bool,
+    *,
+    now: str,
+    reason: str = "",
+    message: str = "",
 ) -> list[Condition]:
     """Set our condition, as the newest of its type. The rounds that local controllers have reported stay."""
     ours = [condition for condition in conditions if not _is_round(condition)]
-    changed = set_condition(ours, words.running, status, now=now, reason=reason, message=message)
+    changed = set_condition(ours, types.running, status, now=now, reason=reason, message=message)
     if len(ours) == len(conditions):
         return changed
-    newest = find(changed, words.running)
-    if newest is None or newest == find(conditions, words.running):
+    newest = find(changed, types.running)
+    if newest is None or newest == find(conditions, types.running):
         return list(conditions)
-    kept = [condition for condition in conditions if condition.get("type") != words.running or _is_round(condition)]
+    kept = [condition for condition in conditions if condition.get("type") != types.running or _is_round(condition)]
     return [*kept, newest]
 
 
@@ -267,26 +277,28 @@ def _is_round(condition: Condition) -> bool:
     return condition.get("type") == TRAINING and condition.get("reason") == _ROUND
 
 
-def _succeeded(job: Job[Any], progress: Progress, words: Words, now: str) -> StatusChange:
+def _success_status(job: Job[Any], progress: Progress, types: ConditionTypes, now: str) -> StatusChange:
     message = f"succeeded: {', '.join(progress.succeeded)}"
     end = Problem("WorkersSucceeded", message)
-    fields, conditions = _end(job, progress, words, "Succeeded", words.complete, end, now)
-    note = Note("Normal", "Completed", "all required workers have succeeded")
-    return StatusChange({**fields, **why(None), "completionTime": now}, conditions, [note])
+    fields, conditions = _end(job, progress, types, "Succeeded", types.complete, end, now)
+    event = StatusEvent("Normal", "Completed", "all required workers have succeeded")
+    return StatusChange({**fields, **problem_fields(None), "completionTime": now}, conditions, [event])
 
 
-def _failed(job: Job[Any], progress: Progress, end: Problem, words: Words, now: str) -> StatusChange:
-    fields, conditions = _end(job, progress, words, "Failed", FAILED, end, now)
-    return StatusChange({**fields, **why(end)}, conditions, [Note("Warning", end.reason, end.message)])
+def _failure_status(job: Job[Any], progress: Progress, end: Problem, types: ConditionTypes, now: str) -> StatusChange:
+    fields, conditions = _end(job, progress, types, "Failed", FAILED, end, now)
+    return StatusChange(
+        {**fields, **problem_fields(end)}, conditions, [StatusEvent("Warning", end.reason, end.message)]
+    )
 
 
 def _end(
-    job: Job[Any], progress: Progress, words: Words, phase: str, type: str, end: Problem, now: str
+    job: Job[Any], progress: Progress, types: ConditionTypes, phase: str, type: str, end: Problem, now: str
 ) -> tuple[dict[str, Any], list[Condition]]:
     """The fields and conditions of a job that has just finished."""
     conditions = clear(job.conditions, PENDING, now=now)
-    if find(conditions, words.running) is not None:
-        conditions = _set_running(conditions, words, False, now=now)
+    if find(conditions, types.running) is not None:
+        conditions = _set_running(conditions, types, False, now=now)
     conditions = set_condition(
         conditions, type, True, now=now, reason=end.reason, message=end.message, observed_generation=job.generation
     )
@@ -299,15 +311,15 @@ def _end(
     return fields, conditions
 
 
-def _after_the_end(job: Job[Any], observed: Observed, words: Words, now: str) -> StatusChange:
+def _final_status(job: Job[Any], observed: Observed, types: ConditionTypes, now: str) -> StatusChange:
     """A finished job keeps its status, even if its pods are deleted; only `active` is recomputed."""
     active = sum(1 for pod in observed.of(POD).values() if is_active(pod))
     fields = {"active": active, "observedGeneration": job.generation}
-    end = find(job.conditions, words.complete if is_true(job.conditions, words.complete) else FAILED) or {}
+    end = find(job.conditions, types.complete if is_true(job.conditions, types.complete) else FAILED) or {}
     seen = end.get("observedGeneration")
     if not isinstance(seen, int) or job.generation <= seen:
         return StatusChange(fields, job.conditions)
     message = "the spec was changed after the job had finished, which has no effect: create a new job to run it again"
     is_news = not is_true(job.conditions, SPEC_CHANGED)
     conditions = set_condition(job.conditions, SPEC_CHANGED, True, now=now, reason="JobFinished", message=message)
-    return StatusChange(fields, conditions, [Note("Warning", "JobFinished", message)] if is_news else [])
+    return StatusChange(fields, conditions, [StatusEvent("Warning", "JobFinished", message)] if is_news else [])

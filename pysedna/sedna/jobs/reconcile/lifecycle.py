@@ -10,24 +10,24 @@ from informers.kinds import DEPLOYMENT, POD, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.jobs.children import deployments
 from pysedna.sedna.jobs.children.job import Job, limits_of
-from pysedna.sedna.jobs.children.problems import Problem, combined
-from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.problems import Problem, combine
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.reconcile import job_status, service_status
-from pysedna.sedna.jobs.reconcile.conditions import FAILED, Condition, Said, find, is_true, pending
+from pysedna.sedna.jobs.reconcile.conditions import FAILED, Condition, ConditionUpdate, find, is_true, pending
 from pysedna.sedna.jobs.reconcile.diff import Action, Delete, diff, leftovers, names_taken, old_pods, surplus
-from pysedna.sedna.jobs.reconcile.job_status import Words
+from pysedna.sedna.jobs.reconcile.job_status import ConditionTypes
 from pysedna.sedna.jobs.reconcile.observed import Observed, old_workers
 from pysedna.sedna.jobs.reconcile.status import StatusChange
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What to do now, and why something else cannot be done. `again`: seconds until there is more to do, if known."""
+    """What to do now, and why something else cannot be done. `requeue_after`: seconds until there is more to do."""
 
     actions: Sequence[Action] = ()
     problem: Problem | None = None
-    again: float | None = None
+    requeue_after: float | None = None
 
 
 class Lifecycle(Protocol):
@@ -41,7 +41,7 @@ class Lifecycle(Protocol):
         self,
         job: Job[Any],
         workloads: Sequence[Workload],
-        found: Found,
+        found: ResolvedReferences,
         observed: Observed,
         invalid: Problem | None,
         *,
@@ -53,7 +53,7 @@ class Lifecycle(Protocol):
         self,
         job: Job[Any],
         workloads: Sequence[Workload],
-        found: Found,
+        found: ResolvedReferences,
         observed: Observed,
         *,
         problem: Problem | None,
@@ -61,13 +61,13 @@ class Lifecycle(Protocol):
     ) -> StatusChange:
         """What the status should say. `problem`: why a worker cannot be created; `now`: the time as RFC 3339."""
 
-    def refused(self, conditions: Sequence[Condition], problem: Problem, now: str) -> Said:
+    def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
         """The conditions of a job whose spec cannot be read, and the events to record."""
 
-    def standing(self, conditions: Sequence[Condition]) -> object:
+    def phase(self, conditions: Sequence[Condition]) -> object:
         """What the conditions say about which workers are needed.
 
-        If the server has conditions with another standing than the cache, nothing is done until the cache has them too.
+        If the server has conditions with another phase than the cache, nothing is done until the cache has them too.
         """
 
 
@@ -79,14 +79,14 @@ class RunsToCompletion:
     whose spec is a `JobWorker` has the limits and retries of a Kubernetes Job.
     """
 
-    words: Words = field(default_factory=Words)
+    types: ConditionTypes = field(default_factory=ConditionTypes)
     workload_kind: GroupVersionKind = POD
 
     def plan(
         self,
         job: Job[Any],
         workloads: Sequence[Workload],
-        found: Found,
+        found: ResolvedReferences,
         observed: Observed,
         invalid: Problem | None,
         *,
@@ -94,14 +94,14 @@ class RunsToCompletion:
     ) -> Plan:
         """Creates nothing for a finished job, nor for one whose pods have just decided that it is finished."""
         if self.is_finished(job.conditions):
-            return self._after_the_end(job, observed, unix_time(now, 0.0))
+            return self._clean_up(job, observed, unix_time(now, 0.0))
         progress = job_status.Progress(job, workloads, observed, now)
         if progress.failure or progress.complete:
             return Plan()
         wanted, problems = manifests(job, progress.workloads, found)
-        problem = invalid or combined(list(problems.values()))
+        problem = invalid or combine(list(problems.values()))
         if problem is not None:
-            return Plan(problem=problem if progress.missing else None, again=progress.left)
+            return Plan(problem=problem if progress.missing else None, requeue_after=progress.left)
         later = set(progress.missing if progress.delay else progress.queued) - progress.pods.keys()
         wanted = {**wanted, POD: {name: pod for name, pod in wanted[POD].items() if name not in later}}
         current = replace(observed, owned={**observed.owned, POD: progress.pods})
@@ -109,19 +109,19 @@ class RunsToCompletion:
         waits = [wait for wait in (progress.delay if progress.missing else None, progress.left) if wait]
         return Plan(
             diff(wanted, current, job),
-            combined([*old, *names_taken(wanted, observed, job)]),
+            combine([*old, *names_taken(wanted, observed, job)]),
             min(waits, default=None),
         )
 
-    def _after_the_end(self, job: Job[Any], observed: Observed, now: float) -> Plan:
+    def _clean_up(self, job: Job[Any], observed: Observed, now: float) -> Plan:
         """Stops workers that still run, and deletes the job when its time is over."""
-        kept = limits_of(job.spec).kept
-        ended = find(job.conditions, FAILED if is_true(job.conditions, FAILED) else self.words.complete) or {}
+        kept = limits_of(job.spec).ttl_seconds
+        ended = find(job.conditions, FAILED if is_true(job.conditions, FAILED) else self.types.complete) or {}
         end = unix_time(ended.get("lastTransitionTime"), None)
         if kept is None or end is None:
             return Plan(leftovers(observed.of(POD).values(), job))
         if (left := end + kept - now) > 0:
-            return Plan(leftovers(observed.of(POD).values(), job), again=left)
+            return Plan(leftovers(observed.of(POD).values(), job), requeue_after=left)
         itself = (job.object.api_version, job.kind)
         return Plan(
             [Delete(itself, job.object.key, job.uid, f"it finished {kept} seconds ago (ttlSecondsAfterFinished)")]
@@ -131,26 +131,26 @@ class RunsToCompletion:
         self,
         job: Job[Any],
         workloads: Sequence[Workload],
-        found: Found,
+        found: ResolvedReferences,
         observed: Observed,
         *,
         problem: Problem | None,
         now: str,
     ) -> StatusChange:
         """See `job_status`."""
-        return job_status.status(job, workloads, observed, self.words, problem=problem, now=now)
+        return job_status.status(job, workloads, observed, self.types, problem=problem, now=now)
 
-    def refused(self, conditions: Sequence[Condition], problem: Problem, now: str) -> Said:
+    def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
         """Pending."""
         return pending(conditions, problem, now=now)
 
-    def standing(self, conditions: Sequence[Condition]) -> bool:
+    def phase(self, conditions: Sequence[Condition]) -> bool:
         """Whether the job is complete or has failed."""
         return self.is_finished(conditions)
 
     def is_finished(self, conditions: Sequence[Condition]) -> bool:
         """Whether a job with these conditions has finished for good."""
-        return self.words.is_finished(conditions)
+        return self.types.is_finished(conditions)
 
 
 class KeepsRunning:
@@ -162,7 +162,7 @@ class KeepsRunning:
         self,
         job: Job[Any],
         workloads: Sequence[Workload],
-        found: Found,
+        found: ResolvedReferences,
         observed: Observed,
         invalid: Problem | None,
         *,
@@ -178,15 +178,15 @@ class KeepsRunning:
             if (problem := problems.get(workload.name)) is not None and not _is_current(workload, observed, job)
         ]
         old = [pod for manifest in wanted[DEPLOYMENT].values() for pod in old_pods(manifest, observed, job)]
-        problem = combined([*waiting, *old_workers(old), *names_taken(wanted, observed, job)])
-        gone = surplus({one.name for one in workloads}, observed, job)
+        problem = combine([*waiting, *old_workers(old), *names_taken(wanted, observed, job)])
+        gone = surplus({workload.name for workload in workloads}, observed, job)
         return Plan([*gone, *diff(wanted, observed, job)], problem)
 
     def status(
         self,
         job: Job[Any],
         workloads: Sequence[Workload],
-        found: Found,
+        found: ResolvedReferences,
         observed: Observed,
         *,
         problem: Problem | None,
@@ -195,11 +195,11 @@ class KeepsRunning:
         """See `service_status`."""
         return service_status.status(job, workloads, observed, problem=problem, now=now)
 
-    def refused(self, conditions: Sequence[Condition], problem: Problem, now: str) -> Said:
+    def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
         """Pending."""
         return pending(conditions, problem, now=now)
 
-    def standing(self, conditions: Sequence[Condition]) -> None:
+    def phase(self, conditions: Sequence[Condition]) -> None:
         """Always the same: a service runs until it is deleted."""
 
 

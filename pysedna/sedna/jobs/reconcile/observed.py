@@ -14,7 +14,7 @@ from informers import Object
 from informers.kinds import POD, GroupVersionKind
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.pod_state import still_there
+from pysedna.sedna.jobs.children.pod_state import lingering_message
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Workload
 
@@ -68,8 +68,8 @@ def any_newer(observed: Observed, job: Job[Any]) -> bool:
 
 def old_workers(pods: Sequence[Object]) -> list[Problem]:
     """The problem of pods that must stop before new workers start, if there are any."""
-    said = "; ".join(still_there(pod) for pod in pods)
-    return [Problem(problems.OLD_WORKERS, f"waiting for old workers to stop: {said}")] if said else []
+    detail = "; ".join(lingering_message(pod) for pod in pods)
+    return [Problem(problems.OLD_WORKERS, f"waiting for old workers to stop: {detail}")] if detail else []
 
 
 def name_taken(kind: GroupVersionKind, child: Object, job: Job[Any]) -> Problem:

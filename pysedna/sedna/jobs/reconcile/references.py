@@ -16,23 +16,23 @@ from informers.kinds import SECRET, GroupVersionKind
 from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
 from pysedna.sedna.edge.locations import HostPaths
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.references import gather, storage_of
+from pysedna.sedna.jobs.children.references import resolve, storage_of
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile import indexes
-from pysedna.sedna.jobs.reconcile.conditions import READY, Note, find, set_condition
+from pysedna.sedna.jobs.reconcile.conditions import READY, StatusEvent, find, set_condition
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 from pysedna.sedna.jobs.reconcile.status import StatusChange, write_status
 
 
 @dataclass(frozen=True, slots=True)
 class Readiness:
-    """The condition Ready, and other `fields` of the status. `again`: seconds until it may change without an event."""
+    """The condition Ready, and other `fields` of the status. `requeue_after`: seconds until the next check."""
 
     status: bool | Literal["Unknown"]
     reason: str
     message: str
     fields: Mapping[str, Any] = field(default_factory=dict)
-    again: float | None = None
+    requeue_after: float | None = None
 
 
 USABLE = Readiness(True, "Usable", "jobs can refer to it; whether the file exists is not checked")
@@ -95,7 +95,7 @@ class ReferenceReconciler:
         if seen is None or seen.deletion_timestamp is not None:
             return None
         inputs = [self._reference(seen.name)]
-        found = gather(
+        found = resolve(
             inputs, lambda kind, name: self._listers[kind].get(ObjectKey(seen.namespace, name)), self._host_paths
         )
         used = storage_of(inputs, found)
@@ -111,8 +111,8 @@ class ReferenceReconciler:
             if problem is not None:
                 self._recorder.event(seen, "Warning", problem.reason, problem.message)
             return None
-        again = judge(seen.get("status") or {}).again
-        return None if again is None else Result(requeue_after=again)
+        requeue_after = judge(seen.get("status") or {}).requeue_after
+        return None if requeue_after is None else Result(requeue_after=requeue_after)
 
 
 def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) -> StatusChange:
@@ -124,4 +124,4 @@ def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) 
     )
     told = find(before, READY) or {}
     is_news = ready.status is False and (told.get("reason"), told.get("message")) != (reason, message)
-    return StatusChange(ready.fields, conditions, [Note("Warning", reason, message)] if is_news else [])
+    return StatusChange(ready.fields, conditions, [StatusEvent("Warning", reason, message)] if is_news else [])

@@ -15,21 +15,28 @@ from informers import Object
 from informers.kinds import DEPLOYMENT, POD
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.pod_state import PodState, may_run, not_started, pod_state, pod_trouble, still_there
-from pysedna.sedna.jobs.children.problems import Problem, combined
+from pysedna.sedna.jobs.children.pod_state import (
+    PodState,
+    lingering_message,
+    may_run,
+    pending_message,
+    pod_problem,
+    pod_state,
+)
+from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
     RUNNING,
     Condition,
-    Note,
+    StatusEvent,
     clear,
     pending,
     set_condition,
     warn,
 )
 from pysedna.sedna.jobs.reconcile.observed import Observed
-from pysedna.sedna.jobs.reconcile.status import StatusChange, why
+from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,12 +66,12 @@ def status(
     }
     if not job.status.get("startTime") and (observed.of(DEPLOYMENT) or problem is None):
         fields["startTime"] = now
-    waiting = _waiting(states)
-    conditions, notes = pending(job.conditions, problem, now=now)
-    conditions = _running(conditions, waiting, now)
-    conditions, more = _failed(conditions, combined(troubles), now)
-    fields |= why(combined([*([problem] if problem else []), *troubles]) or waiting)
-    return StatusChange(fields, conditions, [*notes, *more])
+    waiting = _wait_reason(states)
+    conditions, events = pending(job.conditions, problem, now=now)
+    conditions = _set_running(conditions, waiting, now)
+    conditions, more = _set_failed(conditions, combine(troubles), now)
+    fields |= problem_fields(combine([*([problem] if problem else []), *troubles]) or waiting)
+    return StatusChange(fields, conditions, [*events, *more])
 
 
 def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
@@ -82,17 +89,17 @@ def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
     troubles = [
         trouble
         for pod in pods
-        if labels.spec_hash_of(pod, job.kind) in (digest, "") and (trouble := pod_trouble(pod)) is not None
+        if labels.spec_hash_of(pod, job.kind) in (digest, "") and (trouble := pod_problem(pod)) is not None
     ]
-    stuck = deployments.trouble(found)
+    stuck = deployments.rollout_problem(found)
     if stuck is not None:
         troubles.append(stuck)
-    active = digest == workload.spec_hash and deployments.available(found)
-    return _State(worker, active, _waits(found, pods), combined(troubles))
+    active = digest == workload.spec_hash and deployments.is_available(found)
+    return _State(worker, active, _waits(found, pods), combine(troubles))
 
 
 def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
-    trouble, wait = pod_trouble(pod), not_started(pod)
+    trouble, wait = pod_problem(pod), pending_message(pod)
     runs = pod_state(pod) is PodState.RUNNING and labels.spec_hash_of(pod, job.kind) == workload.spec_hash
     return _State(workload.worker.type, runs and trouble is None, [wait] if wait else [], trouble)
 
@@ -101,13 +108,13 @@ def _waits(found: Object, pods: Sequence[Object]) -> list[str]:
     """What a worker that is not available waits for, as far as it is known."""
     if deployments.replicas(found) == 0:
         return [f"Deployment {found.name} is scaled to 0"]
-    waits = [said for pod in pods if (said := not_started(pod))]
+    waits = [detail for pod in pods if (detail := pending_message(pod))]
     if found.deletion_timestamp is not None or deployments.is_recreated(found):
-        waits += [still_there(pod) for pod in pods if pod_state(pod) is PodState.STOPPING and may_run(pod)]
+        waits += [lingering_message(pod) for pod in pods if pod_state(pod) is PodState.STOPPING and may_run(pod)]
     return waits
 
 
-def _waiting(states: Sequence[_State]) -> Problem | None:
+def _wait_reason(states: Sequence[_State]) -> Problem | None:
     """Which workers are not available, and what they wait for; None if all are."""
     missing = [state for state in states if not state.active]
     if not missing:
@@ -116,15 +123,17 @@ def _waiting(states: Sequence[_State]) -> Problem | None:
     return Problem("WorkersUnavailable", "; ".join([message, *(wait for state in missing for wait in state.waits)]))
 
 
-def _running(conditions: Sequence[Condition], waiting: Problem | None, now: str) -> list[Condition]:
+def _set_running(conditions: Sequence[Condition], waiting: Problem | None, now: str) -> list[Condition]:
     reason, message = "WorkersAvailable", "all workers are available"
     if waiting is not None:
         reason, message = waiting.reason, waiting.message
     return set_condition(conditions, RUNNING, waiting is None, now=now, reason=reason, message=message)
 
 
-def _failed(conditions: Sequence[Condition], trouble: Problem | None, now: str) -> tuple[list[Condition], list[Note]]:
+def _set_failed(
+    conditions: Sequence[Condition], trouble: Problem | None, now: str
+) -> tuple[list[Condition], list[StatusEvent]]:
     if trouble is None:
         return clear(conditions, FAILED, now=now), []
-    changed, notes = warn(conditions, FAILED, reason=trouble.reason, message=trouble.message, now=now)
-    return changed, [Note("Warning", "workerFailed", note.message) for note in notes]
+    changed, events = warn(conditions, FAILED, reason=trouble.reason, message=trouble.message, now=now)
+    return changed, [StatusEvent("Warning", "workerFailed", event.message) for event in events]

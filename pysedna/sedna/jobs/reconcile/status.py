@@ -15,7 +15,7 @@ from informers import NotFoundError, Object, Resource
 from informers.errors import ConflictError
 from pysedna.controller import EventRecorder
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.reconcile.conditions import Condition, Note, status_message
+from pysedna.sedna.jobs.reconcile.conditions import Condition, StatusEvent, status_message
 
 TRIES = 5
 
@@ -26,14 +26,14 @@ class StatusChange:
 
     fields: Mapping[str, Any] = field(default_factory=dict)
     conditions: Sequence[Condition] = ()
-    notes: Sequence[Note] = ()
+    events: Sequence[StatusEvent] = ()
 
     def without(self, name: str) -> Self:
         """The same change, except that this field stays as it is."""
-        return replace(self, fields={one: value for one, value in self.fields.items() if one != name})
+        return replace(self, fields={key: value for key, value in self.fields.items() if key != name})
 
 
-def why(problem: Problem | None) -> dict[str, Any]:
+def problem_fields(problem: Problem | None) -> dict[str, Any]:
     """The fields that say why a job does not run; they are removed when it does."""
     if problem is None:
         return {"reason": None, "message": None}
@@ -80,8 +80,8 @@ def write_status(
                 return
             live = found
         else:
-            for note in change.notes:
-                recorder.event(seen, note.type, note.reason, note.message)
+            for event in change.events:
+                recorder.event(seen, event.type, event.reason, event.message)
             return
 
 

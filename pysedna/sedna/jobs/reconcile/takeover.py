@@ -22,7 +22,7 @@ from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import is_active
-from pysedna.sedna.jobs.children.references import Found
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.diff import Action, Patch, Replace
@@ -48,7 +48,7 @@ class Takeover:
     observed: Observed
 
 
-def take_over(job: Job[Any], workloads: Sequence[Workload], found: Found, observed: Observed) -> Takeover:
+def take_over(job: Job[Any], workloads: Sequence[Workload], found: ResolvedReferences, observed: Observed) -> Takeover:
     """Adopt the children that Sedna's manager has left. For other jobs, nothing changes."""
     actions: list[Action] = []
     pods = {pod.name: pod for pod in observed.pods if pod.controller is not None and pod.controller.uid == job.uid}
@@ -95,7 +95,7 @@ def take_over(job: Job[Any], workloads: Sequence[Workload], found: Found, observ
 
 
 def _match(
-    job: Job[Any], workloads: Sequence[Workload], pods: Mapping[str, Object], found: Found
+    job: Job[Any], workloads: Sequence[Workload], pods: Mapping[str, Object], found: ResolvedReferences
 ) -> list[tuple[Workload, Object]]:
     """Pair each worker that has no pod with the most similar inherited one; among equals, the newest that is active.
 
@@ -135,7 +135,7 @@ def _is_inherited(child: Object, job: Job[Any]) -> bool:
     return labels.GENERATION not in child.annotations and not labels.spec_hash_of(child, job.kind)
 
 
-def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], found: Found) -> bool:
+def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> bool:
     """Whether a child runs the current spec. If the job was never edited, it does, whatever webhooks have changed."""
     return workload.worker.adoptable and (job.generation == 1 or not drift(workload.worker, pod_spec, found))
 
@@ -144,7 +144,7 @@ def _slot(workload: Workload) -> tuple[str, str]:
     return workload.worker.type, str(workload.worker.index or 0)
 
 
-def drift(worker: Worker, pod_spec: Mapping[str, Any], found: Found) -> int:
+def drift(worker: Worker, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> int:
     """Return how many values of the worker are missing or different in a pod spec."""
     # Sedna's manager overrides the DNS policy of some workers.
     count = _differences({**worker.template["spec"], "dnsPolicy": None}, pod_spec)

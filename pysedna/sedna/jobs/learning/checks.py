@@ -15,7 +15,7 @@ from pysedna.sedna.edge.model_metrics import score
 from pysedna.sedna.edge.stages import model_reference, models_of, newest, state
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import DATASET_INVALID, HOST_PATH_FORBIDDEN, INVALID_SPEC, Problem
-from pysedna.sedna.jobs.children.references import Found, missing, storage_of
+from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exist, storage_of
 from pysedna.sedna.jobs.children.worker import Input, Worker
 
 LearningSpec: TypeAlias = IncrementalLearningJobSpec | LifelongLearningJobSpec
@@ -33,10 +33,10 @@ def check(job: Job[Any]) -> Problem | None:
     return None
 
 
-def check_references(job: Job[Any], workers: Sequence[Worker], found: Found) -> Problem | None:
+def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedReferences) -> Problem | None:
     """Find mistakes in the objects that a job refers to."""
     spec: LearningSpec = job.spec
-    if problem := missing([one for worker in workers for one in worker.inputs], found):
+    if problem := check_exist([input_ for worker in workers for input_ in worker.inputs], found):
         return problem
     # The local controller reads and writes these itself, and it sees all files of its node.
     for kind, objects in (("Dataset", found.datasets), ("Model", found.models)):
@@ -46,14 +46,14 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: Found) -> 
     dataset = found.datasets[spec.dataset.name]
     formats = ("txt",) if isinstance(spec, IncrementalLearningJobSpec) else ("txt", "csv")
     if not isinstance(dataset, Problem) and dataset.spec.format.lower() not in formats:
-        said = f"format must be {' or '.join(formats)} for this kind of job, got {dataset.spec.format!r}"
-        return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {said}")
+        detail = f"format must be {' or '.join(formats)} for this kind of job, got {dataset.spec.format!r}"
+        return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {detail}")
     output = Input("spec.outputDir", url=spec.output_dir.rstrip("/") + "/", secret=spec.credential_name)
     storage = storage_of([output], found)
     return storage if isinstance(storage, Problem) else _check_locations(spec, found)
 
 
-def _check_locations(spec: LearningSpec, found: Found) -> Problem | None:
+def _check_locations(spec: LearningSpec, found: ResolvedReferences) -> Problem | None:
     """The local controller reads the Dataset with the Dataset's keys. It writes with the job's keys, also to Models."""
     dataset = found.datasets[spec.dataset.name]
     if isinstance(dataset, Problem):
@@ -76,7 +76,7 @@ def _check_locations(spec: LearningSpec, found: Found) -> Problem | None:
     return None
 
 
-def unfit(job: Job[Any], found: Found) -> str:
+def check_results(job: Job[Any], found: ResolvedReferences) -> str:
     """Why a result of this round cannot be used; empty if all can.
 
     Earlier results are checked again in each later state, because another manager may have accepted them.
@@ -90,7 +90,7 @@ def unfit(job: Job[Any], found: Found) -> str:
     return next(filter(None, (_unfit_result(job, name, found) for name in done)), "")
 
 
-def _unfit_result(job: Job[Any], stage: str, found: Found) -> str:
+def _unfit_result(job: Job[Any], stage: str, found: ResolvedReferences) -> str:
     models = models_of(newest(job.conditions, stage, stages.COMPLETED), "output")
     if not models:
         return f"the {stage.lower()} worker reported no model"
@@ -101,7 +101,7 @@ def _unfit_result(job: Job[Any], stage: str, found: Found) -> str:
         return ""
     if stage == stages.EVAL:
         return _unfit_metrics(models, spec.deploy_spec.trigger.condition.metric)
-    formats = [one.get("format") for one in models]
+    formats = [model.get("format") for model in models]
     for name, model in sorted(found.models.items()):
         if isinstance(model, Problem):
             continue
@@ -134,5 +134,5 @@ def _unfit_metrics(models: Sequence[Mapping[str, Any]], trigger: str) -> str:
     return ""
 
 
-def _invalid(field: str, said: str) -> Problem:
-    return Problem(INVALID_SPEC, f"spec.{field}: {said}")
+def _invalid(field: str, detail: str) -> Problem:
+    return Problem(INVALID_SPEC, f"spec.{field}: {detail}")
