@@ -29,10 +29,19 @@ __all__ = [
     "WithMaxWaitRateLimiter",
     "default_controller_rate_limiter",
     "default_item_based_rate_limiter",
+    "exponential_delay",
 ]
 
 T = TypeVar("T", bound=Hashable)
 T_contra = TypeVar("T_contra", contravariant=True)
+
+
+def exponential_delay(base: float, retries: int, cap: float) -> float:
+    """Return the seconds to wait before a retry: ``base * 2**retries``, but at most `cap`. Never overflows."""
+    try:
+        return min(math.ldexp(base, retries), cap)
+    except OverflowError:
+        return cap
 
 
 class RateLimiter(Protocol[T_contra]):
@@ -152,18 +161,11 @@ class ItemExponentialFailureRateLimiter(_PerItemRateLimiter[T]):
         _check_delay("max_delay", max_delay)
         self._base = float(base_delay)
         self._max = float(max_delay)
-        # With this many doublings the delay is still below 2**1024; with one more it is certainly above max_delay.
-        self._doublings = max(math.frexp(self._max)[1] - math.frexp(self._base)[1], 0)
         super().__init__(2 * self._max, clock)
 
     def when(self, item: T, /) -> float:
         """See `RateLimiter.when`."""
-        count = self._failures.add(item)
-        if self._base == 0.0:
-            return 0.0
-        if count > self._doublings:
-            return self._max
-        return min(math.ldexp(self._base, count), self._max)
+        return exponential_delay(self._base, self._failures.add(item), self._max)
 
 
 class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):

@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from workqueue.rate_limiters import exponential_delay
+
 
 @dataclass(frozen=True, slots=True)
 class BackoffConfig:
@@ -52,8 +54,7 @@ class Backoff:
             self._step = 0
         self._last = now
         limit = config.cap if cap is None else min(cap, config.cap)
-        # The exponent is bounded because 2.0**1024 overflows; the cap is reached long before.
-        high = min(2.0 * config.base * 2.0 ** min(self._step, 60), limit)
+        high = exponential_delay(2.0 * config.base, self._step, limit)
         self._step += 1
         self._last_wait = high / 2.0 * (1.0 + self._random())
         return self._last_wait

@@ -13,6 +13,7 @@ from informers.key import ObjectKey
 from informers.list_watch import ObjectList, WatchStream
 from informers.objects.object import Object
 from workqueue.clock import Clock, Deadline, MonotonicClock
+from workqueue.rate_limiters import exponential_delay
 
 __all__ = ["ObjectWait", "retry_on_conflict"]
 
@@ -51,12 +52,12 @@ class ObjectWait:
 
     def run(self) -> Object | None:
         """Block until the predicate holds, and return the object's state. Raises `Timeout`."""
-        pause = _FIRST_PAUSE
+        retries = 0
         while True:
             try:
                 # Each watch starts from a new read, because the server may have been restored to an older version.
                 while (version := self._look()) is not None:
-                    pause = _FIRST_PAUSE
+                    retries = 0
                     if self._follow(version):
                         break
                 return self._state
@@ -67,8 +68,9 @@ class ObjectWait:
                     raise
                 self._failure = error
                 asked = error.retry_after if isinstance(error, ApiError) and error.retry_after else 0.0
+                pause = exponential_delay(_FIRST_PAUSE, retries, _LONGEST_PAUSE)
                 self._sleep(max(asked, pause * random.uniform(1.0, 1.5)))
-                pause = min(2 * pause, _LONGEST_PAUSE)
+                retries += 1
 
     def _look(self) -> str | None:
         """Read the current state. Return None if the predicate is true for it, else its resourceVersion."""

@@ -12,6 +12,8 @@ import math
 from pathlib import Path
 from typing import NamedTuple, Self
 
+from workqueue.rate_limiters import exponential_delay
+
 __all__ = ["FileId", "Registration", "Step"]
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0  # before the next attempt, doubled after each failure
@@ -54,7 +56,7 @@ class Registration:
         self._socket: FileId | None = None
         self._manager: FileId | None = None
         self._refused = False
-        self._delay = FIRST_DELAY
+        self._retries = 0
         self._retry_at = -math.inf
 
     def next_step(self, now: float, socket: FileId | None, manager: FileId | None) -> Step:
@@ -86,14 +88,14 @@ class Registration:
         self.registered_at = now
         self.last_error = ""
         self._refused = False
-        self._delay = FIRST_DELAY
+        self._retries = 0
 
     def failed(self, now: float, error: str) -> None:
         """Note that the plugin could not create its socket, or that the manager did not register it."""
         self._lost(error[:_LONGEST_ERROR])
         self._refused = True
-        self._retry_at = now + self._delay
-        self._delay = min(self._delay * 2, LONGEST_DELAY)
+        self._retry_at = now + exponential_delay(FIRST_DELAY, self._retries, LONGEST_DELAY)
+        self._retries += 1
 
     def _lost(self, why: str) -> None:
         self.registered_at = None

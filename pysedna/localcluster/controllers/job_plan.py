@@ -16,6 +16,7 @@ from informers.objects.views import JsonView
 from pysedna.controller import is_pod_active, rank_for_deletion, rfc3339, set_condition
 from pysedna.controller.util.pods import ready_since
 from pysedna.localcluster.controllers.completion_indexes import index_of, parse_indexes, render_indexes
+from workqueue.rate_limiters import exponential_delay
 
 TRACKING = "batch.kubernetes.io/job-tracking"
 """The finalizer of pods that have not been counted."""
@@ -242,7 +243,7 @@ def _retry_at(pods: Sequence[JsonView], now: float, backoff: float) -> float:
         if phase == "Succeeded":
             break
         failures += 1
-    return ends[-1][0] + min(_MAX_BACKOFF, backoff * 2 ** min(failures - 1, 30)) if failures else now
+    return ends[-1][0] + exponential_delay(backoff, failures - 1, _MAX_BACKOFF) if failures else now
 
 
 def _is_over(pod: JsonView) -> bool:

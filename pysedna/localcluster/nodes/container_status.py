@@ -7,6 +7,7 @@ from typing import Any
 
 from informers.objects.views import Json
 from pysedna.controller import rfc3339
+from workqueue.rate_limiters import exponential_delay
 
 KILLED = 143  # 128 + SIGTERM: what a container that does not handle the signal exits with
 
@@ -54,7 +55,7 @@ def restarts(policy: str, code: int) -> bool:
 
 def restart_delay(crashes: int, *, base: float, longest: float) -> float:
     """The seconds before the next restart, after this many exits in a row. The first restart is immediate."""
-    return 0.0 if crashes <= 1 else float(min(longest, base * 2 ** min(crashes - 2, 30)))
+    return 0.0 if crashes <= 1 else exponential_delay(base, crashes - 2, longest)
 
 
 def terminated(status: Mapping[str, Any], code: int, started: str, now: float) -> Json:

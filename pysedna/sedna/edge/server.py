@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import logging
 import ssl
 import threading
@@ -30,6 +31,7 @@ from pysedna.sedna.edge.learning import needed_memory
 from pysedna.sedna.edge.node import Record, Save, Send
 from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate, messages
+from workqueue.rate_limiters import exponential_delay
 
 _log = logging.getLogger(__name__)
 
@@ -171,15 +173,15 @@ class EdgeServer:
         task.add_done_callback(self._saves.discard)
 
     async def _save_until_done(self, node: str, record: Record) -> None:
-        pause, longest = RETRY
-        while True:
+        base, cap = RETRY
+        for retries in itertools.count():
             try:
                 await asyncio.to_thread(self._save_record, node, record)
                 break
             except InformersError as error:
+                pause = exponential_delay(base, retries, cap)
                 _log.warning("node %s: cannot write to the ledger, retrying in %g s: %s", node, pause, error)
                 await asyncio.sleep(pause)
-                pause = min(2 * pause, longest)
         self._claims.on_saved(node, record)
 
 

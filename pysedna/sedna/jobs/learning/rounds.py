@@ -34,6 +34,7 @@ from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.stages import Condition, base_models, data_of, newest, put, round_of, state
 from pysedna.sedna.jobs.children.pod_state import PodState
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY, MAX_DELAY
+from workqueue.rate_limiters import exponential_delay
 
 UNFIT_ATTEMPTS = 3  # of a round, after which the same samples and workers are not tried again
 _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
@@ -92,7 +93,7 @@ def seconds_left(conditions: Sequence[Condition], now: str) -> float | None:
     """Return in how many seconds a round that has failed starts again; None if it has not failed."""
     if state(conditions)[1] != stages.FAILED:
         return None
-    pause: float = min(FIRST_DELAY * 2 ** min(_base(conditions).get("failures", 0), 10), MAX_DELAY)
+    pause: float = exponential_delay(FIRST_DELAY, _base(conditions).get("failures", 0), MAX_DELAY)
     return max(0.0, unix_time(conditions[-1].get("lastTransitionTime"), 0.0) + pause - unix_time(now, 0.0))
 
 

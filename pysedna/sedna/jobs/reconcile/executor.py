@@ -38,6 +38,7 @@ from pysedna.sedna.jobs.children.problems import SERVER_ERROR, Problem
 from pysedna.sedna.jobs.reconcile.diff import Action, Create, Delete, Patch, Replace, key_of
 from pysedna.sedna.jobs.reconcile.observed import name_taken
 from workqueue import Clock
+from workqueue.rate_limiters import exponential_delay
 
 FIRST_DELAY = 1.0
 MAX_DELAY = 60.0
@@ -111,7 +112,7 @@ class FailedWrites:
         delay = 0.0
         for write, problem in problems.items():
             last = self._last(write)
-            delay = min(max(2 * last.delay, FIRST_DELAY), MAX_DELAY)
+            delay = exponential_delay(last.delay, 1, MAX_DELAY) or FIRST_DELAY
             due = now + delay
             if _gist(last.problem) == _gist(problem):
                 problem = last.problem

@@ -48,6 +48,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
 )
 from pysedna.sedna.jobs.reconcile.observed import Observed
 from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields
+from workqueue.rate_limiters import exponential_delay
 
 FIRST_DELAY = 10.0  # seconds; as Kubernetes waits between the pods of a Job
 MAX_DELAY = 360.0
@@ -72,7 +73,7 @@ class Attempts:
     def next_start(self, observed: Observed) -> float:
         """The Unix time at which more pods may start: 10 s after the first failure, then twice as long, and so on."""
         ends = [end for pod in self.past if (end := observed.ended.get(pod.uid)) is not None]
-        return max(ends) + min(FIRST_DELAY * 2 ** min(len(self.past) - 1, 10), MAX_DELAY) if ends else 0.0
+        return max(ends) + exponential_delay(FIRST_DELAY, len(self.past) - 1, MAX_DELAY) if ends else 0.0
 
 
 def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, retries: int | None) -> Attempts:
