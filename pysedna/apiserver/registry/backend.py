@@ -183,7 +183,7 @@ class Registry:
     # Hooks of the store
 
     def _built_in_hooks(self, kind: Kind) -> Hooks:
-        if kind.resource.group == configurations.GROUP:
+        if kind.resource.kind.endswith("WebhookConfiguration"):
             return Hooks(configurations.preparer(kind.resource))
         if kind != self._definitions:
             return hooks(kind.resource, self.store)

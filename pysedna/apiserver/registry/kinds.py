@@ -1,4 +1,4 @@
-"""The kinds that the cluster serves: a selection of the built-in ones, and those of CustomResourceDefinitions."""
+"""The kinds that the cluster serves: the stable built-in ones, and those of CustomResourceDefinitions."""
 
 from __future__ import annotations
 
@@ -46,18 +46,7 @@ class Kind:
         return sorted({*READ_VERBS, *WRITE_VERBS} - without)
 
 
-_SERVED = {
-    "v1": "ConfigMap Event Namespace Node Pod Secret Service ServiceAccount",
-    "apps/v1": "Deployment ReplicaSet",
-    "autoscaling/v2": "HorizontalPodAutoscaler",
-    "batch/v1": "Job",
-    "coordination.k8s.io/v1": "Lease",
-    "apiextensions.k8s.io/v1": "CustomResourceDefinition",
-    "admissionregistration.k8s.io/v1": "MutatingWebhookConfiguration ValidatingWebhookConfiguration",
-}
-
-
-def _served(kind: BuiltIn) -> Kind:
+def _to_kind(kind: BuiltIn) -> Kind:
     resource = kind.resource
     return Kind(
         resource,
@@ -71,10 +60,8 @@ def _served(kind: BuiltIn) -> Kind:
     )
 
 
-SERVED: tuple[Kind, ...] = tuple(
-    _served(BUILT_IN[version, kind]) for version, kinds in _SERVED.items() for kind in kinds.split()
-)
-"""The built-in kinds that are served. The others need controllers that the embedded cluster does not have."""
+SERVED: tuple[Kind, ...] = tuple(map(_to_kind, BUILT_IN.values()))
+"""The built-in kinds whose objects are stored."""
 
 
 def _review(group: str, kind: str) -> Kind:
@@ -141,7 +128,7 @@ def version_priority(version: str) -> tuple[int, int, int, str]:
 
 def built_in(kind: str) -> Kind:
     """The built-in kind with this name."""
-    return next(each for each in SERVED if each.resource.kind == kind)
+    return next(served for served in SERVED if served.resource.kind == kind)
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,10 @@ def from_object(kind: Kind, obj: Json) -> Json:
     status: Json = {"replicas": _value(obj, paths.status) or 0}
     selector = _value(obj, paths.selector)
     if kind.custom is None:
-        selector = str(LabelSelector.from_dict(obj["spec"].get("selector")))
+        selector = obj["spec"].get("selector")
+        if kind.resource.kind == "ReplicationController":
+            selector = {"matchLabels": selector}
+        selector = str(LabelSelector.from_dict(selector))
     if selector:
         status["selector"] = selector
     metadata = {name: obj["metadata"][name] for name in _COPIED if name in obj["metadata"]}

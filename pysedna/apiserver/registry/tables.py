@@ -33,7 +33,7 @@ def headings(kind: Kind) -> list[Json]:
             for column in kind.custom.columns
         ]
         return [heading._asdict() for heading in (_NAME, *custom)]
-    columns = _TABLES.get(kind.resource.kind, _PLAIN)[0]
+    columns = _TABLES.get(kind.resource.qualified, _PLAIN)[0]
     return [_heading(column)._asdict() for column in columns.split("|")]
 
 
@@ -42,7 +42,7 @@ def cells(kind: Kind, obj: Json, *, now: float) -> Cells:
     name = obj["metadata"]["name"]
     if kind.custom is not None:
         return [name, *(_column_value(column.type, column.path.find(obj), now) for column in kind.custom.columns)]
-    columns, row = _TABLES.get(kind.resource.kind, _PLAIN)
+    columns, row = _TABLES.get(kind.resource.qualified, _PLAIN)
     rest = iter(row(obj, now))
     common = {"Name": name, "+Name": name, "Age": age(obj, now)}
     return [common[column] if column in common else next(rest) for column in columns.split("|")]
@@ -278,30 +278,33 @@ _Row = Callable[[Json, float], Cells]
 _PLAIN: tuple[str, _Row] = ("Name|Age", lambda obj, now: [])
 _WEBHOOKS: tuple[str, _Row] = ("Name|Webhooks:integer|Age", lambda obj, now: [len(obj.get("webhooks") or ())])
 _TABLES: dict[str, tuple[str, _Row]] = {
-    "ConfigMap": ("Name|Data:integer|Age", _data),
-    "CustomResourceDefinition": (
+    "configmaps": ("Name|Data:integer|Age", _data),
+    "customresourcedefinitions.apiextensions.k8s.io": (
         "Name|Scope|Versions|Created At:date|+Group|+Kind|+ShortNames|+Established:boolean",
         _definition,
     ),
-    "Deployment": (f"Name|Ready|Up-to-date|Available|Age|{_WIDE}", _deployment),
-    "Event": ("Last Seen|Type|Reason|Object|+Subobject|+Source|Message|+First Seen|+Count|+Name", _event),
-    "HorizontalPodAutoscaler": (
+    "deployments.apps": (f"Name|Ready|Up-to-date|Available|Age|{_WIDE}", _deployment),
+    "events": ("Last Seen|Type|Reason|Object|+Subobject|+Source|Message|+First Seen|+Count|+Name", _event),
+    "horizontalpodautoscalers.autoscaling": (
         "Name|Reference|Targets|MinPods|MaxPods|Replicas|Age",
         _autoscaler,
     ),
-    "Job": (f"Name|Status|Completions|Duration|Age|{_WIDE}", _job),
-    "Lease": ("Name|Holder|Age", lambda obj, now: [(obj.get("spec") or {}).get("holderIdentity") or ""]),
-    "MutatingWebhookConfiguration": _WEBHOOKS,
-    "Namespace": ("Name|Status|Age", lambda obj, now: [(obj.get("status") or {}).get("phase", "")]),
-    "Node": (
+    "jobs.batch": (f"Name|Status|Completions|Duration|Age|{_WIDE}", _job),
+    "leases.coordination.k8s.io": (
+        "Name|Holder|Age",
+        lambda obj, now: [(obj.get("spec") or {}).get("holderIdentity") or ""],
+    ),
+    "mutatingwebhookconfigurations.admissionregistration.k8s.io": _WEBHOOKS,
+    "namespaces": ("Name|Status|Age", lambda obj, now: [(obj.get("status") or {}).get("phase", "")]),
+    "nodes": (
         "Name|Status|Roles|Age|Version|+Internal-IP|+External-IP|+OS-Image|+Kernel-Version|+Container-Runtime",
         _node,
     ),
-    "Pod": ("Name|Ready|Status|Restarts|Age|+IP|+Node|+Nominated Node|+Readiness Gates", _pod),
-    "ReplicaSet": (f"Name|Desired:integer|Current:integer|Ready:integer|Age|{_WIDE}", _replica_set),
-    "Secret": ("Name|Type|Data:integer|Age", _data),
-    "Service": ("Name|Type|Cluster-IP|External-IP|Port(s)|Age|+Selector", _service),
-    "ValidatingWebhookConfiguration": _WEBHOOKS,
+    "pods": ("Name|Ready|Status|Restarts|Age|+IP|+Node|+Nominated Node|+Readiness Gates", _pod),
+    "replicasets.apps": (f"Name|Desired:integer|Current:integer|Ready:integer|Age|{_WIDE}", _replica_set),
+    "secrets": ("Name|Type|Data:integer|Age", _data),
+    "services": ("Name|Type|Cluster-IP|External-IP|Port(s)|Age|+Selector", _service),
+    "validatingwebhookconfigurations.admissionregistration.k8s.io": _WEBHOOKS,
 }
 
 

@@ -16,7 +16,7 @@ from pysedna.apiserver.store.failures import FieldError, conflict, invalid, pars
 from pysedna.apiserver.store.types import ResourceType, Stored
 
 _IMMUTABLE = ("name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds")
-_SUBRESOURCES = {"status": ("status",), "finalize": ("spec",), "binding": ("spec", "status")}
+_SUBRESOURCES = {"status": ("status",), "approval": ("status",), "finalize": ("spec",), "binding": ("spec", "status")}
 _GENERATED_NAME_BASE = 58  # 63 minus five random characters
 
 

@@ -9,7 +9,7 @@ from aiohttp import web
 from informers.errors import ApiError, BadRequestError, MethodNotAllowedError, UnsupportedMediaTypeError
 from informers.key import ObjectKey
 from informers.objects.views import Json
-from pysedna.apiserver.registry import patches, protobuf, reviews, scale, unsupported
+from pysedna.apiserver.registry import patches, protobuf, reviews, scale
 from pysedna.apiserver.registry.backend import Registry, WriteOptions, decoding, read_json
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.registry.writes import Writes
@@ -239,11 +239,7 @@ class Handlers:
         if len(rest) < 2 or not all(rest):
             raise no_such_resource()
         version, *rest = rest
-        inside = rest[0] == "namespaces" and len(rest) > 2
-        plural = rest[2] if inside else rest[0]
-        if self._backend.kinds.find(group, version, plural) is None:
-            unsupported.check_kind(group, version, plural)
-        elif inside:
+        if rest[0] == "namespaces" and len(rest) > 2 and self._backend.kinds.find(group, version, rest[2]):
             _, namespace, *rest = rest
         kind = self._backend.kinds.find(group, version, rest[0])
         if kind is None or len(rest) > 3 or (namespace and not kind.resource.namespaced):

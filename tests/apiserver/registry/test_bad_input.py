@@ -115,7 +115,7 @@ def attempt(write: Any) -> None:
 def test_built_in_objects(plural: str, data: st.DataObject) -> None:
     backend = Registry(state=None, committed=lambda event: None)
     writes = Writes(backend, Caller(backend.store).call)
-    [kind] = [kind for kind in backend.kinds if kind.resource.plural == plural]
+    kind = next(kind for kind in backend.kinds if kind.resource.plural == plural)
     good = {"metadata": METADATA, **OBJECTS[plural]}
     key = kind.resource.key("default", "x")
     attempt(lambda: writes.create(kind, "default", twist(good, data), WriteOptions()))

@@ -173,7 +173,7 @@ def test_discovery_lists_what_is_served(api: Api) -> None:
     assert api.get("/api").json["versions"] == ["v1"]
     groups = [group["name"] for group in api.get("/apis").json["groups"]]
     stored = ["apps", "autoscaling", "batch", "coordination.k8s.io", "apiextensions.k8s.io"]
-    assert groups == [*stored, "admissionregistration.k8s.io", "authentication.k8s.io", "authorization.k8s.io"]
+    assert set(groups) >= {*stored, "admissionregistration.k8s.io", "authentication.k8s.io", "authorization.k8s.io"}
     core = {resource["name"]: resource for resource in api.get("/api/v1").json["resources"]}
     assert core["pods"]["shortNames"] == ["po"]
     assert core["pods/status"]["verbs"] == ["get", "patch", "update"]

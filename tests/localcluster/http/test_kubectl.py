@@ -51,8 +51,6 @@ def test_what_is_not_done_is_refused_with_a_hint(api: Api, kubectl: Kubectl, pod
     api("POST", PODS, pod("a"))
     assert "use a real API server" in kubectl("logs", "a", fails=True)
     assert "use a real API server" in kubectl("exec", "a", "--", "ls", fails=True)
-    cron_job = ("create", "cronjob", "c", "--image=img", "--schedule=* * * * *")
-    assert "cronjobs.batch: not supported by the embedded cluster" in kubectl(*cron_job, fails=True)
 
 
 def test_drain_deletes_the_pods_of_a_node(api: Api, kubectl: Kubectl, pod: Callable[..., Json]) -> None:
