@@ -3,7 +3,7 @@
     python benchmarks/bench_scale.py --rounds 1    # the embedded cluster, and a real control plane if it has been built
 
 The table becomes the section "Scale" of docs/internals/benchmarks.md.
-The API server, the controllers of the cluster with its simulated node, the Sedna controllers, and this script, which
+The control plane with its controllers, its simulated node, the Sedna controllers, and this script, which
 changes the jobs and checks their children, are separate processes. One round takes ten minutes or more, so `make bench`
 leaves it out.
 """
@@ -27,7 +27,7 @@ from tables import Figures, Table
 
 from informers import Client
 from pysedna.controller import Manager
-from pysedna.localcluster.controllers import setup_controllers, setup_nodes
+from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import add_job_controller
 from pysedna.sedna.jobs.kinds import JOB_KINDS
@@ -108,11 +108,12 @@ def prepare(client: Client) -> None:
         client.resource(SEDNA, kind).create({"metadata": {"name": name, "namespace": NAMESPACE}, "spec": spec})
 
 
-def measure(cluster: Cluster, setup: Setup, *, count: int, seconds: float) -> Figures:
+def measure(cluster: Cluster, *, count: int, seconds: float) -> Figures:
     """Measure one run on a new cluster. Raises AssertionError if a job does not converge or has a duplicate child."""
     with cluster() as kubeconfig, Client.from_kubeconfig(kubeconfig) as client:
         prepare(client)
-        with managed(kubeconfig, setup), managed(kubeconfig, setup_sedna) as usage, Jobs(client, count) as jobs:
+        node = partial(setup_nodes, nodes=[NODE])
+        with managed(kubeconfig, node), managed(kubeconfig, setup_sedna) as usage, Jobs(client, count) as jobs:
             began = time.monotonic()
             jobs.create()
             jobs.settle()
@@ -143,10 +144,10 @@ def measure(cluster: Cluster, setup: Setup, *, count: int, seconds: float) -> Fi
 def scale(table: Table, quick: bool) -> None:
     """From 10 to 1,000 jobs on the embedded cluster, and 300 on a real control plane."""
     seconds, counts = (1.0, (5,)) if quick else (60.0, (10, 100, 1_000))
-    on_embedded = partial(measure, embedded, partial(setup_controllers, nodes=[NODE]), seconds=seconds)
+    on_embedded = partial(measure, partial(embedded, controllers=True), seconds=seconds)
     runs = {f"embedded cluster, {count:,} jobs": partial(on_embedded, count=count) for count in counts}
     if not quick:
-        on_real = partial(measure, real, partial(setup_nodes, nodes=[NODE]), seconds=seconds)
+        on_real = partial(measure, real, seconds=seconds)
         runs["kube-apiserver, 300 jobs"] = partial(on_real, count=300)
     table.measure(
         f"Jobs of {len(KINDS)} kinds with {PODS} pods each, {CHANGES:g} random changes/s for {seconds:g} s",

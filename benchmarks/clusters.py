@@ -19,10 +19,10 @@ _CONTEXT = multiprocessing.get_context("spawn")
 
 
 @contextmanager
-def embedded() -> Iterator[str]:
+def embedded(*, controllers: bool = False) -> Iterator[str]:
     """The kubeconfig of an embedded cluster in a separate process."""
     ours, theirs = _CONTEXT.Pipe()
-    process = _CONTEXT.Process(target=_serve, args=(theirs,))
+    process = _CONTEXT.Process(target=_serve, args=(theirs, controllers))
     process.start()
     try:
         yield ours.recv()
@@ -31,8 +31,8 @@ def embedded() -> Iterator[str]:
         process.join()
 
 
-def _serve(pipe: Connection) -> None:
-    with LocalCluster(controllers=False) as cluster:
+def _serve(pipe: Connection, controllers: bool) -> None:
+    with LocalCluster(controllers=controllers, nodes=()) as cluster:
         pipe.send(cluster.kubeconfig)
         pipe.recv()
 

@@ -17,7 +17,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
-from informers.rest.client import Client
+from informers import BackoffConfig, Client, ProtocolConfig
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.localcluster.errors import NotRunningError, StartError
@@ -135,13 +135,23 @@ class LocalCluster:
 
     def _start_controllers(self, client: Client) -> None:
         from pysedna.controller import Manager
-        from pysedna.localcluster.controllers import setup_cluster_nodes, setup_controllers
-        from pysedna.localcluster.controllers.metadata_caches import PROTOCOL
+        from pysedna.localcluster.controllers import NodeOptions, setup_cluster_nodes, setup_controllers
+        from pysedna.localcluster.controllers.object_graph import ObjectGraph
 
-        manager = Manager(client, name="localcluster", http=None, protocol=PROTOCOL)
+        # The server is on this machine and has few clients, so informers reconnect at once after an interruption.
+        reconnect = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.5))
+        manager = Manager(client, name="localcluster", http=None, protocol=reconnect)
         simulated = [name for name in self._nodes if name not in self._process_names]
-        setup = setup_cluster_nodes if self._real else setup_controllers
-        setup(manager, nodes=simulated, node_options=self._node_options, process_nodes=self._process_nodes)
+        options = self._node_options or NodeOptions()
+        if server := self._server:
+
+            def index_objects() -> ObjectGraph:
+                graph = ObjectGraph(server.backend)
+                server.listeners.append(graph.on_commit)
+                return graph
+
+            setup_controllers(manager, server.call(index_objects), job_backoff=options.backoff_base)
+        setup_cluster_nodes(manager, nodes=simulated, options=options, process_nodes=self._process_nodes)
         self._controllers = threading.Thread(
             target=manager.run, args=(self._stop_controllers,), name="localcluster-controllers", daemon=True
         )

@@ -37,6 +37,6 @@ def test_discovery_shows_the_table_of_kinds(cluster: Cluster, server_version: tu
         assert "status" in kind.subresources or "status" not in subresources.get((version, resource.plural), ()), name
 
 
-def test_the_table_of_types_is_that_of_the_version_of_client_go() -> None:
-    text = built_in_types.generated()
-    assert built_in_types.FILE.read_text() == text, f"run python -m {built_in_types.__name__}"
+def test_the_tables_are_those_of_the_version_of_client_go() -> None:
+    for file, text in built_in_types.generate().items():
+        assert file.read_text() == text, f"run python -m {built_in_types.__name__}"

@@ -1,7 +1,7 @@
 """The controllers of the embedded cluster: garbage collection, namespaces, Deployments, Jobs and simulated nodes.
 
-They are ordinary controllers, built on `informers`, `workqueue` and `pysedna.controller`, and talk to the API server
-over HTTP. The simulated nodes work with any API server.
+They are built on `informers`, `workqueue` and `pysedna.controller`, and talk to the API server over HTTP. Only the two
+that deal with all kinds read an index of its store, `object_graph`. The simulated nodes work with any API server.
 """
 
 from __future__ import annotations
@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING
 
 from pysedna.controller import Manager
 from pysedna.localcluster.controllers.deployments import setup_deployments
-from pysedna.localcluster.controllers.garbage_collector import setup_garbage_collector
+from pysedna.localcluster.controllers.garbage_collector import GarbageCollector
 from pysedna.localcluster.controllers.jobs import setup_jobs
 from pysedna.localcluster.controllers.namespaces import setup_namespaces
+from pysedna.localcluster.controllers.object_graph import ObjectGraph
 from pysedna.localcluster.controllers.replicasets import setup_replica_sets
 from pysedna.localcluster.nodes.membership import setup_membership
 from pysedna.localcluster.nodes.node_options import NodeOptions
@@ -22,41 +23,33 @@ from pysedna.localcluster.nodes.simulated_nodes import setup_nodes, setup_simula
 if TYPE_CHECKING:
     from pysedna.localcluster.processes.nodes import ProcessNodes
 
-__all__ = [
-    "NodeOptions",
-    "setup_cluster_nodes",
-    "setup_controllers",
-    "setup_deployments",
-    "setup_garbage_collector",
-    "setup_jobs",
-    "setup_namespaces",
-    "setup_nodes",
-    "setup_replica_sets",
-]
+__all__ = ["NodeOptions", "setup_cluster_nodes", "setup_controllers", "setup_nodes"]
 
 
-def setup_controllers(
-    manager: Manager,
-    *,
-    nodes: Sequence[str],
-    node_options: NodeOptions | None = None,
-    process_nodes: ProcessNodes | None = None,
-) -> None:
-    """Add all controllers of the embedded cluster to a manager. `nodes`: the names of the simulated nodes."""
-    setup_garbage_collector(manager)
-    setup_namespaces(manager)
+def setup_controllers(manager: Manager, graph: ObjectGraph, *, job_backoff: float) -> None:
+    """Add the controllers that stand in for kube-controller-manager.
+
+    :param manager: runs them; its client must lead to the embedded API server.
+    :param graph: the index of that server's objects.
+    :param job_backoff: seconds before the first failed pod of a Job is replaced.
+    """
+    manager.add(GarbageCollector(manager.client, graph))
+    setup_namespaces(manager, graph)
     setup_replica_sets(manager)
     setup_deployments(manager)
-    options = node_options if node_options is not None else NodeOptions()
-    setup_jobs(manager, backoff=options.backoff_base)
-    setup_cluster_nodes(manager, nodes=nodes, node_options=options, process_nodes=process_nodes)
+    setup_jobs(manager, backoff=job_backoff)
 
 
 def setup_cluster_nodes(
-    manager: Manager, *, nodes: Sequence[str], node_options: NodeOptions | None, process_nodes: ProcessNodes | None
+    manager: Manager, *, nodes: Sequence[str], options: NodeOptions, process_nodes: ProcessNodes | None
 ) -> None:
-    """Add the simulated `nodes`, the process nodes and their common scheduler to a manager."""
-    options = node_options if node_options is not None else NodeOptions()
+    """Add nodes of both types and their common scheduler.
+
+    :param manager: runs them.
+    :param nodes: the names of the simulated nodes.
+    :param options: how these run their pods, and how often all nodes send a heartbeat.
+    :param process_nodes: the nodes that run pods as processes, if any.
+    """
     members = [simulated_node(name) for name in nodes]
     if process_nodes is not None:
         members += process_nodes.members

@@ -3,28 +3,23 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, Any
+from contextlib import suppress
 
 from informers import Event, Lister, Object, ObjectKey
 from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, KindNotFoundError, NotFoundError
-from informers.kinds import CRD, NAMESPACE, SERVICE_ACCOUNT
+from informers.kinds import NAMESPACE, SERVICE_ACCOUNT
 from informers.objects.timestamps import unix_time
 from pysedna.controller import Context, Manager, Result, Watch
-
-if TYPE_CHECKING:
-    from informers import Client, ResourceInfo
-
-    Definitions = set[tuple[str, int]]  # uids and generations
+from pysedna.localcluster.controllers.object_graph import ObjectGraph
 
 _FINALIZER = "kubernetes"
-_NEEDED = frozenset({"list", "delete"})
 _PAUSE, _LONGEST_PAUSE = 0.1, 5.0
 
 
-def setup_namespaces(manager: Manager) -> None:
+def setup_namespaces(manager: Manager, graph: ObjectGraph) -> None:
     """Add both controllers to a manager."""
     namespaces = manager.informers.informer(NAMESPACE).lister
-    manager.controller("namespaces", NAMESPACE, Namespaces(namespaces, manager.client), workers=2)
+    manager.controller("namespaces", NAMESPACE, Namespaces(namespaces, graph), workers=2)
     accounts = manager.informers.informer(SERVICE_ACCOUNT).lister
     again = Watch(SERVICE_ACCOUNT, lambda account: [ObjectKey("", account.namespace)], predicates=[_default_deleted])
     manager.controller("service-accounts", NAMESPACE, ServiceAccounts(namespaces, accounts), watches=[again])
@@ -37,10 +32,9 @@ def _default_deleted(event: Event) -> bool:
 class Namespaces:
     """Deletes the objects in a terminating namespace, then removes the namespace's finalizer."""
 
-    def __init__(self, namespaces: Lister, client: Client) -> None:
+    def __init__(self, namespaces: Lister, graph: ObjectGraph) -> None:
         self._namespaces = namespaces
-        self._client = client
-        self._discovered: tuple[Definitions, list[ResourceInfo]] | None = None
+        self._graph = graph
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Delete what can be deleted now in one namespace."""
@@ -50,47 +44,22 @@ class Namespaces:
         finalizers = (namespace.get("spec") or {}).get("finalizers") or ()
         if namespace.deletion_timestamp is None or _FINALIZER not in finalizers:
             return None
-        if self._empty(key.name, context):
+        if self._delete_content(key.name, context):
             return self._finalize(namespace, context)
         # A finalizer may hold an object for long: wait a fifth of the time that the deletion has taken so far.
         waited = time.time() - unix_time(namespace.deletion_timestamp, 0.0)
         return Result(requeue_after=min(max(_PAUSE, waited / 5), _LONGEST_PAUSE))
 
-    def _empty(self, namespace: str, context: Context) -> bool:
+    def _delete_content(self, namespace: str, context: Context) -> bool:
         """Delete the pods and, once they are gone, everything else. True if there was nothing left."""
-        empty = True
-        for info in sorted(self._resources(), key=lambda info: info.kind != "Pod"):
-            if not info.namespaced or not set(info.verbs) >= _NEEDED:
-                continue
-            context.check()
-            resource = context.client.resource(info.api_version, info.kind)
-            try:
-                found = resource.list(namespace=namespace, limit=500)
-                for obj in found.items:
-                    empty = False
-                    if obj.deletion_timestamp is None:
-                        self._delete(resource, obj)
-            except KindNotFoundError as error:
-                context.log.debug("the server no longer serves %s: %s", info.kind, error)
-                self._discovered, empty = None, False  # its objects may be served in another version
-            if info.kind == "Pod" and not empty:
-                return False
-        return empty
-
-    def _resources(self) -> list[ResourceInfo]:
-        """Return what the server serves. One request, unless a definition has changed: discovery takes a dozen."""
-        listed = self._client.resource(CRD).list(metadata_only=True).items
-        definitions = {(each.uid, each.generation) for each in listed}
-        known = self._discovered
-        if known is None or known[0] != definitions:
-            known = self._discovered = (definitions, self._client.resources())
-        return known[1]
-
-    def _delete(self, resource: Any, obj: Object) -> None:
-        try:
-            resource.delete(obj.key, uid=obj.uid, propagation="Background")
-        except (NotFoundError, ConflictError):
-            return  # already deleted, perhaps replaced: the next run lists again
+        objects = self._graph.in_namespace(namespace)
+        pods = [obj for obj in objects if (obj.api_version, obj.kind) == ("v1", "Pod")]
+        for obj in pods or objects:
+            if obj.deletion_timestamp is None:
+                resource = context.client.resource(obj.api_version, obj.kind)
+                with suppress(ConflictError, KindNotFoundError, NotFoundError):  # the next reconcile looks again
+                    resource.delete(obj.key, uid=obj.uid, propagation="Background")
+        return not objects
 
     def _finalize(self, namespace: Object, context: Context) -> Result | None:
         body = namespace.to_dict()

@@ -12,6 +12,7 @@ from aiohttp import web
 
 from informers.errors import ApiError, ForbiddenError, InternalError
 from pysedna.apiserver.registry.backend import Registry
+from pysedna.apiserver.store import Event
 from pysedna.localcluster.errors import NotRunningError, StartError
 from pysedna.localcluster.http import discovery, openapi
 from pysedna.localcluster.http.handlers import MAX_BODY, Handlers
@@ -53,10 +54,12 @@ class ApiServer:
         self._host = host
         self._port = port
         self._hub = Hub()
+        self.listeners: list[Callable[[Event], None]] = [self._hub.committed]
+        """Called on the server's thread after each write."""
         self._state = StateFile(state, first_version=first_version) if state is not None else None
         self.backend = Registry(
             state=self._state,
-            committed=self._hub.committed,
+            committed=self._on_commit,
             history_limit=history_limit,
             first_version=first_version,
         )
@@ -118,6 +121,10 @@ class ApiServer:
     def drop_watches(self) -> None:
         """Close the connections of all watches."""
         self.call(lambda: self._hub.end(drop=True))
+
+    def _on_commit(self, event: Event) -> None:
+        for listener in self.listeners:
+            listener(event)
 
     async def _handle(self, request: web.BaseRequest, body: bytes) -> web.StreamResponse:
         warnings: list[str] = []

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import threading
-import time
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from informers import ConnectionRefused, Object
+from informers import Object
 from pysedna.controller import owner_reference
-from pysedna.localcluster.controllers.garbage_collector import GarbageCollector
-from pysedna.testing import FakeClient
+from pysedna.localcluster import LocalCluster
 
 MAP = "ConfigMap"
 
@@ -160,28 +159,28 @@ def test_dependents_are_deleted_with_the_kind_of_their_owner(kit: Any, widgets: 
     kit.gone(MAP, "child")
 
 
-def test_a_dependent_goes_although_no_cache_ever_had_its_owner() -> None:
-    """The owner lives and dies while its kind's watch is interrupted."""
-    client, stop = FakeClient(), threading.Event()
-    collector = GarbageCollector(client)  # type: ignore[arg-type]
-    running = threading.Thread(target=collector.run, args=(stop,), name="collector")
-    running.start()
-    config_maps, secrets = client.resource("v1", "ConfigMap"), client.resource("v1", "Secret")
-    try:
-        first = config_maps.create({"metadata": {"name": "first", "namespace": "ns"}})
-        while collector._caches.by_uid(first.uid) is None:
-            time.sleep(0.001)
-        for verb in ("watch", "list"):
-            client.fail_next(verb, "ConfigMap", ConnectionRefused("interrupted"), times=10**6)
-        client.drop_watches()
-        owner = config_maps.create({"metadata": {"name": "owner", "namespace": "ns"}})
-        reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner.uid}
-        metadata = {"name": "dependent", "namespace": "ns", "ownerReferences": [reference]}
-        dependent = secrets.create({"metadata": metadata})
-        while not any(action.verb == "get" and action.kind == "ConfigMap" for action in client.actions):
-            time.sleep(0.001)
-        config_maps.delete(owner.key)
-        secrets.wait_until(dependent.key, lambda one: one is None, timeout=30)
-    finally:
-        stop.set()
-        running.join()
+def test_kinds_without_a_controller_own_and_are_owned(kit: Any) -> None:
+    rbac = "rbac.authorization.k8s.io/v1"
+    owner = kit.create("PodDisruptionBudget", "owner", api_version="policy/v1")
+    kit.create("Role", "child", api_version=rbac, owners=[owned_by(owner)])
+    kit.delete("PodDisruptionBudget", "owner", api_version="policy/v1")
+    kit.gone("Role", "child", api_version=rbac)
+
+
+def test_garbage_from_before_a_restart_is_collected(tmp_path: Path) -> None:
+    with LocalCluster(state=tmp_path / "state", controllers=False) as cluster:
+        maps = cluster.client.resource("v1", MAP)
+        owner = maps.create({"metadata": {"name": "owner", "namespace": "default"}})
+        maps.create({"metadata": {"name": "child", "namespace": "default", "ownerReferences": [owned_by(owner)]}})
+        maps.delete(owner.key)
+    with LocalCluster(state=tmp_path / "state") as cluster:
+        cluster.client.resource("v1", MAP).wait_until("default/child", lambda obj: obj is None, 60)
+
+
+@pytest.mark.parametrize("cluster", ["embedded"], indirect=True)
+def test_a_kind_costs_no_thread(kit: Any, widgets: str) -> None:
+    owner = kit.create(MAP, "owner")
+    kit.create("Widget", "child", api_version=widgets, owners=[owned_by(owner)])
+    kit.delete(MAP, "owner")
+    kit.gone("Widget", "child", api_version=widgets)
+    assert [thread.name for thread in threading.enumerate() if "widget" in thread.name.lower()] == []
