@@ -47,7 +47,6 @@ from pysedna.controller.reconcile.result import Result
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch
 from pysedna.controller.util.adoption import ControllerRefManager
 from pysedna.controller.util.conditions import set_condition
-from pysedna.controller.util.expectations import Expectations, UIDExpectations
 from pysedna.controller.util.ownership import (
     add_finalizer,
     apply_child,
@@ -73,7 +72,6 @@ __all__ = [
     "ControllerStatus",
     "DuplicateName",
     "EventRecorder",
-    "Expectations",
     "LeaderElection",
     "LeadershipLost",
     "Manager",
@@ -90,7 +88,6 @@ __all__ = [
     "ShutdownTimeout",
     "TemporaryError",
     "TerminalError",
-    "UIDExpectations",
     "Watch",
     "all_of",
     "annotation_changed",
