@@ -26,7 +26,7 @@ from pysedna.controller.manager.manager import Manager
 from pysedna.controller.manager.runnables import Runnable
 from pysedna.controller.reconcile.async_client import AsyncClient, AsyncResource
 from pysedna.controller.reconcile.context import Context
-from pysedna.controller.reconcile.controller import Controller, ControllerStatus
+from pysedna.controller.reconcile.controller import Controller, ControllerStatus, Reconcile, Reconciler
 from pysedna.controller.reconcile.predicates import (
     Predicate,
     all_of,
@@ -42,7 +42,6 @@ from pysedna.controller.reconcile.predicates import (
     owners,
     resource_version_changed,
 )
-from pysedna.controller.reconcile.reconcile import Reconcile, Reconciler
 from pysedna.controller.reconcile.result import Result
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch
 from pysedna.controller.util.adoption import ControllerRefManager
@@ -55,8 +54,7 @@ from pysedna.controller.util.ownership import (
     remove_finalizer,
     set_controller_reference,
 )
-from pysedna.controller.util.pods import PodControl, is_pod_active, rank_for_deletion
-from pysedna.controller.util.slow_start import slow_start_batch
+from pysedna.controller.util.pods import PodControl, is_pod_active, rank_for_deletion, slow_start_batch
 from pysedna.crd import crd, rule
 
 __all__ = [

@@ -30,16 +30,14 @@ from pysedna.controller.errors import (
     ShutdownTimeout,
 )
 from pysedna.controller.events.event_correlator import EventRecord
-from pysedna.controller.events.metrics import EventMetrics
-from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
+from pysedna.controller.events.recorder import EventBroadcaster, EventMetrics, EventRecorder
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import START, STOP, Runnable, RunnableGroup, Stage
 from pysedna.controller.manager.signals import on_signals
-from pysedna.controller.reconcile.controller import Controller
+from pysedna.controller.reconcile.controller import Controller, Reconcile
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.reconcile.predicates import Predicate, owners
-from pysedna.controller.reconcile.reconcile import Reconcile
 from pysedna.controller.reconcile.watches import Watch, own_key
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
 from workqueue.clock import Deadline

@@ -11,11 +11,13 @@ import inspect
 import logging
 import math
 import threading
+import traceback
 import uuid
+from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from informers import Event, InformersError, InformerStopped, ObjectKey, Registration, SharedInformer, Timeout
 from informers.errors import describe_exception
@@ -26,10 +28,7 @@ from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.reconcile.context import Context, Gate, RunLog
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
-from pysedna.controller.reconcile.pace import Pace
-from pysedna.controller.reconcile.reconcile import Reconcile, reconcile_function
 from pysedna.controller.reconcile.result import Decision, Requeue, Result, Verdict, decide
-from pysedna.controller.reconcile.tracebacks import TracebackLog
 from pysedna.controller.reconcile.watches import Watch, describe, event_handler, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 
@@ -41,7 +40,21 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 _CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last writes, and when it tries again
 _ABANDONED = Decision(Verdict.ABANDONED)
+_TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
 _REQUESTS = 32  # requests of async reconciles that can be under way, besides one per worker
+
+
+ReconcileResult = Result | None | Awaitable[Result | None]
+ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]
+
+
+class Reconciler(Protocol):
+    """An object with a method `reconcile`, which may be `async`."""
+
+    def reconcile(self, key: ObjectKey, context: Context, /) -> ReconcileResult: ...
+
+
+Reconcile = ReconcileFunction | Reconciler
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +115,7 @@ class Controller:
         self._gate = gate
         self._workers = workers
         self._timeout = timeout
-        self._pace = Pace(min_interval) if min_interval else None
+        self._throttle = Throttle(min_interval) if min_interval else None
         self._own_writes = OwnWrites((watch.kind, informer) for watch, informer in sources)
         self._lock = threading.Lock()
         self._active = self._runs = self._failures = 0
@@ -239,10 +252,10 @@ class Controller:
         except Timeout:
             self.queue.add_after(key, _CACHE_SECONDS)
             return False
-        if self._pace is None:
+        if self._throttle is None:
             return True
         with self._lock:
-            left = self._pace.start(key, self._clock.now())
+            left = self._throttle.start(key, self._clock.now())
         if left > 0:
             self.queue.add_after(key, left)
         return left <= 0
@@ -305,3 +318,74 @@ class Controller:
             self.queue.add_rate_limited(key)
         elif decision.requeue is Requeue.AFTER:
             self.queue.add_after(key, decision.delay, priority=decision.priority)
+
+
+def reconcile_function(reconcile: Reconcile) -> ReconcileFunction:
+    """Return the function to call for each key. Raises TypeError if every call of it would fail."""
+    expect(not inspect.isclass(reconcile), "reconcile", "an instance", reconcile)
+    function: Any = getattr(reconcile, "reconcile", reconcile)
+    expect(callable(function), "reconcile", "a function or an object with a method reconcile", reconcile)
+    has_yield = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+    expect(not has_yield, "reconcile", "a function without yield", reconcile)
+    expect(_takes_two_arguments(function), "reconcile", "a function of (key, context)", reconcile)
+    return cast(ReconcileFunction, function)
+
+
+def _takes_two_arguments(function: Callable[..., object]) -> bool:
+    try:
+        inspect.signature(function).bind(None, None)
+    except TypeError:
+        return False
+    except ValueError:  # some functions written in C have no signature
+        return True
+    return True
+
+
+class Throttle:
+    """Keeps `interval` seconds between the runs of each key. Remembers only keys that have to wait."""
+
+    def __init__(self, interval: float) -> None:
+        self._interval = interval
+        self._starts: OrderedDict[ObjectKey, float] = OrderedDict()  # the last run of each key, the oldest first
+
+    def start(self, key: ObjectKey, now: float) -> float:
+        """Return 0 and remember the run if `key` may run now; else return the seconds until it may."""
+        while self._starts and now - next(iter(self._starts.values())) >= self._interval:
+            self._starts.popitem(last=False)
+        if key in self._starts:
+            return self._starts[key] + self._interval - now
+        if self._interval:
+            self._starts[key] = now
+        return 0.0
+
+
+class TracebackLog:
+    """Remembers the tracebacks that a controller has logged. Thread-safe; a race may log a traceback twice.
+
+    Errors have the same traceback if their types and all lines of code are the same. Their messages may differ.
+    """
+
+    def __init__(self) -> None:
+        self._logged: set[tuple[str, ...]] = set()
+
+    def reference(self, error: Exception) -> str | None:
+        """Return None if the traceback of `error` must be logged now, else a reference to the one logged before.
+
+        The reference is "" for an error without a traceback, which was returned instead of raised.
+        """
+        lines = _lines_of_code(error)
+        if not lines:
+            return ""
+        traced = (type(error).__name__, *lines)
+        if traced in self._logged:
+            return f" ({lines[-1]}; traceback logged before)"
+        if len(self._logged) >= _TRACEBACKS:
+            self._logged.clear()
+        self._logged.add(traced)
+        return None
+
+
+def _lines_of_code(error: Exception) -> list[str]:
+    """Return each `File "x.py", line 1, in f` of the traceback, including those of causes and grouped exceptions."""
+    parts = [part.lstrip(" |") for part in traceback.format_exception(error)]
+    return [part.partition("\n")[0] for part in parts if part.startswith("File ")]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from informers import Object
@@ -12,12 +12,14 @@ from informers.objects.timestamps import unix_time
 from pysedna.controller.arguments import expect
 from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.util.ownership import owner_reference
+from workqueue import parallelize
 
 if TYPE_CHECKING:
     from informers import Client
 
 Pod = TypeVar("Pod", bound=Mapping[str, Any])
 _DELETION_COST = "controller.kubernetes.io/pod-deletion-cost"
+_BATCH_THREADS = 16
 _PHASES = {"Pending": 0, "Unknown": 1, "Running": 2}
 
 
@@ -45,7 +47,7 @@ class PodControl:
             created = self._pods.create(pod_from_template(template, self._owner, prefix=prefix))
         except InformersError as error:
             if not (isinstance(error, ApiError) and error.has_cause("NamespaceTerminating")):
-                self._failed("FailedCreate", "creating", error)
+                self._record_failure("FailedCreate", "creating", error)
             raise
         self._recorder.event(self._owner, "Normal", "SuccessfulCreate", f"Created pod: {created.name}")
         return created
@@ -70,11 +72,11 @@ class PodControl:
         except (NotFoundError, ConflictError):
             return
         except InformersError as error:
-            self._failed("FailedDelete", "deleting", error)
+            self._record_failure("FailedDelete", "deleting", error)
             raise
         self._recorder.event(self._owner, "Normal", "SuccessfulDelete", f"Deleted pod: {found.name}")
 
-    def _failed(self, reason: str, doing: str, error: InformersError) -> None:
+    def _record_failure(self, reason: str, doing: str, error: InformersError) -> None:
         message = error.message if isinstance(error, ApiError) else str(error)
         self._recorder.event(self._owner, "Warning", reason, f"Error {doing}: {message}")
 
@@ -163,3 +165,36 @@ def _cost(pod: Mapping[str, Any]) -> int:
         return int((pod["metadata"].get("annotations") or {}).get(_DELETION_COST, "0"))
     except ValueError:
         return 0
+
+
+def slow_start_batch(count: int, fn: Callable[[], object], *, initial: int = 1) -> tuple[int, Exception | None]:
+    """Call `fn` `count` times, in batches that begin with `initial` calls and double; blocks until all have returned.
+
+    The calls of a batch run at the same time, on up to 16 threads. If some of them raise, no further batch starts.
+    Returns the number of successful calls, and the first exception or None. Raises ValueError if `initial` is below 1.
+    """
+    if initial < 1:
+        raise ValueError(f"initial must be at least 1, not {initial}")
+    succeeded, size = 0, initial
+    while succeeded < count:
+        size = min(size, count - succeeded)
+        failures = _run_batch(fn, size)
+        succeeded += size - len(failures)
+        if failures:
+            return succeeded, failures[0]
+        size *= 2
+    return succeeded, None
+
+
+def _run_batch(fn: Callable[[], object], times: int) -> Sequence[Exception]:
+    """Call `fn` that many times and return its exceptions. A single call needs no thread."""
+    try:
+        if times == 1:
+            fn()
+        else:
+            parallelize(min(times, _BATCH_THREADS), times, lambda _: fn())
+    except ExceptionGroup as group:
+        return [group] if times == 1 else group.exceptions
+    except Exception as error:  # noqa: BLE001 - the caller gets it
+        return [error]
+    return ()

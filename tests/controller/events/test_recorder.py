@@ -12,8 +12,7 @@ import pytest
 from informers import Client, Object
 from informers.errors import ForbiddenError
 from pysedna.controller import Manager
-from pysedna.controller.events.metrics import EventMetrics
-from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
+from pysedna.controller.events.recorder import EventBroadcaster, EventMetrics, EventRecorder
 from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import FakeClient, FakeRecorder
 

@@ -10,7 +10,7 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.controller import Context, Manager
-from pysedna.controller.reconcile.tracebacks import TracebackLog
+from pysedna.controller.reconcile.controller import TracebackLog
 from pysedna.testing import FakeClient
 
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from informers import ObjectKey
 from pysedna.controller import Context, Manager
-from pysedna.controller.reconcile.pace import Pace
+from pysedna.controller.reconcile.controller import Throttle
 from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
@@ -22,11 +22,11 @@ CONFIG_MAP = ("v1", "ConfigMap")
     attempts=st.lists(st.tuples(st.sampled_from("ab"), st.integers(0, 3)), max_size=30),
 )
 def test_the_runs_of_an_object_are_an_interval_apart(interval: int, attempts: list[tuple[str, int]]) -> None:
-    pace, now, last = Pace(interval), 0, dict[str, int]()
+    throttle, now, last = Throttle(interval), 0, dict[str, int]()
     for name, passed in attempts:
         now += passed
         due = last.get(name, -interval) + interval
-        assert pace.start(ObjectKey("ns", name), now) == max(0, due - now)
+        assert throttle.start(ObjectKey("ns", name), now) == max(0, due - now)
         if due <= now:
             last[name] = now
 
