@@ -1,8 +1,7 @@
 """The manager: runs controllers and other runnables on one client, and starts and stops them in the right order.
 
-It starts the HTTP server, the event writer, the caches (and waits until they have synced), the runnables that need no
-leadership, the election, and then everything that needs leadership. `runnables.STOP` is the order in which it stops:
-the election after the workers, so that no other replica leads while they finish.
+Health checks are served first, and no reconcile starts before the caches have synced. On the way down, the lease is
+released only after the workers have finished, so that no other replica leads while they still act.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.controller.events.recorder import EventBroadcaster, EventMetrics, EventRecorder
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
-from pysedna.controller.manager.runnables import START, STOP, Runnable, RunnableGroup, Stage
+from pysedna.controller.manager.runnables import Runnable, RunnableGroup
 from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.reconcile.controller import Controller, Reconcile
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
@@ -102,8 +101,8 @@ class Manager:
         self._controllers: dict[str, Controller] = {}
         self._begun = self._caches_started = False
         self._abandoned = threading.Event()
-        self._others = RunnableGroup(f"{name}-others", self._failed)
-        self._leaders = RunnableGroup(f"{name}-leaders", self._failed)
+        self._others = RunnableGroup(f"{name}-others", self._on_failure)
+        self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
         self._events = EventBroadcaster(client, metrics=EventMetrics(self.registry))
         self._campaign: Campaign | None = None
         if leader_election is not None:
@@ -172,7 +171,7 @@ class Manager:
         expect(is_kind(kind), "kind", KIND, kind)
         expect(is_collection(owns, is_kind), "owns", "a list of pairs (api_version, kind)", owns)
         expect(is_collection(watches, lambda one: isinstance(one, Watch)), "watches", "a list of Watch", watches)
-        sources = [Watch(kind, own_key, predicates), *(self._owned(child, kind) for child in owns), *watches]
+        sources = [Watch(kind, own_key, predicates), *(self._watch_children(child, kind) for child in owns), *watches]
         group = self._leaders if needs_leadership else self._others
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
@@ -279,8 +278,7 @@ class Manager:
         failure: BaseException | None = None
         with on_signals(self._inbox.put):
             try:
-                for stage in START:
-                    self._start(stage, stop)
+                self._start(stop)
                 address = self.http_address
                 _log.info("manager %s is running%s", self.name, f", see http://{address}/readyz" if address else "")
                 while True:
@@ -300,23 +298,21 @@ class Manager:
 
     # Starting
 
-    def _start(self, stage: Stage, stop: threading.Event | None) -> None:
+    def _start(self, stop: threading.Event | None) -> None:
         self._pause(stop, 0.0)
-        if stage is Stage.HTTP and self._http is not None:
+        if self._http is not None:
             self._http.start()
-        elif stage is Stage.EVENTS:
-            self._events.start()
-        elif stage is Stage.CACHES:
-            with self._lock:
-                self._caches_started = True
-                self.informers.start()
-            self._wait_for_caches(stop)
-        elif stage is Stage.OTHERS:
-            self._others.start()
-        elif stage is Stage.ELECTION and self._campaign is not None:
-            self._campaign.start()
-        elif stage is Stage.LEADERS and self._campaign is None:
+        self._events.start()
+        with self._lock:
+            self._caches_started = True
+            self.informers.start()
+        self._wait_for_caches(stop)
+        self._pause(stop, 0.0)
+        self._others.start()
+        if self._campaign is None:
             self._leaders.start()
+        else:
+            self._campaign.start()  # starts the leaders when it has won
 
     def _wait_for_caches(self, stop: threading.Event | None) -> None:
         next_warning = time.monotonic() + 1.0
@@ -326,14 +322,14 @@ class Manager:
                 return
             except SyncError:
                 self._pause(stop, 0.0)
-                if time.monotonic() >= next_warning and (text := _not_synced(self.informers.informers())):
+                if time.monotonic() >= next_warning and (text := _describe_unsynced(self.informers.informers())):
                     _log.warning("manager %s is waiting for caches to sync: %s", self.name, text)
                     next_warning = time.monotonic() + 10.0
 
     def _check_caches(self) -> None:
         if not self._caches_started:
             raise ControllerError("the caches have not been started")
-        if text := _not_synced(self.informers.informers()):
+        if text := _describe_unsynced(self.informers.informers()):
             raise ControllerError(text)
         # A cache that has synced but can no longer be updated may be stale.
         informers = [informer.status() for informer in self.informers.informers()]
@@ -361,30 +357,22 @@ class Manager:
         if self._campaign is not None:
             self._campaign.close()
         stuck: list[str] = []
-        for stage in STOP:
-            stuck += self._stop(stage, deadline, wait=wait)
-        return stuck
-
-    def _stop(self, stage: Stage, deadline: Deadline, *, wait: bool) -> list[str]:
-        left = deadline.left()
-        if stage is Stage.OTHERS:
-            return _end(self._others, left)
-        if stage is Stage.LEADERS:
-            stuck = _end(self._leaders, left)
-            self._abandoned.set()  # for the reconciles of both groups that are still running
-            return stuck
-        # These stop within a second, so they get a little time even if none is left.
-        short = 2.0 if wait else 0.0
-        if stage is Stage.CACHES:
-            self.informers.stop(short)
-        elif stage is Stage.HTTP and self._http is not None:
+        for group in (self._others, self._leaders):
+            group.request_stop()
+            stuck += group.join(deadline.left())
+        self._abandoned.set()  # for the reconciles that are still running
+        # The other parts stop within a second, so they get a little time even if none is left.
+        extra = 2.0 if wait else 0.0
+        self.informers.stop(extra)
+        if self._http is not None:
             self._http.stop()
-        elif stage is Stage.ELECTION and self._campaign is not None:
-            self._campaign.cancel(None if left is None and wait else (left or 0.0) + short)
-        elif stage is Stage.EVENTS:
-            flush = min(_FLUSH_SECONDS, _FLUSH_SECONDS if left is None else max(left, 0.5))
-            self._events.stop(flush if wait else _LAST_EVENT_SECONDS)
-        return []
+        if self._campaign is not None:
+            left = deadline.left()
+            self._campaign.cancel(None if left is None else left + extra)
+        left = deadline.left()
+        flush = _FLUSH_SECONDS if left is None else min(_FLUSH_SECONDS, max(left, 0.5))
+        self._events.stop(flush if wait else _LAST_EVENT_SECONDS)
+        return stuck
 
     def _leader_gate(self) -> None:
         if self._campaign is not None:
@@ -395,7 +383,7 @@ class Manager:
         if self._abandoned.is_set():
             raise Cancelled("the manager has stopped and no longer waits for this reconcile")
 
-    def _failed(self, name: str, error: BaseException) -> None:
+    def _on_failure(self, name: str, error: BaseException) -> None:
         failure = RunnableFailed(name, error)
         failure.__cause__ = error
         self._inbox.put(failure)
@@ -405,7 +393,7 @@ class Manager:
             return self.informers.informer(watch.kind, namespace=None, metadata_only=watch.metadata_only)
         return self.informers.informer(watch.kind, metadata_only=watch.metadata_only)
 
-    def _owned(self, child: tuple[str, str], owner: tuple[str, str]) -> Watch:
+    def _watch_children(self, child: tuple[str, str], owner: tuple[str, str]) -> Watch:
         """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""
         resource = self.client.resource(owner)
         cluster_scoped: list[bool] = []
@@ -418,12 +406,7 @@ class Manager:
         return Watch(child, to_owners)
 
 
-def _end(group: RunnableGroup, timeout: float | None) -> list[str]:
-    group.request_stop()
-    return group.join(timeout)
-
-
-def _not_synced(informers: Iterable[SharedInformer]) -> str:
+def _describe_unsynced(informers: Iterable[SharedInformer]) -> str:
     """Describe which caches have not synced and why; "" if all have."""
     missing = [status for informer in informers if not (status := informer.status()).synced]
     return by_reason((status.name, status.last_error or f"still {status.state}") for status in missing)

@@ -1,13 +1,7 @@
-"""Groups of runnables, and the order in which a manager starts and stops its parts.
-
-Health checks are served first, and no reconcile runs before the caches have synced. On the way down the lease is
-released only after the workers have finished, so that no other replica becomes leader while they still act. `START` and
-`STOP` define that order; `RunnableGroup` runs the threads of a stage.
-"""
+"""Runnables, and the groups in which a manager starts and stops their threads."""
 
 from __future__ import annotations
 
-import enum
 import logging
 import threading
 from collections.abc import Callable
@@ -19,21 +13,6 @@ from workqueue.clock import Deadline
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
-
-
-class Stage(enum.Enum):
-    """A part of a manager that starts and stops as a whole."""
-
-    HTTP = "http"
-    EVENTS = "events"
-    CACHES = "caches"
-    OTHERS = "others"
-    ELECTION = "election"
-    LEADERS = "leaders"  # starts when the election is won, or at once without leader election
-
-
-START = (Stage.HTTP, Stage.EVENTS, Stage.CACHES, Stage.OTHERS, Stage.ELECTION, Stage.LEADERS)
-STOP = (Stage.OTHERS, Stage.LEADERS, Stage.CACHES, Stage.HTTP, Stage.ELECTION, Stage.EVENTS)
 
 
 class Runnable(Protocol):

@@ -1,4 +1,4 @@
-"""Groups of runnables, and the order of a manager's life."""
+"""Groups of runnables."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import threading
 import pytest
 
 from pysedna.controller import Cancelled, ManagerStopped
-from pysedna.controller.manager.runnables import START, STOP, RunnableGroup, Stage
+from pysedna.controller.manager.runnables import RunnableGroup
 
 WAIT = 10.0
 
@@ -51,15 +51,6 @@ def failures() -> list[tuple[str, BaseException]]:
 @pytest.fixture
 def group(failures: list[tuple[str, BaseException]]) -> RunnableGroup:
     return RunnableGroup("leaders", lambda name, error: failures.append((name, error)))
-
-
-def test_who_asks_for_health_is_answered_first_and_nobody_leads_before_caches_are_filled() -> None:
-    assert [stage.value for stage in START] == ["http", "events", "caches", "others", "election", "leaders"]
-
-
-def test_the_election_is_cancelled_when_all_work_has_stopped() -> None:
-    assert [stage.value for stage in STOP] == ["others", "leaders", "caches", "http", "election", "events"]
-    assert set(STOP) == set(START) == set(Stage)
 
 
 def test_what_is_added_before_the_start_waits_for_it(group: RunnableGroup) -> None:
