@@ -55,12 +55,6 @@ class EventHandler:
         functions = (self.on_event, self.on_add, self.on_update, self.on_delete)
         return ",".join(dict.fromkeys(_name(function) for function in functions if function is not None))
 
-    @property
-    def only_on_event(self) -> OnEvent | None:
-        """Return `on_event` if it is the handler's only function, otherwise None. Calling it directly is faster."""
-        others = (self.on_add, self.on_update, self.on_delete, self.filter)
-        return self.on_event if all(function is None for function in others) else None
-
     def filtered(self, event: Event) -> Event | None:
         """Apply the filter: an object that starts to match is an ADD, one that no longer matches is a DELETE."""
         accepts = self.filter
@@ -278,7 +272,6 @@ class Registration:
     # ---- the thread
 
     def _run(self) -> None:
-        deliver, failed, on_event = self._handler.deliver, self._count_failure, self._handler.only_on_event
         while True:
             with self._condition:
                 self._in_hand = 0
@@ -295,13 +288,7 @@ class Registration:
                     self._set_synced()
                 else:
                     self._delivered += 1
-                    try:
-                        if on_event is None:
-                            deliver(event, failed)  # type: ignore[arg-type]  # everything except SYNCED is an event
-                        else:
-                            on_event(event)  # type: ignore[arg-type]
-                    except BaseException as error:  # noqa: BLE001 - user code, as in `deliver`
-                        failed(event, error)  # type: ignore[arg-type]
+                    self._handler.deliver(event, self._count_failure)  # type: ignore[arg-type]  # it is not SYNCED
                 self._in_hand -= 1
 
     def _count_failure(self, event: Event, error: BaseException) -> None:
