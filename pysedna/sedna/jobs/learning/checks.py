@@ -69,6 +69,8 @@ def _check_locations(spec: LearningSpec, found: ResolvedReferences) -> Problem |
             if reference is not None and isinstance(model := found.models.get(reference.name), Model):
                 targets[field] = model.spec.url
     for field, url in targets.items():
+        if url.lower().startswith(("http://", "https://")):
+            continue  # workers can read such a Model, and only a deployment fails
         if obstacle := check_location(url, spec.credential_name):
             return _invalid(field, obstacle)
         if url.startswith("/") and PurePosixPath(url).is_relative_to(dataset.spec.url):
