@@ -18,6 +18,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -151,3 +152,11 @@ def own_control_plane() -> Iterator[ControlPlane]:
 def issue(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], tuple[Path, Path]]:
     """issue(name) -> the files of a new certificate for 127.0.0.1, and of its key, in a folder with that name."""
     return lambda name: self_signed(tmp_path_factory.mktemp(name), "127.0.0.1")
+
+
+@pytest.fixture
+def deployment() -> dict[str, Any]:
+    """A Deployment `d` of two pods."""
+    template = {"metadata": {"labels": {"app": "d"}}, "spec": {"containers": [{"name": "main", "image": "busybox"}]}}
+    spec = {"replicas": 2, "selector": {"matchLabels": {"app": "d"}}, "template": template}
+    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "d"}, "spec": spec}

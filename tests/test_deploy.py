@@ -28,6 +28,7 @@ from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.identity import AnyClient
 from pysedna.sedna.edge.layer import EdgeLayer
+from tests.support.managers import RunningManager
 
 DEPLOY = Path(__file__).parents[1] / "deploy"
 WAIT = 60.0
@@ -112,7 +113,7 @@ def exported() -> Iterator[set[str]]:
         layer = EdgeLayer(manager, "127.0.0.1:0", identity=AnyClient(), tls=None, namespace="default", service=None)
         for setup in load_controllers("all"):
             setup(manager, sink=layer.claims)
-        leads, stop = threading.Event(), threading.Event()
+        leads = threading.Event()
 
         class Leading:
             def run(self, stop: threading.Event) -> None:
@@ -120,16 +121,10 @@ def exported() -> Iterator[set[str]]:
                 stop.wait()
 
         manager.add(Leading())
-        thread = threading.Thread(target=manager.run, args=(stop,), name="manager")
-        thread.start()
-        try:
+        with RunningManager(manager):
             assert leads.wait(WAIT)
             with urllib.request.urlopen(f"http://{manager.http_address}/metrics", timeout=WAIT) as answer:
                 families = list(text_string_to_metric_families(answer.read().decode()))
-        finally:
-            stop.set()
-            thread.join(WAIT)
-        assert not thread.is_alive()
         samples = {sample.name for family in families for sample in family.samples}
         yield samples | {family.name for family in families}
 

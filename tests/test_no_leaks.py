@@ -13,11 +13,9 @@ import ssl
 import subprocess
 import sys
 import threading
-import time
 import traceback
 import urllib.request
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -36,6 +34,8 @@ from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import API_VERSION, crds
 from pysedna.sedna.edge.identity import Credentials
 from pysedna.testing import Cluster, FakeClient, self_signed
+from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 MARKER = "c4nary-v4lue"
 ENCODED = base64.b64encode(MARKER.encode()).decode()
@@ -59,25 +59,6 @@ def failure(function: Callable[..., object], *args: Any, **kwargs: Any) -> str:
     with pytest.raises((InformersError, ValueError)) as caught:
         function(*args, **kwargs)
     return "".join([*traceback.format_exception(caught.value), repr(caught.value), repr(vars(caught.value))])
-
-
-def wait_for(condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
-
-
-@contextmanager
-def running(manager: Manager) -> Iterator[None]:
-    stop = threading.Event()
-    thread = threading.Thread(target=manager.run, args=(stop,))
-    thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        thread.join()
 
 
 def refused_writes(client: Client, namespace: str) -> Iterator[str]:
@@ -127,7 +108,7 @@ def webhook_that_quotes(client: Client, namespace: str, folder: Path) -> Iterato
         }
         configurations.create({"metadata": {"name": namespace}, "webhooks": [webhook]})
         try:
-            wait_for(is_called)
+            eventually(is_called)
             yield failure(secrets.patch, stored.key, {"metadata": {"labels": {"a": "b"}}})
             yield failure(secrets.delete, stored.key)
             yield failure(client.raw, "DELETE", f"/api/v1/namespaces/{namespace}/secrets")
@@ -222,8 +203,8 @@ def careless_controller(folder: Path) -> Iterator[str]:
     stored, events = client.resource("v1", "Secret").create(secret()), client.resource("v1", "Event")
     manager = Manager(client, name="test", http=None)
     controller, recorder = manager.controller("careless", ("v1", "Secret"), reconcile), manager.recorder("careless")
-    with running(manager):
-        wait_for(lambda: controller.status().failures > 1 and events.list().items)
+    with RunningManager(manager):
+        eventually(lambda: controller.status().failures > 1 and events.list().items)
     yield repr(controller.status())
     yield repr([event.to_dict() for event in events.iterate()])
     yield repr(set_condition([], "Ready", False, reason="Failed", message=URLS[-1], now=""))
@@ -272,7 +253,7 @@ def sedna_manager(folder: Path) -> Iterator[str]:
         options = ["--kubeconfig", cluster.kubeconfig, "--no-leader-elect", "--http", address, "--log-level=debug"]
         with subprocess.Popen([sys.executable, "-m", "pysedna", "manager", *options]) as manager:
             try:
-                wait_for(lambda: all(obj.get("status") for resource in resources for obj in resource.iterate()))
+                eventually(lambda: all(obj.get("status") for resource in resources for obj in resource.iterate()))
                 for path in ("api/state", "metrics"):
                     with urllib.request.urlopen(f"http://{address}/{path}") as response:
                         yield response.read().decode()

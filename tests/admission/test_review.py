@@ -5,6 +5,8 @@ from __future__ import annotations
 import base64
 import json
 import logging
+from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 import jsonpatch
@@ -42,7 +44,7 @@ def body(**members: Any) -> bytes:
 
 
 @pytest.fixture(scope="module")
-def certificate(issue: Any) -> Certificate:
+def certificate(issue: Callable[[str], tuple[Path, Path]]) -> Certificate:
     return Certificate(*issue("review"))
 
 

@@ -12,6 +12,8 @@ from pathlib import Path
 import pytest
 
 from informers import Client
+from tests.support import objects
+from tests.support.managers import RunningManager
 
 EXAMPLES = Path(__file__).parent.parent.parent / "examples"
 ENVIRONMENT = {**os.environ, "PYTHONUNBUFFERED": "1"}
@@ -88,14 +90,8 @@ def test_the_pod_watcher_runs_on_any_kubeconfig(tmp_path: Path) -> None:
 
 
 def make_pod(kubeconfig: str) -> None:
-    pod = {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": "alone", "namespace": "default"},
-        "spec": {"containers": [{"name": "main", "image": "any"}]},
-    }
     with Client.from_kubeconfig(kubeconfig) as client:
-        client.resource("v1", "Pod").create(pod)
+        client.resource("v1", "Pod").create(objects.pod("alone", namespace="default"))
 
 
 def test_the_federated_learning_job_runs_and_is_collected() -> None:
@@ -108,7 +104,6 @@ def test_the_federated_learning_job_runs_and_is_collected() -> None:
     def trains(job: Object | None) -> bool:
         return job is not None and job.get("status", {}).get("phase") == "Running"
 
-    stop = threading.Event()
     with LocalCluster(nodes=("cloud", "edge-1", "edge-2")) as cluster:
         cluster.install_crds(crds())
         for manifest in yaml.load_all((EXAMPLES / "federated_learning.yaml").read_bytes()):
@@ -116,9 +111,7 @@ def test_the_federated_learning_job_runs_and_is_collected() -> None:
             cluster.client.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
         manager = Manager(cluster.client, name="test", http=None)
         setup(manager)
-        running = threading.Thread(target=manager.run, args=(stop,))
-        running.start()
-        try:
+        with RunningManager(manager):
             jobs = cluster.client.resource("sedna.io/v1alpha1", "FederatedLearningJob")
             pods = cluster.client.resource("v1", "Pod")
             jobs.wait_until("default/surface-defects", trains, timeout=60)
@@ -127,6 +120,3 @@ def test_the_federated_learning_job_runs_and_is_collected() -> None:
             jobs.delete("default/surface-defects")
             for name in names:
                 pods.wait_until(f"default/{name}", lambda pod: pod is None, timeout=60)
-        finally:
-            stop.set()
-            running.join()

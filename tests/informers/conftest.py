@@ -2,71 +2,18 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Callable, Iterator
-from typing import Any
 
 import pytest
 
-from informers import BackoffConfig, Event, EventType, Object, ProtocolConfig, SharedInformer
+from informers import BackoffConfig, ProtocolConfig, SharedInformer
 from informers.testing import FakeListWatch
-
-type_names = {EventType.ADD: "add", EventType.UPDATE: "update", EventType.DELETE: "delete"}
-
-
-def make_pod(
-    name: str = "a", version: int | str = "", uid: str = "", *, namespace: str = "ns", **labels: str
-) -> Object:
-    metadata: dict[str, Any] = {"namespace": namespace, "name": name, "labels": labels}
-    if version != "":
-        metadata["resourceVersion"] = str(version)
-    if uid:
-        metadata["uid"] = uid
-    return Object.from_dict({"apiVersion": "v1", "kind": "Pod", "metadata": metadata})
-
-
-@pytest.fixture
-def pod() -> Callable[..., Object]:
-    """pod(name, version, uid, namespace=, **labels) -> Object"""
-    return make_pod
-
-
-class Recorder:
-    """A handler that remembers its events and lets a test wait for them."""
-
-    def __init__(self) -> None:
-        self.events: list[Event] = []
-        self._condition = threading.Condition()
-
-    def __call__(self, event: Event) -> None:
-        with self._condition:
-            self.events.append(event)
-            self._condition.notify_all()
-
-    def wait(self, count: int, timeout: float = 10.0) -> list[Event]:
-        """The events, once there are `count`."""
-        with self._condition:
-            assert self._condition.wait_for(lambda: len(self.events) >= count, timeout), self.lines()
-            return [*self.events]
-
-    def lines(self) -> list[str]:
-        """The events as "add a@1 watch"."""
-        return [
-            f"{type_names[event.type]} {event.object.name}@{event.object.resource_version} {event.reason.value}"
-            + (" unknown" if event.final_state_unknown else "")
-            for event in self.events
-        ]
+from tests.informers.events import Recorder, pod
 
 
 @pytest.fixture
 def recorder() -> Recorder:
     return Recorder()
-
-
-@pytest.fixture
-def recorders() -> Callable[[], Recorder]:
-    """Makes as many recorders as a test needs."""
-    return Recorder
 
 
 @pytest.fixture
@@ -95,5 +42,5 @@ def informers():
 
 
 @pytest.fixture
-def source(pod):
+def source():
     return FakeListWatch([pod("a"), pod("b")])

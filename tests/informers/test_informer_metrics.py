@@ -8,11 +8,12 @@ import pytest
 
 from informers.metrics import PrometheusMetricsProvider
 from informers.testing import FakeListWatch
+from tests.informers.events import pod
 
 pytest.importorskip("prometheus_client")
 
 
-def test_a_scrape_shows_the_informers_numbers(informers, pod):
+def test_a_scrape_shows_the_informers_numbers(informers):
     provider = PrometheusMetricsProvider()
 
     def value(name, **labels):
@@ -42,7 +43,7 @@ def test_a_scrape_shows_the_informers_numbers(informers, pod):
     assert value("informer_handler_pending", handler=handler) == 0
 
 
-def test_informers_of_one_name_are_added_up_and_dead_ones_go(pod):
+def test_informers_of_one_name_are_added_up_and_dead_ones_go():
     from informers import SharedInformer
 
     provider = PrometheusMetricsProvider()

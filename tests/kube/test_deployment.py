@@ -21,6 +21,7 @@ from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from qrm import Pod, QrmError
 from qrm.demo.sandbox import MIB, Sandbox
+from tests.support.kubectl import Kubectl
 
 pytestmark = [pytest.mark.kube, pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")]
 
@@ -30,9 +31,9 @@ WAIT = 60.0
 
 
 def kubectl(plane: ControlPlane, home: Path, *arguments: str) -> str:
-    command = ["kubectl", *arguments, "-f", str(DEPLOY / "oom-priority.yaml"), "-f", str(DEPLOY / "webhook.yaml")]
-    environment = {**os.environ, "KUBECONFIG": plane.kubeconfig, "HOME": str(home)}
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    done = Kubectl(plane.kubeconfig, home).run(
+        *arguments, "-f", str(DEPLOY / "oom-priority.yaml"), "-f", str(DEPLOY / "webhook.yaml")
+    )
     assert done.returncode == 0, done.stderr
     assert "warning" not in done.stderr.lower()
     return done.stdout

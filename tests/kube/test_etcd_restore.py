@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 import subprocess
-import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -14,6 +13,7 @@ import pytest
 from informers import ObjectKey
 from pysedna.controller import Context, Manager, apply_child
 from pysedna.testing import ControlPlane
+from tests.support.managers import RunningManager
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
@@ -57,10 +57,7 @@ def test_a_manager_follows_a_cluster_that_was_restored(own_control_plane: Contro
         children.wait_until(f"default/{name}", lambda child: child is not None, WAIT)
 
     manager.controller("c", OWNER, reconcile, owns=[CHILD])
-    stop = threading.Event()
-    thread = threading.Thread(target=manager.run, args=(stop,))
-    thread.start()
-    try:
+    with RunningManager(manager):
         owners.create(named("kept"))
         expect_child("kept")
         with undone(own_control_plane, tmp_path / "snapshot"):
@@ -74,6 +71,3 @@ def test_a_manager_follows_a_cluster_that_was_restored(own_control_plane: Contro
         children.delete("default/kept")
         expect_child("kept")
         assert "data" not in informer.lister.get("default/kept")
-    finally:
-        stop.set()
-        thread.join(WAIT)

@@ -6,8 +6,8 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
-from typing import Any
+from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
@@ -20,6 +20,8 @@ from pysedna.sedna.api import crds
 from pysedna.sedna.demo import objects
 from pysedna.sedna.jobs import federated_learning
 from pysedna.testing import ControlPlane
+from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
@@ -103,13 +105,8 @@ def nodes(plane: ControlPlane) -> Iterator[None]:
     with Client.from_kubeconfig(plane.kubeconfig) as client:
         manager = Manager(client, name="nodes", namespaces=[NAMESPACE], http=None)
         setup_nodes(manager, NODES)
-        stop = threading.Event()
-        thread = threading.Thread(target=manager.run, args=(stop,), name="simulated-nodes")
-        thread.start()
-        yield
-        stop.set()
-        thread.join(30)
-        assert not thread.is_alive()
+        with RunningManager(manager):
+            yield
 
 
 @pytest.fixture
@@ -119,16 +116,7 @@ def pair(plane: ControlPlane) -> Iterator[Pair]:
     pair.stop()
 
 
-def until(holds: Callable[[], Any], what: str, timeout: float = WAIT) -> Any:
-    deadline = time.monotonic() + timeout
-    while True:
-        try:
-            if found := holds():
-                return found
-        except InformersError as error:
-            what = f"{what} ({error})"
-        assert time.monotonic() < deadline, what
-        time.sleep(0.02)
+until = partial(eventually, timeout=WAIT, retry_on=(InformersError,))
 
 
 class Job:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
@@ -15,11 +13,12 @@ from pysedna.sedna.api import crds
 from pysedna.sedna.demo import objects
 from pysedna.sedna.jobs import federated_learning
 from pysedna.testing import Cluster
+from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.parametrize("cluster", ["real"], indirect=True)]
 
 NODES = ("cloud-1", "edge-1", "edge-2")
-WAIT = 100.0
 
 
 @pytest.fixture
@@ -27,21 +26,8 @@ def manager(cluster: Cluster, namespace: str) -> Iterator[Manager]:
     cluster.install_crds(crds())
     manager = Manager(cluster.client, name="gm", namespaces=[namespace], http=None)
     federated_learning.setup(manager)
-    stop = threading.Event()
-    thread = threading.Thread(target=manager.run, args=(stop,), name="gm")
-    thread.start()
-    yield manager
-    stop.set()
-    thread.join(30)
-    assert not thread.is_alive()
-
-
-def until(holds: Callable[[], Any], what: str) -> Any:
-    deadline = time.monotonic() + WAIT
-    while not (found := holds()):
-        assert time.monotonic() < deadline, what
-        time.sleep(0.05)
-    return found
+    with RunningManager(manager):
+        yield manager
 
 
 @pytest.mark.usefixtures("manager")
@@ -69,8 +55,8 @@ def test_workers_that_a_limit_range_refuses_come_when_it_is_gone(cluster: Cluste
     for manifest in (*objects.models(namespace), *objects.datasets(namespace, NODES)):
         create(manifest)
     key = create(job).key
-    until(lambda: "minimum cpu usage per Pod is 1" in said(), "the status says why there are no workers")
+    eventually(lambda: "minimum cpu usage per Pod is 1" in said(), "the status says why there are no workers")
     assert pods() == 0
     cluster.client.resource("v1", "LimitRange").delete(limit.key)
-    until(lambda: pods() == 3, "all workers are created")
-    until(lambda: not said(), "the status has recovered")
+    eventually(lambda: pods() == 3, "all workers are created")
+    eventually(lambda: not said(), "the status has recovered")

@@ -6,7 +6,6 @@ The demo also has an edge node, for which deploy/edge.yaml gives further rights.
 from __future__ import annotations
 
 import json
-import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
@@ -31,6 +30,8 @@ from pysedna.testing import BinariesMissingError, ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.ports import free_ports
 from tests.kube import all_kinds
+from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
@@ -176,13 +177,8 @@ def itself(kubeconfig: Path) -> Iterator[Client]:
 def nodes(plane: ControlPlane) -> Iterator[None]:
     manager = Manager(plane.client, name="nodes", namespaces=[NAMESPACE], http=None)
     setup_nodes(manager, NODES)
-    stop = threading.Event()
-    thread = threading.Thread(target=manager.run, args=(stop,), name="simulated-nodes")
-    thread.start()
-    yield
-    stop.set()
-    thread.join(30)
-    assert not thread.is_alive()
+    with RunningManager(manager):
+        yield
 
 
 def limits_come_and_go(told: demo.Story) -> str:
@@ -237,18 +233,8 @@ def open_status_page(client: Client) -> None:
     manager = Manager(client, name="page", namespaces=[NAMESPACE], http=None)
     view = ManagerView(manager, namespaces=[NAMESPACE], links=None)
     manager.add(view, needs_leadership=False)
-    stop = threading.Event()
-    thread = threading.Thread(target=manager.run, args=(stop,), name="page")
-    thread.start()
-    try:
-        deadline = time.monotonic() + WAIT
-        while not view.snapshot().nodes:
-            assert time.monotonic() < deadline
-            time.sleep(0.1)
-    finally:
-        stop.set()
-        thread.join(WAIT)
-    assert not thread.is_alive()
+    with RunningManager(manager):
+        eventually(lambda: view.snapshot().nodes)
 
 
 def reason(job: Object) -> str:

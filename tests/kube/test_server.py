@@ -7,24 +7,17 @@ import signal
 import subprocess
 import sys
 import textwrap
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from pysedna.testing import NotRunningError, StartError
 from pysedna.testing.control_plane.process import Server
+from tests.support.waiting import eventually
 
 WAIT = 20.0
 SLEEP = ("sleep", "600")
-
-
-def eventually(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + WAIT
-    while not condition():
-        assert time.monotonic() < deadline, "it never came true"
-        time.sleep(0.01)
 
 
 def gone(pid: int) -> bool:

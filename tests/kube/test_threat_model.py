@@ -28,6 +28,7 @@ from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import BinariesMissingError, ControlPlane, self_signed
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.ports import free_ports
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
@@ -44,14 +45,6 @@ UPGRADE = (
     b"GET / HTTP/1.1\r\nHost: manager\r\nNode-Name: silent\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
     b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
 )
-
-
-def until(find: Callable[[], T | None]) -> T:
-    deadline = time.monotonic() + WAIT
-    while not (found := find()):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
-    return found
 
 
 def post(client: Client, path: str, spec: Json) -> Any:
@@ -179,7 +172,7 @@ def run_manager(plane: ControlPlane, folder: Path, *options: str) -> Iterator[En
     endpoints = Endpoints(edge, http, ssl.create_default_context(cafile=certificate))
     with subprocess.Popen(command) as process:
         try:
-            until(lambda: endpoints.listens() or process.poll() is not None)
+            eventually(lambda: endpoints.listens() or process.poll() is not None)
             assert process.poll() is None
             yield endpoints
         finally:
@@ -253,7 +246,7 @@ def test_the_page_and_the_tests_agree() -> None:
 def test_author_uses_own_namespace(tenant: Tenant) -> None:
     volumes = [{"name": "v", "secret": {"secretName": tenant.secret()}}]
     tenant.job("ReidJob", nodeName="cloud", serviceAccountName="builder", volumes=volumes)
-    (pod,) = until(tenant.workers)
+    (pod,) = eventually(tenant.workers)
     assert (pod["nodeName"], pod["serviceAccountName"]) == ("cloud", "builder")
     assert pod["volumes"][0]["secret"]["secretName"] == "keys"
 
@@ -322,7 +315,7 @@ def test_only_allowed_directories_are_mounted(tenant: Tenant) -> None:
     tenant.model("/model")
     tenant.dataset("/data/1.txt")
     tenant.job("FederatedLearningJob")
-    until(lambda: len(tenant.workers()) == 2)
+    eventually(lambda: len(tenant.workers()) == 2)
     assert {volume["hostPath"]["path"] for pod in tenant.workers() for volume in pod["volumes"]} == {"/model", "/data"}
 
 
@@ -331,13 +324,13 @@ def test_pod_security_applies_to_workers(tenant: Tenant, new_tenant: NewTenant) 
     confined = new_tenant(tenant.admin.resource("v1", "Namespace").create({"metadata": metadata}).name)
     privileged = [{"name": "c", "image": "i", "securityContext": {"privileged": True}}]
     tenant.job("ReidJob", containers=privileged)
-    until(tenant.workers)
+    eventually(tenant.workers)
     confined.model()
     jobs = [confined.job("ReidJob", containers=privileged), confined.job("VideoAnalyticsJob")]
     confined.wait_for("violates PodSecurity", *jobs)
     assert confined.workers() == []
     confined.job("VideoAnalyticsJob", model=confined.model("https://models.example/m.pb", "remote").name)
-    until(confined.workers)
+    eventually(confined.workers)
 
 
 # Edge nodes
@@ -385,7 +378,7 @@ def test_node_reports_only_in_its_turn(tenant: Tenant, new_tenant: NewTenant, ma
     pods = tenant.admin.resource("v1", "Pod")
     with manager.connect(tenant.node) as node, manager.connect(cloud) as trainer:
         send(node, job, training_input())
-        (pod,) = until(lambda: pods.list(namespace=tenant.namespace).items)
+        (pod,) = eventually(lambda: pods.list(namespace=tenant.namespace).items)
         binding = json.dumps({"metadata": {"name": pod.name}, "target": {"name": cloud}}).encode()
         path = f"/api/v1/namespaces/{pod.namespace}/pods/{pod.name}/binding"
         tenant.admin.raw("POST", path, body=binding, headers={"Content-Type": "application/json"})
@@ -420,7 +413,7 @@ def test_reported_locations_are_not_expanded(tenant: Tenant, manager: Endpoints)
     job = tenant.create(kind, job_specs()[kind] | store)
     with manager.connect(tenant.node) as node:
         send(node, job, training_input("s3://results", models=[{"url": "s3://results/$(SECRET_ACCESS_KEY)/m.pb"}]))
-        (pod,) = until(lambda: [pod for pod in tenant.workers() if "initContainers" in pod])
+        (pod,) = eventually(lambda: [pod for pod in tenant.workers() if "initContainers" in pod])
     assert "s3://results/$$(SECRET_ACCESS_KEY)/m.pb" in pod["initContainers"][0]["args"]
     assert "/$(" not in json.dumps(pod)
 
@@ -449,7 +442,7 @@ def test_anonymous_clients_get_no_keys(new_tenant: NewTenant, open_manager: Endp
     tenant = new_tenant("default")
     tenant.dataset("s3://data/d.txt", "private", credentialName=tenant.secret())
     events = tenant.admin.resource("v1", "Event")
-    until(lambda: events.list(namespace="default", field_selector="reason=InsecureConnection").items)
+    eventually(lambda: events.list(namespace="default", field_selector="reason=InsecureConnection").items)
     with open_manager.connect(tenant.node, "") as client:
         client.wait_for_objects(Key.of(tenant.dataset()))
 
@@ -462,7 +455,7 @@ def test_status_page_shows_no_keys(tenant: Tenant, manager: Endpoints) -> None:
     tenant.model("https:/me:CANARY@models.example/m.pb", credentialName=tenant.secret())
     job = tenant.job("VideoAnalyticsJob")
     tenant.wait_for("InvalidURL", job)
-    until(lambda: job.name in get("/api/state"))
+    eventually(lambda: job.name in get("/api/state"))
     assert "CANARY" not in get("/api/state") + get("/metrics")
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import secrets
 import shutil
 import subprocess
@@ -21,13 +20,14 @@ from pysedna.cli.webhook import handler
 from pysedna.testing import ControlPlane, self_signed
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 from qrm.webhook import PATH, Rules
+from tests.support import objects
+from tests.support.kubectl import Kubectl
 
 pytestmark = [pytest.mark.kube, pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")]
 
 WAIT = 30.0
 CONFIGURATION = ("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration")
 
-Kubectl = Callable[..., str]
 Install = Callable[[str], None]
 
 
@@ -55,15 +55,7 @@ def namespace(control_plane: ControlPlane) -> Iterator[str]:
 
 @pytest.fixture
 def kubectl(control_plane: ControlPlane, namespace: str, tmp_path: Path) -> Kubectl:
-    """kubectl(*args, stdin=None) -> what it says on both streams, whether it succeeds or not."""
-
-    def run(*args: str, stdin: str | None = None) -> str:
-        environment = {**os.environ, "KUBECONFIG": control_plane.kubeconfig, "HOME": str(tmp_path)}
-        command = ["kubectl", "-n", namespace, *args]
-        done = subprocess.run(command, input=stdin, env=environment, capture_output=True, text=True, check=False)
-        return done.stdout + done.stderr
-
-    return run
+    return Kubectl(control_plane.kubeconfig, tmp_path, namespace)
 
 
 def printed(pair: tuple[str, str], *options: str) -> str:
@@ -87,7 +79,7 @@ def install(
         said = ""
         while "admission webhook" not in said:  # it takes effect a moment later
             assert time.monotonic() < deadline
-            said = kubectl("create", "--dry-run=server", "-f", "-", stdin=json.dumps(pod("probe", priority=-1)))
+            said = kubectl.output("create", "--dry-run=server", "-f", "-", stdin=pod("probe", priority=-1))
 
     yield install
     control_plane.client.resource(CONFIGURATION).delete("pysedna-webhook")
@@ -97,12 +89,11 @@ def pod(name: str, *, level: str | None = None, priority: int | None = None) -> 
     annotations = {} if priority is None else {ENHANCEMENT_KEY: json.dumps({"oom_priority": priority})}
     if level is not None:
         annotations[LEVEL_KEY] = level
-    spec = {"containers": [{"name": "main", "image": "busybox"}]}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "annotations": annotations}, "spec": spec}
+    return objects.pod(name, annotations=annotations)
 
 
 def test_the_printed_objects_can_be_applied(kubectl: Kubectl, pair: tuple[str, str]) -> None:
-    said = kubectl("-n", "kube-system", "apply", "--dry-run=server", "-f", "-", stdin=printed(pair))
+    said = kubectl.output("-n", "kube-system", "apply", "--dry-run=server", "-f", "-", stdin=printed(pair))
     assert said.splitlines() == [
         "secret/pysedna-webhook created (server dry run)",
         "validatingwebhookconfiguration.admissionregistration.k8s.io/pysedna-webhook created (server dry run)",
@@ -110,23 +101,25 @@ def test_the_printed_objects_can_be_applied(kubectl: Kubectl, pair: tuple[str, s
 
 
 def test_kubectl_shows_why_a_pod_is_rejected(install: Install, kubectl: Kubectl, namespace: str) -> None:
-    assert kubectl("create", "-f", "-", stdin=json.dumps(pod("old", priority=500))) == "pod/old created\n"
+    assert kubectl.output("create", "-f", "-", stdin=pod("old", priority=500)) == "pod/old created\n"
     install("Ignore")
 
-    said = kubectl("create", "-f", "-", stdin=json.dumps(pod("web", priority=500)))
+    said = kubectl.output("create", "-f", "-", stdin=pod("web", priority=500))
     assert f"pod {namespace}/web: oom_priority: 500 is not allowed; shared_cores allows 0 to 99" in said
 
     valid = pod("web", priority=150, level="dedicated_cores")
-    assert kubectl("create", "-f", "-", stdin=json.dumps(valid)) == "pod/web created\n"
+    assert kubectl.output("create", "-f", "-", stdin=valid) == "pod/web created\n"
     for level in (f"{LEVEL_KEY}=shared_cores", f"{LEVEL_KEY}-"):
-        assert "150 is not allowed; shared_cores allows" in kubectl("annotate", "--overwrite", "pod", "web", level)
+        assert "150 is not allowed; shared_cores allows" in kubectl.output(
+            "annotate", "--overwrite", "pod", "web", level
+        )
     patch = json.dumps({"metadata": {"annotations": {ENHANCEMENT_KEY: "5"}}})
     for options in ((), ("--subresource=status",)):
-        assert "expected a JSON object, got 5" in kubectl("patch", "pod", "web", *options, "-p", patch)
+        assert "expected a JSON object, got 5" in kubectl.output("patch", "pod", "web", *options, "-p", patch)
 
-    assert kubectl("label", "pod", "old", "other=change") == "pod/old labeled\n"
-    assert kubectl("annotate", "pod", "old", "other=change") == "pod/old annotated\n"
-    assert "deleted" in kubectl("delete", "pod", "old", "--now")
+    assert kubectl.output("label", "pod", "old", "other=change") == "pod/old labeled\n"
+    assert kubectl.output("annotate", "pod", "old", "other=change") == "pod/old annotated\n"
+    assert "deleted" in kubectl.output("delete", "pod", "old", "--now")
 
 
 @pytest.mark.parametrize(("policy", "accepted"), [("Ignore", True), ("Fail", False)])
@@ -135,8 +128,8 @@ def test_without_the_webhook_the_failure_policy_decides_about_pods_with_a_priori
 ) -> None:
     install(policy)
     webhook.stop()
-    said = kubectl("create", "-f", "-", stdin=json.dumps(pod("web", priority=500)))
+    said = kubectl.output("create", "-f", "-", stdin=pod("web", priority=500))
     assert ("pod/web created" in said) is accepted
     assert ("failed calling webhook" in said) is not accepted
-    assert kubectl("create", "-f", "-", stdin=json.dumps(pod("other"))) == "pod/other created\n"
-    assert kubectl("annotate", "pod", "other", "other=change") == "pod/other annotated\n"
+    assert kubectl.output("create", "-f", "-", stdin=pod("other")) == "pod/other created\n"
+    assert kubectl.output("annotate", "pod", "other", "other=change") == "pod/other annotated\n"

@@ -16,7 +16,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -24,6 +23,7 @@ import leaderelection.elector
 from informers.errors import ConflictError, RequestTimeout
 from leaderelection import Config, LeaderElector, LeaseLock, LockError, MemoryLock, Record
 from pysedna.testing import FakeClient
+from tests.leaderelection.arena import Arena
 from workqueue.testing import FakeClock
 
 TESTS = Path(__file__).parent.parent
@@ -111,7 +111,7 @@ def test_the_other_reports_are_where_they_are_said_to_be(report: str) -> None:
 # -- releasing
 
 
-def test_a_release_waits_for_a_renewal_in_flight(arena: Any, lock: MemoryLock) -> None:
+def test_a_release_waits_for_a_renewal_in_flight(arena: Arena, lock: MemoryLock) -> None:
     """kubernetes#112023, client-go#1289, #1362, #1417: the renewal wins, and the lease is held until it expires."""
     renewing, go_on = threading.Event(), threading.Event()
 
@@ -132,7 +132,9 @@ def test_a_release_waits_for_a_renewal_in_flight(arena: Any, lock: MemoryLock) -
     assert lock.record.holder == ""
 
 
-def test_a_leader_that_wakes_up_late_does_not_release_the_lease_of_its_successor(arena: Any, lock: MemoryLock) -> None:
+def test_a_leader_that_wakes_up_late_does_not_release_the_lease_of_its_successor(
+    arena: Arena, lock: MemoryLock
+) -> None:
     """client-go: after a request that hung, it empties the holder although another process leads by then."""
     hung, go_on = threading.Event(), threading.Event()
 
@@ -156,7 +158,9 @@ def test_a_leader_that_wakes_up_late_does_not_release_the_lease_of_its_successor
 # -- clocks and durations
 
 
-def test_a_wall_clock_that_jumps_changes_nothing(arena: Any, lock: MemoryLock, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_wall_clock_that_jumps_changes_nothing(
+    arena: Arena, lock: MemoryLock, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The official Python client takes a live lease when the wall clock is set forward by an hour."""
     wall = random.Random(1)
     monkeypatch.setattr(leaderelection.elector, "_wall", lambda: wall.randrange(2 * 10**15))
@@ -188,14 +192,14 @@ def repeated_hour(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
     time.tzset()
 
 
-def test_a_lease_duration_of_more_than_a_minute_is_written_in_seconds(arena: Any, lock: MemoryLock) -> None:
+def test_a_lease_duration_of_more_than_a_minute_is_written_in_seconds(arena: Arena, lock: MemoryLock) -> None:
     """csharp#653: of 90 s, only 30 are written."""
     assert arena.candidate("a", Config(90, 60, 2)).start().started.wait(LONG)
     assert lock.record is not None
     assert lock.record.lease_duration == 90
 
 
-def test_each_wait_of_a_candidate_has_its_own_jitter(arena: Any, lock: MemoryLock, clock: FakeClock) -> None:
+def test_each_wait_of_a_candidate_has_its_own_jitter(arena: Arena, lock: MemoryLock, clock: FakeClock) -> None:
     """The official Java client draws it once, so that candidates that collide do so again."""
 
     class Draws(random.Random):

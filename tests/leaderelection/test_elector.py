@@ -23,13 +23,14 @@ from leaderelection import (
     WorkerStuck,
 )
 from leaderelection.metrics import PrometheusMetricsProvider
+from tests.leaderelection.arena import Arena
 from workqueue.testing import FakeClock
 
 LONG = 20.0
 OTHER = Record("other", 15, 1, 1, 7)
 
 
-def test_a_candidate_becomes_leader_of_a_free_lock_and_runs_its_worker(arena: Any, lock: MemoryLock) -> None:
+def test_a_candidate_becomes_leader_of_a_free_lock_and_runs_its_worker(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     assert one.elector.is_leader()
@@ -41,7 +42,7 @@ def test_a_candidate_becomes_leader_of_a_free_lock_and_runs_its_worker(arena: An
     assert one.leadership.deadline == 1010
 
 
-def test_renewals_move_the_deadline_and_count_no_term(arena: Any, lock: MemoryLock) -> None:
+def test_renewals_move_the_deadline_and_count_no_term(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     arena.until(lambda: one.leadership is not None and one.leadership.deadline >= 1040, within=40)
     assert lock.record is not None
@@ -54,7 +55,7 @@ def test_renewals_move_the_deadline_and_count_no_term(arena: Any, lock: MemoryLo
 # -- stopping
 
 
-def test_stopped_the_worker_returns_first_then_the_lock_is_released(arena: Any, lock: MemoryLock) -> None:
+def test_stopped_the_worker_returns_first_then_the_lock_is_released(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a")
     one.finish.clear()
     one.start()
@@ -79,7 +80,7 @@ def test_stopped_the_worker_returns_first_then_the_lock_is_released(arena: Any, 
         one.leadership.guard()
 
 
-def test_a_released_lock_is_taken_by_the_next_poll(arena: Any, lock: MemoryLock) -> None:
+def test_a_released_lock_is_taken_by_the_next_poll(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     two = arena.candidate("b").start()
@@ -91,7 +92,7 @@ def test_a_released_lock_is_taken_by_the_next_poll(arena: Any, lock: MemoryLock)
     assert two.leadership.token.term == 2
 
 
-def test_without_release_on_stop_the_lock_is_left_to_run_out(arena: Any, lock: MemoryLock) -> None:
+def test_without_release_on_stop_the_lock_is_left_to_run_out(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a", release_on_stop=False).start()
     assert one.started.wait(LONG)
     one.stop.set()
@@ -100,7 +101,7 @@ def test_without_release_on_stop_the_lock_is_left_to_run_out(arena: Any, lock: M
     assert lock.record.holder == "a"
 
 
-def test_a_campaign_ends_soon_after_stop_and_leaves_others_lock_alone(arena: Any, lock: MemoryLock) -> None:
+def test_a_campaign_ends_soon_after_stop_and_leaves_others_lock_alone(arena: Arena, lock: MemoryLock) -> None:
     stored = lock.write(OTHER)
     one = arena.candidate("a").start()
     arena.let_pass(3)
@@ -111,7 +112,7 @@ def test_a_campaign_ends_soon_after_stop_and_leaves_others_lock_alone(arena: Any
     assert one.log == []  # stopped is only called after started
 
 
-def test_stopped_before_it_runs_does_nothing(arena: Any, lock: MemoryLock) -> None:
+def test_stopped_before_it_runs_does_nothing(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a")
     one.stop.set()
     one.start()
@@ -119,7 +120,7 @@ def test_stopped_before_it_runs_does_nothing(arena: Any, lock: MemoryLock) -> No
     assert not lock.calls
 
 
-def test_stopped_while_it_acquires_the_lock_is_given_back_unused(arena: Any, lock: MemoryLock) -> None:
+def test_stopped_while_it_acquires_the_lock_is_given_back_unused(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a")
 
     def stop_meanwhile(verb: str) -> None:
@@ -134,7 +135,7 @@ def test_stopped_while_it_acquires_the_lock_is_given_back_unused(arena: Any, loc
     assert lock.record.holder == ""
 
 
-def test_an_acquisition_of_unknown_outcome_is_given_back_too(arena: Any, lock: MemoryLock) -> None:
+def test_an_acquisition_of_unknown_outcome_is_given_back_too(arena: Arena, lock: MemoryLock) -> None:
     lock.fail_next("update", after=True)
     one = arena.candidate("a")
     one.start()
@@ -149,7 +150,7 @@ def test_an_acquisition_of_unknown_outcome_is_given_back_too(arena: Any, lock: M
 # -- the worker's end
 
 
-def test_a_worker_that_returns_ends_the_term_and_the_lock_is_released(arena: Any, lock: MemoryLock) -> None:
+def test_a_worker_that_returns_ends_the_term_and_the_lock_is_released(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a", work=lambda candidate, leadership: None).start()
     assert one.ended.wait(LONG)  # without any time passing
     assert one.error is None
@@ -158,7 +159,7 @@ def test_a_worker_that_returns_ends_the_term_and_the_lock_is_released(arena: Any
     assert lock.record.holder == ""
 
 
-def test_a_worker_that_raises_ends_the_term_and_run_raises_worker_failed(arena: Any, lock: MemoryLock) -> None:
+def test_a_worker_that_raises_ends_the_term_and_run_raises_worker_failed(arena: Arena, lock: MemoryLock) -> None:
     def work(candidate: Any, leadership: Any) -> None:
         raise RuntimeError("broken")
 
@@ -172,7 +173,7 @@ def test_a_worker_that_raises_ends_the_term_and_run_raises_worker_failed(arena: 
     assert lock.record.holder == ""
 
 
-def test_a_worker_that_leaves_a_lost_term_through_guard_has_not_failed(arena: Any, lock: MemoryLock) -> None:
+def test_a_worker_that_leaves_a_lost_term_through_guard_has_not_failed(arena: Arena, lock: MemoryLock) -> None:
     def work(candidate: Any, leadership: Any) -> None:
         leadership.stop.wait(LONG)
         leadership.guard()
@@ -184,7 +185,7 @@ def test_a_worker_that_leaves_a_lost_term_through_guard_has_not_failed(arena: An
     assert one.error is None
 
 
-def test_a_stuck_worker_is_reported_and_the_lock_left_to_expire(arena: Any, lock: MemoryLock) -> None:
+def test_a_stuck_worker_is_reported_and_the_lock_left_to_expire(arena: Arena, lock: MemoryLock) -> None:
     stuck: list[str] = []
     one = arena.candidate("a", worker_timeout=5.0, on_stuck=lambda: stuck.append("stuck"))
     one.finish.clear()
@@ -209,7 +210,7 @@ def test_a_stuck_worker_is_reported_and_the_lock_left_to_expire(arena: Any, lock
 # -- losing
 
 
-def test_a_hung_request_does_not_keep_the_term_alive(arena: Any, lock: MemoryLock, clock: FakeClock) -> None:
+def test_a_hung_request_does_not_keep_the_term_alive(arena: Arena, lock: MemoryLock, clock: FakeClock) -> None:
     hung, go_on = threading.Event(), threading.Event()
 
     def hang(verb: str) -> None:
@@ -238,7 +239,7 @@ def test_a_hung_request_does_not_keep_the_term_alive(arena: Any, lock: MemoryLoc
     assert lock.record.holder == "a"  # a lost term is not released
 
 
-def test_failing_renewals_lose_the_term_at_the_deadline(arena: Any, lock: MemoryLock) -> None:
+def test_failing_renewals_lose_the_term_at_the_deadline(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for verb in ("get", "update"):
@@ -252,7 +253,7 @@ def test_failing_renewals_lose_the_term_at_the_deadline(arena: Any, lock: Memory
     assert [event.term for event in one.events_of("Lost")] == [1]
 
 
-def test_a_renewal_that_fails_now_and_then_loses_nothing(arena: Any, lock: MemoryLock) -> None:
+def test_a_renewal_that_fails_now_and_then_loses_nothing(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for _ in range(3):
@@ -264,7 +265,7 @@ def test_a_renewal_that_fails_now_and_then_loses_nothing(arena: Any, lock: Memor
     assert one.log == ["started"]
 
 
-def test_whoever_sees_another_holder_stops_at_once(arena: Any, lock: MemoryLock) -> None:
+def test_whoever_sees_another_holder_stops_at_once(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     arena.let_pass(1)
@@ -277,7 +278,7 @@ def test_whoever_sees_another_holder_stops_at_once(arena: Any, lock: MemoryLock)
     assert one.elector.leader == "other"
 
 
-def test_a_second_process_with_our_identity_is_another_holder(arena: Any, lock: MemoryLock) -> None:
+def test_a_second_process_with_our_identity_is_another_holder(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("same").start()
     assert one.started.wait(LONG)
     two = arena.candidate("same").start()
@@ -289,7 +290,7 @@ def test_a_second_process_with_our_identity_is_another_holder(arena: Any, lock: 
     assert "another process holds the lock with the same identity, 'same'" in one.leadership.lost
 
 
-def test_a_deleted_lock_is_made_anew_in_the_same_term(arena: Any, lock: MemoryLock) -> None:
+def test_a_deleted_lock_is_made_anew_in_the_same_term(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     first = one.leadership.token
@@ -302,7 +303,7 @@ def test_a_deleted_lock_is_made_anew_in_the_same_term(arena: Any, lock: MemoryLo
     assert one.leadership.token.lease_uid != first.lease_uid
 
 
-def test_a_missing_lock_is_created_and_acquired_one_lease_duration_later(arena: Any, lock: MemoryLock) -> None:
+def test_a_missing_lock_is_created_and_acquired_one_lease_duration_later(arena: Arena, lock: MemoryLock) -> None:
     lock.delete()
     one = arena.candidate("a").start()
     took = arena.until(one.started.is_set, within=Config().max_failover())
@@ -310,7 +311,7 @@ def test_a_missing_lock_is_created_and_acquired_one_lease_duration_later(arena: 
     assert [event.type for event in one.events_of("NewLeader")] == ["NewLeader"]
 
 
-def test_a_dead_leader_is_replaced_within_the_bound(arena: Any, lock: MemoryLock) -> None:
+def test_a_dead_leader_is_replaced_within_the_bound(arena: Arena, lock: MemoryLock) -> None:
     lock.write(OTHER)
     one = arena.candidate("a").start()
     took = arena.until(one.started.is_set, within=Config().max_failover())
@@ -319,7 +320,7 @@ def test_a_dead_leader_is_replaced_within_the_bound(arena: Any, lock: MemoryLock
     assert [event.message for event in one.events_of("NewLeader")] == ["other became leader", "a became leader"]
 
 
-def test_of_several_candidates_one_leads_at_a_time_and_all_get_their_turn(arena: Any, lock: MemoryLock) -> None:
+def test_of_several_candidates_one_leads_at_a_time_and_all_get_their_turn(arena: Arena, lock: MemoryLock) -> None:
     config = Config(3, 2, 0.4)
     candidates = [arena.candidate(name, config) for name in "abc"]
     for candidate in candidates:
@@ -342,7 +343,7 @@ def test_of_several_candidates_one_leads_at_a_time_and_all_get_their_turn(arena:
 # -- running again
 
 
-def test_it_may_run_again_after_a_loss_and_takes_the_next_term(arena: Any, lock: MemoryLock) -> None:
+def test_it_may_run_again_after_a_loss_and_takes_the_next_term(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for verb in ("get", "update"):
@@ -356,7 +357,7 @@ def test_it_may_run_again_after_a_loss_and_takes_the_next_term(arena: Any, lock:
     assert one.log == ["started", "returned", "stopped", "started"]
 
 
-def test_it_runs_once_at_a_time(arena: Any) -> None:
+def test_it_runs_once_at_a_time(arena: Arena) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     with pytest.raises(AlreadyRunning):
@@ -366,7 +367,7 @@ def test_it_runs_once_at_a_time(arena: Any) -> None:
 # -- callbacks, health, metrics
 
 
-def test_on_new_leader_is_called_once_a_term(arena: Any, lock: MemoryLock) -> None:
+def test_on_new_leader_is_called_once_a_term(arena: Arena, lock: MemoryLock) -> None:
     seen: list[str] = []
     lock.write(OTHER)
     one = arena.candidate("a", on_new_leader=seen.append).start()
@@ -380,7 +381,7 @@ def test_on_new_leader_is_called_once_a_term(arena: Any, lock: MemoryLock) -> No
     assert seen == ["other", "third", "a"]
 
 
-def test_a_failing_callback_ends_nothing(arena: Any, lock: MemoryLock, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_failing_callback_ends_nothing(arena: Arena, lock: MemoryLock, caplog: pytest.LogCaptureFixture) -> None:
     def fail(who: str) -> None:
         raise RuntimeError("callback")
 
@@ -392,14 +393,16 @@ def test_a_failing_callback_ends_nothing(arena: Any, lock: MemoryLock, caplog: p
 
 
 @pytest.mark.parametrize("error", [LockError("x"), ValueError("x"), OSError("x"), KeyError("x")])
-def test_any_error_of_the_lock_is_a_failed_attempt_and_survived(arena: Any, lock: MemoryLock, error: Exception) -> None:
+def test_any_error_of_the_lock_is_a_failed_attempt_and_survived(
+    arena: Arena, lock: MemoryLock, error: Exception
+) -> None:
     lock.fail_next("get", error, count=3)
     one = arena.candidate("a").start()
     arena.until(one.started.is_set, within=3 * 4.4 + 0.2)
     assert one.elector.failed_attempts == 3
 
 
-def test_release_is_tried_again_and_given_up_in_the_end(arena: Any, lock: MemoryLock) -> None:
+def test_release_is_tried_again_and_given_up_in_the_end(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     lock.fail_next("get", count=2)
@@ -416,7 +419,7 @@ def test_release_is_tried_again_and_given_up_in_the_end(arena: Any, lock: Memory
     assert two.error is None
 
 
-def test_check_complains_of_a_worker_that_outlives_its_lease(arena: Any, lock: MemoryLock) -> None:
+def test_check_complains_of_a_worker_that_outlives_its_lease(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a")
     one.elector.check()
     one.finish.clear()
@@ -433,7 +436,7 @@ def test_check_complains_of_a_worker_that_outlives_its_lease(arena: Any, lock: M
     one.elector.check(tolerance=5)
 
 
-def test_metrics_show_who_leads_and_slow_renewals(arena: Any, lock: MemoryLock) -> None:
+def test_metrics_show_who_leads_and_slow_renewals(arena: Arena, lock: MemoryLock) -> None:
     provider = PrometheusMetricsProvider()
     one = arena.candidate("a", name="mine", metrics=provider)
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import threading
 from types import SimpleNamespace
-from typing import Any
 
 import pytest
 
 from leaderelection import Config, ElectionEvent, FailureReason, LockError, MemoryLock, Record
 from leaderelection.core import ElectorCore, Version
 from leaderelection.metrics import PrometheusMetricsProvider
+from tests.leaderelection.arena import Arena
 from workqueue.testing import FakeClock
 
 LONG = 20.0
@@ -51,7 +51,7 @@ def test_a_candidate_waits_as_long_as_the_server_asks_but_at_most_one_lease_dura
     assert core.next_attempt(planned=104, now=102, retry_after=retry_after) == expected
 
 
-def test_a_throttled_leader_keeps_its_lease_and_sends_fewer_requests(arena: Any, lock: MemoryLock) -> None:
+def test_a_throttled_leader_keeps_its_lease_and_sends_fewer_requests(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     lock.fail_next("update", THROTTLED)
@@ -63,7 +63,7 @@ def test_a_throttled_leader_keeps_its_lease_and_sends_fewer_requests(arena: Any,
     assert one.elector.is_leader()
 
 
-def test_failed_attempts_are_counted_and_reported_by_reason(arena: Any, lock: MemoryLock) -> None:
+def test_failed_attempts_are_counted_and_reported_by_reason(arena: Arena, lock: MemoryLock) -> None:
     provider = PrometheusMetricsProvider()
     lock.fail_next("get", LockError("no", reason=FailureReason.FORBIDDEN))
     lock.fail_next("get", ValueError("odd"))
@@ -79,7 +79,7 @@ def test_failed_attempts_are_counted_and_reported_by_reason(arena: Any, lock: Me
     assert reported == [("forbidden", "no"), ("other", "ValueError: odd")]
 
 
-def test_a_lost_race_is_reported_as_a_conflict_and_not_counted_as_a_failure(arena: Any, lock: MemoryLock) -> None:
+def test_a_lost_race_is_reported_as_a_conflict_and_not_counted_as_a_failure(arena: Arena, lock: MemoryLock) -> None:
     def win(verb: str) -> None:
         if verb == "update":
             lock.hook = None
@@ -92,7 +92,7 @@ def test_a_lost_race_is_reported_as_a_conflict_and_not_counted_as_a_failure(aren
     assert one.elector.failed_attempts == 0
 
 
-def test_a_lease_that_was_not_renewed_names_the_last_error(arena: Any, lock: MemoryLock) -> None:
+def test_a_lease_that_was_not_renewed_names_the_last_error(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for verb in ("get", "update"):
@@ -103,7 +103,7 @@ def test_a_lease_that_was_not_renewed_names_the_last_error(arena: Any, lock: Mem
     )
 
 
-def test_a_lease_taken_by_another_process_is_not_blamed_on_an_earlier_error(arena: Any, lock: MemoryLock) -> None:
+def test_a_lease_taken_by_another_process_is_not_blamed_on_an_earlier_error(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     lock.fail_next("update", LockError("connection refused"))
@@ -113,7 +113,7 @@ def test_a_lease_taken_by_another_process_is_not_blamed_on_an_earlier_error(aren
     assert one.leadership.lost == "'other' holds the lock"
 
 
-def test_the_margin_shrinks_by_the_longest_stall_of_the_process(arena: Any) -> None:
+def test_the_margin_shrinks_by_the_longest_stall_of_the_process(arena: Arena) -> None:
     provider = PrometheusMetricsProvider()
     one = arena.candidate("a", name="mine", metrics=provider).start()
     assert one.started.wait(LONG)
@@ -134,7 +134,7 @@ def test_the_margin_shrinks_by_the_longest_stall_of_the_process(arena: Any) -> N
 
 
 def test_the_margin_does_not_shrink_by_the_time_that_a_callback_takes(
-    arena: Any, lock: MemoryLock, clock: FakeClock
+    arena: Arena, lock: MemoryLock, clock: FakeClock
 ) -> None:
     hung, go_on, reported = threading.Event(), threading.Event(), threading.Event()
 

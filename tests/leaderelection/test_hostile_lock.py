@@ -11,6 +11,7 @@ import pytest
 
 from leaderelection import Config, ConfigError, LeaderElector, LockError, MemoryLock, Record, Version
 from leaderelection.core import ElectorCore, _token
+from tests.leaderelection.arena import Arena
 
 LONG = 20.0
 WALL = 1_700_000_000_000_000
@@ -30,7 +31,7 @@ class LyingLock(MemoryLock):
 
 @pytest.mark.parametrize("answer", ["garbage", 5, {}, object()], ids=["str", "int", "dict", "object"])
 @pytest.mark.parametrize("verb", ["get", "update"])
-def test_an_answer_that_is_no_record_is_a_failed_attempt_and_survived(arena: Any, verb: str, answer: Any) -> None:
+def test_an_answer_that_is_no_record_is_a_failed_attempt_and_survived(arena: Arena, verb: str, answer: Any) -> None:
     lock = LyingLock(verb, answer)
     one = arena.candidate("a", lock=lock).start()
     arena.until(lambda: one.elector.failed_attempts >= 1, within=0.1)
@@ -40,7 +41,7 @@ def test_an_answer_that_is_no_record_is_a_failed_attempt_and_survived(arena: Any
 
 
 @pytest.mark.parametrize("answer", [None, "garbage"])
-def test_renewals_answered_with_no_record_are_found_out_by_reading(arena: Any, answer: Any) -> None:
+def test_renewals_answered_with_no_record_are_found_out_by_reading(arena: Arena, answer: Any) -> None:
     lock = LyingLock("update", answer)
     lock.lies = False
     one = arena.candidate("a", lock=lock).start()
@@ -50,7 +51,7 @@ def test_renewals_answered_with_no_record_are_found_out_by_reading(arena: Any, a
     assert one.log == ["started"]
 
 
-def test_a_release_answered_with_no_record_ends_the_run(arena: Any) -> None:
+def test_a_release_answered_with_no_record_ends_the_run(arena: Arena) -> None:
     lock = LyingLock("update", None)
     lock.lies = False
     one = arena.candidate("a", lock=lock).start()
@@ -61,7 +62,7 @@ def test_a_release_answered_with_no_record_ends_the_run(arena: Any) -> None:
     assert one.error is None
 
 
-def test_requests_of_a_leader_are_cut_at_its_deadline(arena: Any) -> None:
+def test_requests_of_a_leader_are_cut_at_its_deadline(arena: Arena) -> None:
     timeouts: list[float] = []
 
     class Watched(MemoryLock):
@@ -146,7 +147,7 @@ class BrokenMetrics:
         raise RuntimeError("full")
 
 
-def test_metrics_that_fail_cost_no_term(arena: Any, lock: MemoryLock) -> None:
+def test_metrics_that_fail_cost_no_term(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a", metrics=BrokenMetrics()).start()
     assert one.started.wait(LONG)
     lock.write(lock.record)  # type: ignore[arg-type] # so that a renewal has to read first

@@ -13,6 +13,8 @@ from informers import Client, ObjectKey
 from informers.errors import ForbiddenError, ServiceUnavailableError, TooManyRequestsError
 from leaderelection import Changes, Config, LeaderElector, LeaseLock, MemoryLock, Record, Version
 from pysedna.testing import Cluster, ControlPlane, FakeClient
+from tests.leaderelection.arena import Arena
+from tests.support.waiting import eventually
 
 LEASE = ("coordination.k8s.io/v1", "Lease")
 KEY = ObjectKey("default", "election")
@@ -64,15 +66,6 @@ def watches(client: FakeClient) -> int:
     return sum(action.verb == "watch" for action in client.actions)
 
 
-def until(condition: Callable[[], bool]) -> None:
-    waiting = threading.Event()
-    for _ in range(2000):
-        if condition():
-            return
-        waiting.wait(0.01)
-    raise AssertionError("it never came true")
-
-
 def test_a_released_lease_is_acquired_without_waiting_for_the_next_attempt(
     cluster: Cluster, namespace: str, candidate: Callable[..., Candidate]
 ) -> None:
@@ -93,9 +86,9 @@ def test_a_leader_has_no_watch_and_each_candidate_one(candidate: Callable[..., C
     leader = candidate(client, "a", often)
     assert leader.started.wait(LONG)
     candidate(client, "b", often)
-    until(lambda: watches(client) == 1)
+    eventually(lambda: watches(client) == 1)
     reads = len(client.actions)
-    until(lambda: len(client.actions) > reads + 20)
+    eventually(lambda: len(client.actions) > reads + 20)
     assert watches(client) == 1
 
 
@@ -107,9 +100,9 @@ def test_where_the_watch_is_forbidden_the_lease_is_polled(candidate: Callable[..
     first = candidate(client, "a", often)
     assert first.started.wait(LONG)
     second = candidate(client, "b", often)
-    until(lambda: watches(client) == 1)
+    eventually(lambda: watches(client) == 1)
     reads = len(client.actions)
-    until(lambda: len(client.actions) > reads + 20)
+    eventually(lambda: len(client.actions) > reads + 20)
     assert watches(client) == 1  # it is not tried again
     first.end()
     assert second.started.wait(LONG)
@@ -120,9 +113,9 @@ def test_a_watch_is_not_tried_again_before_a_throttling_server_allows_it(candida
     LeaseLock(client, KEY).create(Record("other", 60, 1, 1, 1), LONG)
     client.fail_next("watch", "Lease", TooManyRequestsError("slow down", retry_after=600))
     candidate(client, "b", Config(60, 40, 0.05))
-    until(lambda: watches(client) == 1)
+    eventually(lambda: watches(client) == 1)
     reads = len(client.actions)
-    until(lambda: len(client.actions) > reads + 20)
+    eventually(lambda: len(client.actions) > reads + 20)
     assert watches(client) == 1
 
 
@@ -131,15 +124,15 @@ def test_a_watch_that_fails_or_ends_is_opened_again_by_the_next_attempt(candidat
     LeaseLock(client, KEY).create(Record("other", 60, 1, 1, 1), LONG)
     client.fail_next("watch", "Lease", ServiceUnavailableError("starting"))
     candidate(client, "b", Config(60, 40, 0.05))
-    until(lambda: watches(client) == 2)
+    eventually(lambda: watches(client) == 2)
     client.drop_watches()
-    until(lambda: watches(client) == 3)
+    eventually(lambda: watches(client) == 3)
     client.compact()  # the version from which it continues is always a recent one
     client.drop_watches()
-    until(lambda: watches(client) >= 4)
+    eventually(lambda: watches(client) >= 4)
 
 
-def test_a_lock_that_raises_instead_of_a_watch_is_polled(arena: Any) -> None:
+def test_a_lock_that_raises_instead_of_a_watch_is_polled(arena: Arena) -> None:
     class Unwatchable(MemoryLock):
         def watch(self, version: Version) -> Changes:
             raise OSError("no more sockets")
@@ -156,12 +149,12 @@ def test_a_server_that_rejects_the_attempts_is_not_asked_for_a_watch_as_well(
     client = FakeClient()
     LeaseLock(client, KEY).create(Record("other", 60, 1, 1, 1), LONG)
     elector = candidate(client, "b", Config(60, 40, 0.05)).elector
-    until(lambda: watches(client) == 1)
+    eventually(lambda: watches(client) == 1)
     client.fail_next("get", "Lease", ServiceUnavailableError("overloaded"), times=1000)
-    until(lambda: elector.failed_attempts > 0)
+    eventually(lambda: elector.failed_attempts > 0)
     client.drop_watches()
     failed = elector.failed_attempts
-    until(lambda: elector.failed_attempts > failed + 3)
+    eventually(lambda: elector.failed_attempts > failed + 3)
     assert watches(client) == 1
 
 

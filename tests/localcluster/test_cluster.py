@@ -10,14 +10,13 @@ import pytest
 
 from informers import ExpiredError
 from pysedna.localcluster import LocalCluster, NotRunningError, StartError, StateFileError
+from tests.support.widgets import widget
 
 if TYPE_CHECKING:
     Json = dict[str, Any]
 
 
-def test_it_starts_serves_and_leaves_nothing_behind(
-    widgets: Json, widget: Callable[..., Json], living_threads: Callable[[], list[str]]
-) -> None:
+def test_it_starts_serves_and_leaves_nothing_behind(widgets: Json, living_threads: Callable[[], list[str]]) -> None:
     cluster = LocalCluster(controllers=False)
     with cluster:
         assert cluster.address.startswith("http://127.0.0.1:")

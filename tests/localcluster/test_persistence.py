@@ -15,7 +15,7 @@ import threading
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 import urllib3
@@ -23,10 +23,10 @@ import urllib3
 from pysedna.apiserver.registry.backend import Registry
 from pysedna.localcluster.errors import StateFileError
 from pysedna.localcluster.state_file import StateFile
+from tests.localcluster.api import Api
+from tests.support.widgets import widget
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
+Json = dict[str, Any]
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -41,7 +41,7 @@ threading.Event().wait()
 
 
 def test_everything_comes_back_as_it_was_and_versions_go_on(
-    serve: Callable[..., Api], tmp_path: Path, widgets: Json, widget: Callable[..., Json]
+    serve: Callable[..., Api], tmp_path: Path, widgets: Json
 ) -> None:
     state = tmp_path / "state"
     first = serve(state=state)

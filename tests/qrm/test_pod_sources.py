@@ -14,13 +14,13 @@ from pysedna.testing import FakeClient
 from qrm import QrmError
 from qrm.pod_sources import ApiPods
 from qrm.qos import ENHANCEMENT_KEY
+from tests.support import objects
 
 WAIT = 30.0
 
 
 def pod(name: str, node: str) -> dict[str, Any]:
-    spec = {"nodeName": node, "containers": [{"name": "main", "image": "any"}]}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "default"}, "spec": spec}
+    return objects.pod(name, namespace="default", nodeName=node)
 
 
 @pytest.fixture

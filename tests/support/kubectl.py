@@ -31,6 +31,11 @@ class Kubectl:
         assert (done.returncode != 0) == fails, f"{done.args} exited with {done.returncode}:\n{output}"
         return output if fails else done.stdout
 
+    def output(self, *arguments: str, stdin: object = None) -> str:
+        """Return stdout and stderr of a command, whatever its exit code."""
+        done = self.run(*arguments, stdin=stdin)
+        return done.stdout + done.stderr
+
     def run(self, *arguments: str, stdin: object = None, **variables: str) -> subprocess.CompletedProcess[str]:
         """Run a command, whatever its exit code.
 

@@ -1,6 +1,7 @@
 """Runs a manager beside a test."""
 
 import threading
+from collections.abc import Callable
 from typing import Self
 
 from pysedna.controller import Manager
@@ -52,3 +53,6 @@ class RunningManager:
             self.manager.run(self._stop)
         except BaseException as error:  # noqa: BLE001 - passed on to the test
             self._error = error
+
+
+RunManager = Callable[[Manager], RunningManager]

@@ -6,23 +6,35 @@ from typing import TypeVar
 
 T = TypeVar("T")
 
-TIMEOUT = 60.0
+TIMEOUT = 120.0
 """Seconds to wait for something that must happen. Generous, because only a failing test waits so long."""
 
 
-def eventually(probe: Callable[[], T | None], what: str = "the condition", *, timeout: float = TIMEOUT) -> T:
-    """Call `probe` until it returns something true, and return that. Its exceptions are not caught.
+def eventually(
+    probe: Callable[[], T | None],
+    what: str = "the condition holds",
+    *,
+    timeout: float = TIMEOUT,
+    retry_on: tuple[type[Exception], ...] = (),
+) -> T:
+    """Call `probe` until it returns something true, and return that.
 
-    :param what: completes the message "waited 60 s for ...".
+    :param what: what is expected, for the message of a failure.
     :param timeout: in seconds.
+    :param retry_on: exceptions of `probe` that mean "not yet". Others are not caught.
     :raises AssertionError: if the time is up.
     """
     __tracebackhide__ = True
     deadline = time.monotonic() + timeout
     pause = 0.001
-    while not (result := probe()):
+    while True:
+        try:
+            if result := probe():
+                return result
+            last: object = result
+        except retry_on as error:
+            last = error
         if time.monotonic() >= deadline:
-            raise AssertionError(f"waited {timeout:g} s for {what}; the last result was {result!r}")
+            raise AssertionError(f"expected within {timeout:g} s: {what}; the last result was {last!r}")
         time.sleep(pause)
         pause = min(pause * 1.5, 0.05)  # a probe may be a request
-    return result

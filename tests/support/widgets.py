@@ -66,3 +66,7 @@ def widget_definition() -> dict[str, Any]:
         "metadata": {"name": "widgets.ex.io"},
         "spec": {"group": "ex.io", "scope": "Namespaced", "names": names, "versions": [version]},
     }
+
+
+def widget(name: str = "w", **spec: Any) -> dict[str, Any]:
+    return {"apiVersion": "ex.io/v1", "kind": "Widget", "metadata": {"name": name}, "spec": {"size": 1, **spec}}

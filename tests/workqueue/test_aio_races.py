@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from tests.workqueue.background import Background
 from workqueue import AsyncWorkQueue, ShutDown, Timeout
 from workqueue.testing import FakeClock
 
@@ -189,7 +190,7 @@ def test_a_thread_that_is_done_or_cancels_ends_a_drain() -> None:
     asyncio.run(main())
 
 
-def test_tasks_of_several_loops_share_a_queue(background: Any) -> None:
+def test_tasks_of_several_loops_share_a_queue(background: Background) -> None:
     queue: AsyncWorkQueue[int] = AsyncWorkQueue()
 
     async def work() -> list[int]:

@@ -10,13 +10,16 @@ from typing import Any
 import pytest
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
+from tests.workqueue.background import Background
 from workqueue import AsyncWorkQueue, ItemExponentialFailureRateLimiter, Timeout, WorkQueue
 from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.testing import FakeClock
 from workqueue.testing.machine import queue_machine
 
 
-def test_the_fake_clock_wakes_whoever_waits_until_the_time_that_it_reads(clock: FakeClock, background: Any) -> None:
+def test_the_fake_clock_wakes_whoever_waits_until_the_time_that_it_reads(
+    clock: FakeClock, background: Background
+) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("a", 0.9)
     clock.advance(0.3)
@@ -115,7 +118,7 @@ class Collecting:
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 @pytest.mark.parametrize("method", ["get", "shut_down_with_drain"])
 def test_the_garbage_collector_may_end_a_task_of_a_closed_loop_while_the_queue_is_locked(
-    method: str, background: Any
+    method: str, background: Background
 ) -> None:
     queue: AsyncWorkQueue[object] = AsyncWorkQueue()
     queue.add("in process")

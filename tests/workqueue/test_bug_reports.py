@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from tests.workqueue.background import Background
 from workqueue import BucketRateLimiter, NotProcessing, ShutDown, WorkQueue
 from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.testing import FakeClock
@@ -59,7 +60,7 @@ def test_the_other_reports_are_where_they_are_said_to_be(report: str) -> None:
 # -- the end
 
 
-def test_a_shutdown_ends_a_drain_at_whatever_moment_it_comes(background: Any) -> None:
+def test_a_shutdown_ends_a_drain_at_whatever_moment_it_comes(background: Background) -> None:
     """kubernetes#119554: ShutDown between two steps of ShutDownWithDrain lets it wait for ever."""
     for _ in range(100):
         queue: WorkQueue[str] = WorkQueue()
@@ -72,7 +73,7 @@ def test_a_shutdown_ends_a_drain_at_whatever_moment_it_comes(background: Any) ->
         assert drained() is False
 
 
-def test_a_drain_hears_of_the_last_done_although_getters_wait_too(background: Any) -> None:
+def test_a_drain_hears_of_the_last_done_although_getters_wait_too(background: Background) -> None:
     """kubernetes#141079: one waiter is woken when the queue becomes idle, which may be the wrong one."""
     for _ in range(50):
         queue: WorkQueue[str] = WorkQueue()
@@ -96,7 +97,7 @@ def test_a_queue_has_no_thread_that_could_outlive_it(living_threads: Callable[[]
     assert living_threads() == []
 
 
-def test_getters_and_producers_in_full_swing_all_return_at_shutdown(background: Any) -> None:
+def test_getters_and_producers_in_full_swing_all_return_at_shutdown(background: Background) -> None:
     """controller-runtime#3538: an item on its way to a getter that has left at shutdown blocks the queue for good."""
 
     def work(queue: WorkQueue[int], item: int) -> str:

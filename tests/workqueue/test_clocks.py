@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from typing import Any
 
 import pytest
 
+from tests.workqueue.background import Background
 from workqueue import Clock, MonotonicClock
 from workqueue.clock import Deadline
 from workqueue.testing import FakeClock
@@ -29,7 +29,7 @@ def test_the_real_clock_is_monotonic_and_waits() -> None:
     assert waiting(clock, condition, -5) is False
 
 
-def test_the_real_clock_takes_waits_longer_than_the_platform_does(background: Any) -> None:
+def test_the_real_clock_takes_waits_longer_than_the_platform_does(background: Background) -> None:
     condition = threading.Condition()
     result = background.start(lambda: waiting(MonotonicClock(), condition, 1e300))
     while background.threads[0].is_alive():
@@ -57,7 +57,7 @@ def test_the_fake_clock_only_moves_when_told(clock: FakeClock) -> None:
         clock.advance(-1)
 
 
-def test_advance_wakes_whoever_is_due_and_nobody_else(clock: FakeClock, background: Any) -> None:
+def test_advance_wakes_whoever_is_due_and_nobody_else(clock: FakeClock, background: Background) -> None:
     conditions = [threading.Condition(), threading.Condition()]
     soon = background.start(lambda: waiting(clock, conditions[0], 1))
     late = background.start(lambda: waiting(clock, conditions[1], 2))
@@ -70,7 +70,7 @@ def test_advance_wakes_whoever_is_due_and_nobody_else(clock: FakeClock, backgrou
     assert clock.sleepers() == 0
 
 
-def test_a_notification_ends_a_wait_on_the_fake_clock(clock: FakeClock, background: Any) -> None:
+def test_a_notification_ends_a_wait_on_the_fake_clock(clock: FakeClock, background: Background) -> None:
     condition = threading.Condition()
     result = background.start(lambda: waiting(clock, condition, 10))
     clock.wait_for_sleepers(1)
@@ -85,7 +85,7 @@ def test_a_wait_counts_from_what_the_thread_read_before(clock: FakeClock) -> Non
     assert waiting(clock, threading.Condition(), 5) is False  # would block for ever otherwise
 
 
-def test_a_reading_counts_for_one_wait_only(clock: FakeClock, background: Any) -> None:
+def test_a_reading_counts_for_one_wait_only(clock: FakeClock, background: Background) -> None:
     def twice() -> float:
         clock.now()
         clock.advance(5)
@@ -99,7 +99,9 @@ def test_a_reading_counts_for_one_wait_only(clock: FakeClock, background: Any) -
     assert result() == 10
 
 
-def test_no_timeout_has_passed_at_once_and_none_waits_for_a_notification(clock: FakeClock, background: Any) -> None:
+def test_no_timeout_has_passed_at_once_and_none_waits_for_a_notification(
+    clock: FakeClock, background: Background
+) -> None:
     condition = threading.Condition()
     assert waiting(clock, condition, 0) is False
     result = background.start(lambda: waiting(clock, condition, None))

@@ -6,10 +6,10 @@ import sys
 import threading
 import weakref
 from collections.abc import Hashable, Iterator
-from typing import Any
 
 import pytest
 
+from tests.workqueue.background import Background
 from workqueue import (
     ItemExponentialFailureRateLimiter,
     MonotonicClock,
@@ -36,14 +36,14 @@ def test_get_polls_with_a_timeout_of_zero() -> None:
     assert queue.get(timeout=0) == "a"
 
 
-def test_get_blocks_until_something_is_added(background: Any) -> None:
+def test_get_blocks_until_something_is_added(background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue()
     result = background.start(queue.get)
     queue.add("a")
     assert result() == "a"
 
 
-def test_get_times_out_on_the_clock_of_the_queue(clock: FakeClock, background: Any) -> None:
+def test_get_times_out_on_the_clock_of_the_queue(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     result = background.start(lambda: queue.get(timeout=5))
     clock.wait_for_sleepers(1)
@@ -52,7 +52,7 @@ def test_get_times_out_on_the_clock_of_the_queue(clock: FakeClock, background: A
         result()
 
 
-def test_get_waits_for_a_delayed_item_and_no_longer(clock: FakeClock, background: Any) -> None:
+def test_get_waits_for_a_delayed_item_and_no_longer(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("a", 3)
     result = background.start(queue.get)
@@ -62,7 +62,7 @@ def test_get_waits_for_a_delayed_item_and_no_longer(clock: FakeClock, background
     assert result() == "a"
 
 
-def test_a_sooner_delay_wakes_a_waiting_getter(clock: FakeClock, background: Any) -> None:
+def test_a_sooner_delay_wakes_a_waiting_getter(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("later", 10)
     result = background.start(queue.get)
@@ -72,7 +72,7 @@ def test_a_sooner_delay_wakes_a_waiting_getter(clock: FakeClock, background: Any
     assert result() == "sooner"
 
 
-def test_whoever_leaves_passes_the_time_keeping_on(clock: FakeClock, background: Any) -> None:
+def test_whoever_leaves_passes_the_time_keeping_on(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("a", 3)
     queue.add_after("b", 5)
@@ -85,7 +85,7 @@ def test_whoever_leaves_passes_the_time_keeping_on(clock: FakeClock, background:
     assert sorted(str(result()) for result in results) == ["a", "b", "c"]
 
 
-def test_a_getter_that_times_out_passes_the_time_keeping_on(clock: FakeClock, background: Any) -> None:
+def test_a_getter_that_times_out_passes_the_time_keeping_on(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("a", 9)
     impatient = background.start(lambda: queue.get(timeout=4))
@@ -99,7 +99,7 @@ def test_a_getter_that_times_out_passes_the_time_keeping_on(clock: FakeClock, ba
     assert patient() == "a"
 
 
-def test_several_due_at_once_wake_several_getters(clock: FakeClock, background: Any) -> None:
+def test_several_due_at_once_wake_several_getters(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[int] = WorkQueue(clock=clock)
     for item in range(4):
         queue.add_after(item, 1)
@@ -109,7 +109,7 @@ def test_several_due_at_once_wake_several_getters(clock: FakeClock, background: 
     assert sorted(result() for result in results) == [0, 1, 2, 3]
 
 
-def test_get_batch_blocks_for_the_first_item_and_never_for_more(background: Any) -> None:
+def test_get_batch_blocks_for_the_first_item_and_never_for_more(background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue()
     result = background.start(lambda: queue.get_batch(10))
     queue.add("a")
@@ -131,7 +131,7 @@ def test_get_batch_gives_the_order_of_get_up_to_its_limit() -> None:
         queue.get_batch(3, timeout=0)
 
 
-def test_get_batch_wakes_the_next_getter_for_what_it_left(background: Any) -> None:
+def test_get_batch_wakes_the_next_getter_for_what_it_left(background: Background) -> None:
     queue: WorkQueue[int] = WorkQueue()
     results = [background.start(lambda: queue.get_batch(2)) for _ in range(3)]
     for item in range(6):
@@ -268,7 +268,7 @@ def test_a_limiter_does_not_collect_the_queues_that_are_gone(clock: FakeClock) -
     assert len(limiter._failures._users) <= 1
 
 
-def test_a_getter_is_told_once_however_much_is_added(background: Any) -> None:
+def test_a_getter_is_told_once_however_much_is_added(background: Background) -> None:
     queue: WorkQueue[int] = WorkQueue()
     told: list[int] = []
     notify = queue._available.notify
@@ -310,7 +310,7 @@ def test_shut_down_hands_out_what_is_ready_and_then_raises() -> None:
     assert queue.num_requeues("never") == 0
 
 
-def test_shut_down_wakes_all_getters(background: Any) -> None:
+def test_shut_down_wakes_all_getters(background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add_after("late", 100)
     results = [background.start(queue.get) for _ in range(4)]
@@ -335,7 +335,7 @@ def test_after_shutdown_a_rerun_is_for_the_worker_that_calls_done() -> None:
         queue.get()
 
 
-def test_drain_returns_true_when_everything_ready_and_in_process_is_done(background: Any) -> None:
+def test_drain_returns_true_when_everything_ready_and_in_process_is_done(background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add("running")
     queue.get()
@@ -350,7 +350,7 @@ def test_drain_returns_true_when_everything_ready_and_in_process_is_done(backgro
     assert drained() is True
 
 
-def test_drain_waits_for_a_rerun(background: Any) -> None:
+def test_drain_waits_for_a_rerun(background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     queue.get()
@@ -365,7 +365,7 @@ def test_drain_waits_for_a_rerun(background: Any) -> None:
     assert drained() is True
 
 
-def test_drain_gives_false_on_timeout_and_can_be_asked_again(clock: FakeClock, background: Any) -> None:
+def test_drain_gives_false_on_timeout_and_can_be_asked_again(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add("a")
     queue.get()
@@ -378,7 +378,7 @@ def test_drain_gives_false_on_timeout_and_can_be_asked_again(clock: FakeClock, b
     assert queue.shut_down_with_drain(timeout=0) is True
 
 
-def test_a_later_shut_down_ends_a_drain(clock: FakeClock, background: Any) -> None:
+def test_a_later_shut_down_ends_a_drain(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add("a")
     queue.get()
@@ -388,7 +388,7 @@ def test_a_later_shut_down_ends_a_drain(clock: FakeClock, background: Any) -> No
     assert drained() is False
 
 
-def test_cancel_of_the_last_item_ends_a_drain(clock: FakeClock, background: Any) -> None:
+def test_cancel_of_the_last_item_ends_a_drain(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add("a")
     drained = background.start(lambda: queue.shut_down_with_drain(timeout=1000))
@@ -404,7 +404,7 @@ def test_drain_of_an_idle_queue_returns_at_once_and_drops_what_waits() -> None:
     assert queue.statistics().dropped == 1
 
 
-def test_two_drains_both_return(background: Any) -> None:
+def test_two_drains_both_return(background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     queue.get()

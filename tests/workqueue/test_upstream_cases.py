@@ -17,6 +17,7 @@ from typing import Any
 
 import pytest
 
+from tests.workqueue.background import Background
 from workqueue import ItemExponentialFailureRateLimiter, ShutDown, Timeout, WorkQueue
 from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.testing import FakeClock
@@ -118,7 +119,9 @@ def work(queue: WorkQueue[Any], step: Callable[[Any], object] = lambda item: Non
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
-def test_all_that_was_added_before_shutdown_is_handed_out_and_nothing_after(ending: str, background: Any) -> None:
+def test_all_that_was_added_before_shutdown_is_handed_out_and_nothing_after(
+    ending: str, background: Background
+) -> None:
     """TestBasic: 50 producers, 10 consumers."""
     queue: WorkQueue[Any] = WorkQueue()
     consumers = [background.start(lambda: work(queue)) for _ in range(10)]
@@ -133,7 +136,7 @@ def test_all_that_was_added_before_shutdown_is_handed_out_and_nothing_after(endi
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
-def test_an_item_that_its_worker_adds_again_is_never_in_two_hands(ending: str, background: Any) -> None:
+def test_an_item_that_its_worker_adds_again_is_never_in_two_hands(ending: str, background: Background) -> None:
     """TestAddWhileProcessing: 50 items, 10 consumers that each add an item again the first time."""
     queue: WorkQueue[int] = WorkQueue()
     guard, in_hand, troubles = threading.Lock(), set(), []
@@ -173,7 +176,7 @@ def test_len_counts_each_ready_item_once(queue: WorkQueue[str]) -> None:
 
 
 def test_adds_in_process_collapse_to_one_run_that_another_worker_gets_after_done(
-    queue: WorkQueue[str], background: Any
+    queue: WorkQueue[str], background: Background
 ) -> None:
     """TestCollapseWhileProcessing"""
     queue.add("foo")
@@ -190,7 +193,7 @@ def test_adds_in_process_collapse_to_one_run_that_another_worker_gets_after_done
         queue.get(timeout=0)
 
 
-def test_shut_down_does_not_wait_for_what_is_in_process(queue: WorkQueue[str], background: Any) -> None:
+def test_shut_down_does_not_wait_for_what_is_in_process(queue: WorkQueue[str], background: Background) -> None:
     """TestNoQueueDrainageUsingShutDown"""
     queue.add("foo")
     queue.add("bar")
@@ -307,7 +310,7 @@ def test_len_and_depth_count_what_waits_only_once_it_is_due(
         assert len(measured) == metrics("depth") == 0
 
 
-def test_many_items_and_workers_at_once(background: Any) -> None:
+def test_many_items_and_workers_at_once(background: Background) -> None:
     """returns many items: 1,000 items, some delayed, others of random priority, and 100 workers; again and again."""
     queue: WorkQueue[str] = WorkQueue()
     source = random.Random(1)
@@ -386,7 +389,7 @@ def test_what_becomes_due_goes_before_lower_priorities_that_were_ready(
 
 
 def test_an_add_of_a_waiting_item_wakes_who_waits_for_it(
-    measured: WorkQueue[str], metrics: Metrics, clock: FakeClock, background: Any
+    measured: WorkQueue[str], metrics: Metrics, clock: FakeClock, background: Background
 ) -> None:
     """TestWaitingItemIsReturnedRightAfterReadWithoutAfter"""
     got = background.start(measured.get)
@@ -399,7 +402,7 @@ def test_an_add_of_a_waiting_item_wakes_who_waits_for_it(
 
 
 def test_who_waits_gets_delayed_items_in_the_order_of_their_due_times(
-    measured: WorkQueue[str], clock: FakeClock, background: Any
+    measured: WorkQueue[str], clock: FakeClock, background: Background
 ) -> None:
     """TestMultipleItemsWithAfterAreReturnedInCorrectOrder"""
     got = background.start(lambda: [measured.get(), measured.get()])
@@ -411,7 +414,7 @@ def test_who_waits_gets_delayed_items_in_the_order_of_their_due_times(
 
 
 def test_retries_of_two_items_do_not_affect_each_other(
-    measured: WorkQueue[str], metrics: Metrics, clock: FakeClock, background: Any
+    measured: WorkQueue[str], metrics: Metrics, clock: FakeClock, background: Background
 ) -> None:
     """TestWhenAddingMultipleItemsWithRatelimitTrueTheyDontAffectEachOther"""
     for _ in range(7):
@@ -429,7 +432,7 @@ def test_retries_of_two_items_do_not_affect_each_other(
     assert (metrics("depth"), metrics("adds_total"), metrics("retries_total")) == (0, 2, 9)
 
 
-def test_many_producers_and_consumers_find_the_highest_priority_and_no_item_twice(background: Any) -> None:
+def test_many_producers_and_consumers_find_the_highest_priority_and_no_item_twice(background: Background) -> None:
     """TestFuzzPriorityQueue: 10 producers, 20 consumers."""
     queue: WorkQueue[int] = WorkQueue(max_priority_age=None)
     guard = threading.Lock()

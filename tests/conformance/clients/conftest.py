@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import json
-import os
 import secrets
-import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -14,35 +11,14 @@ import pytest
 from kubernetes import client, config
 
 from pysedna.testing import Cluster
+from tests.support.kubectl import Kubectl
 
 Json = dict[str, Any]
 
 
 @pytest.fixture
-def environment(cluster: Cluster, tmp_path: Path) -> dict[str, str]:
-    """For kubectl: the cluster's kubeconfig, and a home (of caches) of the case's own."""
-    return {**os.environ, "KUBECONFIG": cluster.kubeconfig, "HOME": str(tmp_path)}
-
-
-@pytest.fixture
-def kubectl(environment: dict[str, str], namespace: str) -> Callable[..., str]:
-    """kubectl(*args, stdin=..., fails=False, **environment) -> its output; of both streams when it should fail."""
-
-    def run(*args: str, stdin: object = None, fails: bool = False, **extra: str) -> str:
-        text = stdin if isinstance(stdin, str) else json.dumps(stdin)
-        done = subprocess.run(
-            ["kubectl", "-n", namespace, *args],
-            input=text if stdin is not None else None,
-            capture_output=True,
-            text=True,
-            env={**environment, **extra},
-            timeout=60,
-            check=False,
-        )
-        assert (done.returncode != 0) is fails, done.stdout + done.stderr
-        return done.stdout + done.stderr if fails else done.stdout
-
-    return run
+def kubectl(cluster: Cluster, namespace: str, tmp_path: Path) -> Kubectl:
+    return Kubectl(cluster.kubeconfig, tmp_path, namespace)
 
 
 @pytest.fixture
@@ -50,26 +26,6 @@ def official(cluster: Cluster) -> Iterator[client.ApiClient]:
     """The official Python client."""
     with config.new_client_from_config(cluster.kubeconfig) as api_client:
         yield api_client
-
-
-@pytest.fixture
-def pod() -> Callable[..., Json]:
-    """pod(name, **spec): one that no scheduler binds."""
-
-    def make(name: str = "p", **spec: Any) -> Json:
-        containers = [{"name": "main", "image": "busybox:1"}]
-        spec = {"containers": containers, "schedulerName": "nobody", **spec}
-        return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
-
-    return make
-
-
-@pytest.fixture
-def deployment() -> Json:
-    """A Deployment `d` of two pods."""
-    template = {"metadata": {"labels": {"app": "d"}}, "spec": {"containers": [{"name": "main", "image": "busybox"}]}}
-    spec = {"replicas": 2, "selector": {"matchLabels": {"app": "d"}}, "template": template}
-    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "d"}, "spec": spec}
 
 
 @pytest.fixture

@@ -7,15 +7,15 @@ import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    from pysedna.testing import Cluster
+from pysedna.testing import Cluster
+from tests.conformance.manifests import unscheduled_pod
+from tests.support.kubectl import Kubectl
 
-    Json = dict[str, Any]
-    Kubectl = Callable[..., str]
+Json = dict[str, Any]
 
 pytestmark = [
     pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH"),
@@ -47,11 +47,9 @@ def test_create_makes_objects_of_its_own(kubectl: Kubectl, namespace: str) -> No
     kubectl("delete", "namespace", f"{namespace}-more", "--wait=false")
 
 
-def test_get_shows_tables_objects_and_names(
-    create: Callable[[Json], Any], kubectl: Kubectl, pod: Callable[..., Json]
-) -> None:
-    create(pod("a", nodeName="n1"))
-    create(pod("b"))
+def test_get_shows_tables_objects_and_names(create: Callable[[Json], Any], kubectl: Kubectl) -> None:
+    create(unscheduled_pod("a", nodeName="n1"))
+    create(unscheduled_pod("b"))
     lines = kubectl("get", "pods", "-o", "wide").splitlines()
     assert lines[0].split()[:7] == ["NAME", "READY", "STATUS", "RESTARTS", "AGE", "IP", "NODE"]
     assert [line.split()[:4] for line in lines[1:]] == [["a", "0/1", "Pending", "0"], ["b", "0/1", "Pending", "0"]]
@@ -69,12 +67,10 @@ def test_get_pages_through_many(create: Callable[[Json], Any], kubectl: Kubectl)
     assert names.split() == [f"configmap/c{number:02}" for number in range(25)]
 
 
-def test_get_follows_changes(
-    create: Callable[[Json], Any], kubectl: Kubectl, environment: dict[str, str], namespace: str, deployment: Json
-) -> None:
+def test_get_follows_changes(create: Callable[[Json], Any], kubectl: Kubectl, namespace: str, deployment: Json) -> None:
     create(deployment)
     command = ["kubectl", "-n", namespace, "get", "deployments", "-w", "--no-headers"]
-    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as process:
+    with subprocess.Popen(command, env=kubectl.environment, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         assert process.stdout.readline().split()[:2] == ["d", "0/2"]
         kubectl("scale", "deployment", "d", "--replicas=5")
@@ -84,9 +80,9 @@ def test_get_follows_changes(
 
 
 def test_describe_shows_an_object_with_its_events(
-    create: Callable[[Json], Any], kubectl: Kubectl, pod: Callable[..., Json], namespace: str
+    create: Callable[[Json], Any], kubectl: Kubectl, namespace: str
 ) -> None:
-    created = create(pod("a", nodeName="n1"))
+    created = create(unscheduled_pod("a", nodeName="n1"))
     create(
         {
             "apiVersion": "v1",
@@ -185,9 +181,9 @@ def test_label_annotate_set_image_and_scale(create: Callable[[Json], Any], kubec
     assert found["spec"]["replicas"] == 6
 
 
-def test_delete_waits_for_the_end(create: Callable[[Json], Any], kubectl: Kubectl, pod: Callable[..., Json]) -> None:
+def test_delete_waits_for_the_end(create: Callable[[Json], Any], kubectl: Kubectl) -> None:
     for name in "abc":
-        create(pod(name))
+        create(unscheduled_pod(name))
     assert kubectl("delete", "pod", "a").startswith('pod "a" deleted')  # newer ones add the namespace
     kubectl("patch", "pod", "b", "--type=merge", "-p", '{"metadata":{"finalizers":["example.com/hold"]}}')
     kubectl("delete", "pod", "b", "--wait=false")
@@ -198,16 +194,12 @@ def test_delete_waits_for_the_end(create: Callable[[Json], Any], kubectl: Kubect
 
 
 def test_wait_for_conditions_values_and_the_end(
-    create: Callable[[Json], Any],
-    kubectl: Kubectl,
-    environment: dict[str, str],
-    namespace: str,
-    pod: Callable[..., Json],
+    create: Callable[[Json], Any], kubectl: Kubectl, namespace: str
 ) -> None:
-    create(pod("a"))
+    create(unscheduled_pod("a"))
     waits = [["--for=condition=Ready"], ["--for=jsonpath={.status.phase}=Running"], ["--for=delete"]]
     command = ["kubectl", "-n", namespace, "wait", "pod/a", "--timeout=30s"]
-    running = [subprocess.Popen([*command, *wait], env=environment, stdout=subprocess.PIPE) for wait in waits]
+    running = [subprocess.Popen([*command, *wait], env=kubectl.environment, stdout=subprocess.PIPE) for wait in waits]
     status = {"status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}}
     kubectl("patch", "pod", "a", "--subresource=status", "--type=merge", "-p", json.dumps(status))
     for process in running[:2]:

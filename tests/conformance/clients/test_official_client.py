@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from kubernetes import client, dynamic, watch
 
+from tests.conformance.manifests import unscheduled_pod
+
 if TYPE_CHECKING:
     from pysedna.testing import Cluster
 
@@ -31,9 +33,9 @@ def test_typed_calls_and_their_errors(official: client.ApiClient, namespace: str
     assert (failure.value.status, failure.value.reason) == (404, "Not Found")
 
 
-def test_the_watch_follows_changes(official: client.ApiClient, namespace: str, pod: Callable[..., Json]) -> None:
+def test_the_watch_follows_changes(official: client.ApiClient, namespace: str) -> None:
     core, watcher, seen = client.CoreV1Api(official), watch.Watch(), []
-    core.create_namespaced_pod(namespace, pod("a"))
+    core.create_namespaced_pod(namespace, unscheduled_pod("a"))
     for event in watcher.stream(core.list_namespaced_pod, namespace, timeout_seconds=30):
         seen.append((event["type"], event["object"].metadata.name))
         if event["type"] == "ADDED":

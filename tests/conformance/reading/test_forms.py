@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
+from tests.conformance.manifests import unscheduled_pod
+from tests.conformance.reading.api import Api
+
+Json = dict[str, Any]
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"
@@ -24,11 +25,9 @@ def cells(table: Json) -> list[list[Any]]:
     return [row["cells"] for row in table["rows"]]
 
 
-def test_items_of_built_in_lists_leave_out_what_the_list_says(
-    api: Api, namespace: str, maps: str, pods: str, pod: Callable[..., Json]
-) -> None:
+def test_items_of_built_in_lists_leave_out_what_the_list_says(api: Api, namespace: str, maps: str, pods: str) -> None:
     api.post(maps, {"metadata": {"name": "a"}})
-    api.post(pods, pod("a"))
+    api.post(pods, unscheduled_pod("a"))
     for path, kind in [(maps, "ConfigMapList"), (pods, "PodList"), ("/api/v1/namespaces", "NamespaceList")]:
         listing = api.get(path).json
         assert (listing["kind"], listing["apiVersion"]) == (kind, "v1")
@@ -55,10 +54,8 @@ def test_metadata_alone(api: Api, maps: str) -> None:
     assert (event["type"], event["object"]) == ("ADDED", one)
 
 
-def test_a_table_has_the_columns_that_kubectl_shows(
-    api: Api, namespace: str, pods: str, pod: Callable[..., Json]
-) -> None:
-    api.post(pods, pod("a", nodeName="n1"))
+def test_a_table_has_the_columns_that_kubectl_shows(api: Api, namespace: str, pods: str) -> None:
+    api.post(pods, unscheduled_pod("a", nodeName="n1"))
     waiting = {"state": {"waiting": {"reason": "CrashLoopBackOff"}}}
     container = {"name": "main", "ready": False, "restartCount": 3, "image": "busybox:1", "imageID": "", **waiting}
     status = {"phase": "Running", "containerStatuses": [container], "podIP": "10.0.0.1"}

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    from pysedna.testing import Cluster
+from pysedna.testing import Cluster
+from tests.conformance.manifests import unscheduled_pod
+from tests.conformance.reading.api import Api
+from tests.support.waiting import eventually
 
-    Json = dict[str, Any]
-    Api = Any
+Json = dict[str, Any]
 
 MATCH_FORBIDDEN = ("FieldValueForbidden", "resourceVersionMatch")
 
@@ -111,7 +112,7 @@ def test_a_list_shows_the_newest_whether_or_not_it_names_a_version(api: Api, map
     assert int(api.get(maps, resourceVersion=old).version) >= int(old)
 
 
-def test_any_version_is_enough_for_0(api: Api, maps: str, eventually: Callable[[Callable[[], bool]], None]) -> None:
+def test_any_version_is_enough_for_0(api: Api, maps: str) -> None:
     fill(api, maps, "a")
     eventually(lambda: api.get(maps, resourceVersion="0").names == ["a"])
     assert api.get(f"{maps}/a", resourceVersion="0").metadata["name"] == "a"
@@ -234,11 +235,9 @@ def test_label_selectors(api: Api, maps: str, selector: str, expected: list[str]
         ("spec.serviceAccountName=", ["a", "b"]),
     ],
 )
-def test_field_selectors_of_pods(
-    api: Api, pods: str, pod: Callable[..., Json], selector: str, expected: list[str]
-) -> None:
-    assert api.post(pods, pod("a")).status == 201
-    assert api.post(pods, pod("b", nodeName="n1")).status == 201
+def test_field_selectors_of_pods(api: Api, pods: str, selector: str, expected: list[str]) -> None:
+    assert api.post(pods, unscheduled_pod("a")).status == 201
+    assert api.post(pods, unscheduled_pod("b", nodeName="n1")).status == 201
     assert api.get(pods, fieldSelector=selector).names == expected
 
 

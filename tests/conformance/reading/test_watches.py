@@ -8,19 +8,18 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 import urllib3
 
 from informers import ExpiredError, SharedInformer
-from pysedna.testing import ControlPlane
+from pysedna.testing import Cluster, ControlPlane
+from tests.conformance.manifests import unscheduled_pod
+from tests.conformance.reading.api import Api
+from tests.support.waiting import eventually
 
-if TYPE_CHECKING:
-    from pysedna.testing import Cluster
-
-    Json = dict[str, Any]
-    Api = Any
+Json = dict[str, Any]
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 END = {"k8s.io/initial-events-end": "true"}
@@ -103,11 +102,9 @@ def test_a_finalizer_makes_of_a_delete_a_change_and_then_the_delete(api: Api, ma
     assert int(gone["object"]["metadata"]["resourceVersion"]) > int(marked["object"]["metadata"]["resourceVersion"])
 
 
-def test_a_pod_is_marked_before_it_is_deleted_even_without_a_wait(
-    api: Api, pods: str, pod: Callable[..., Json]
-) -> None:
+def test_a_pod_is_marked_before_it_is_deleted_even_without_a_wait(api: Api, pods: str) -> None:
     for spec, query in [({}, {}), ({"nodeName": "n1"}, {"gracePeriodSeconds": "0"})]:
-        stream = api.watch(pods, resourceVersion=api.post(pods, pod("a", **spec)).version)
+        stream = api.watch(pods, resourceVersion=api.post(pods, unscheduled_pod("a", **spec)).version)
         answer = api.delete(f"{pods}/a", **query)
         assert (answer.json["kind"], answer.metadata["deletionGracePeriodSeconds"]) == ("Pod", 0)
         events = [stream.next() for _ in "md"]
@@ -126,8 +123,8 @@ def test_what_changes_nothing_is_no_event(api: Api, maps: str) -> None:
     assert stream.seen(1) == [("ADDED", "c")]
 
 
-def test_a_status_is_an_event_too(api: Api, pods: str, pod: Callable[..., Json]) -> None:
-    stream = api.watch(pods, resourceVersion=api.post(pods, pod("a")).version)
+def test_a_status_is_an_event_too(api: Api, pods: str) -> None:
+    stream = api.watch(pods, resourceVersion=api.post(pods, unscheduled_pod("a")).version)
     api.patch(f"{pods}/a/status", {"status": {"message": "hello"}})
     event = stream.next()
     assert (event["type"], event["object"]["status"]["message"]) == ("MODIFIED", "hello")
@@ -180,12 +177,10 @@ def test_entering_a_label_selector_is_added_and_leaving_it_is_deleted(api: Api, 
     assert stream.seen(1) == [("ADDED", "b")]
 
 
-def test_a_pod_that_is_bound_enters_the_selector_of_its_node(
-    api: Api, pods: str, pod: Callable[..., Json], namespace: str
-) -> None:
+def test_a_pod_that_is_bound_enters_the_selector_of_its_node(api: Api, pods: str, namespace: str) -> None:
     stream = api.watch(pods, resourceVersion=start(api, pods), fieldSelector="spec.nodeName=n1")
     waiting = api.watch(pods, resourceVersion=start(api, pods), fieldSelector="spec.nodeName=")
-    assert api.post(pods, pod("a")).status == 201
+    assert api.post(pods, unscheduled_pod("a")).status == 201
     binding = {"metadata": {"name": "a"}, "target": {"kind": "Node", "name": "n1"}}
     assert api.post(f"{pods}/a/binding", binding).status == 201
     assert stream.seen(1) == [("ADDED", "a")]
@@ -342,7 +337,7 @@ def test_a_definition_that_goes_shows_its_objects_deleted_and_ends_their_watches
 
 
 def test_a_definition_that_comes_back_is_watched_anew(
-    cluster: Cluster, api: Api, group: str, widgets: str, widget: Callable[..., Json], eventually: Any
+    cluster: Cluster, api: Api, group: str, widgets: str, widget: Callable[..., Json]
 ) -> None:
     definition = cluster.client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition").get(f"widgets.{group}")
     assert api.post(widgets, widget("old")).status == 201
@@ -373,7 +368,7 @@ def test_dropped_watches_end_and_may_begin_anew(api: Api, cluster: Cluster, maps
 
 @pytest.mark.slow
 def test_an_informer_follows_through_dropped_watches_and_forced_410s(
-    api: Api, cluster: Cluster, maps: str, namespace: str, eventually: Any
+    api: Api, cluster: Cluster, maps: str, namespace: str
 ) -> None:
     informer = SharedInformer(cluster.client.resource("v1", "ConfigMap").list_watch(namespace=namespace))
     informer.start()

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
-    Make = Callable[..., Json]
+from tests.conformance.manifests import bound_pod, workload
+from tests.conformance.writing.api import Api
+
+Json = dict[str, Any]
+Make = Callable[..., Json]
 
 TEXT = {"type": "string"}
 
@@ -29,15 +30,11 @@ def maps(core: str) -> str:
     return f"{core}/configmaps"
 
 
-@pytest.fixture
-def config() -> Make:
-    def make(name: str = "a", **data: str) -> Json:
-        return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data}
-
-    return make
+def config(name: str = "a", **data: str) -> Json:
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data}
 
 
-def test_an_applier_owns_what_it_applies_and_a_writer_what_it_changes(api: Api, maps: str, config: Make) -> None:
+def test_an_applier_owns_what_it_applies_and_a_writer_what_it_changes(api: Api, maps: str) -> None:
     made = api.apply(f"{maps}/a", config(x="1", y="1"))
     assert owners(made) == {"me": {"f:data": {"f:x": {}, "f:y": {}}}}
     patched = api.merge(f"{maps}/a", {"data": {"y": "2", "z": "2"}}, fieldManager="other")
@@ -46,7 +43,7 @@ def test_an_applier_owns_what_it_applies_and_a_writer_what_it_changes(api: Api, 
     assert owners(replaced) == {"me": {"f:data": {"f:x": {}}}}
 
 
-def test_fields_of_other_managers_are_a_conflict_unless_forced(api: Api, maps: str, config: Make) -> None:
+def test_fields_of_other_managers_are_a_conflict_unless_forced(api: Api, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1", y="1"))
     refused = api.apply(f"{maps}/a", config(x="2", y="2"), "other")
     assert (refused["code"], refused["reason"]) == (409, "Conflict")
@@ -58,19 +55,19 @@ def test_fields_of_other_managers_are_a_conflict_unless_forced(api: Api, maps: s
     assert owners(forced) == {"me": {"f:data": {"f:y": {}}}, "other": {"f:data": {"f:x": {}}}}
 
 
-def test_what_nobody_applies_any_more_is_removed(api: Api, maps: str, config: Make) -> None:
+def test_what_nobody_applies_any_more_is_removed(api: Api, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1", y="1"))
     api.apply(f"{maps}/a", config(x="1"), "other")
     assert api.apply(f"{maps}/a", config(z="1"))["data"] == {"x": "1", "z": "1"}
 
 
-def test_a_repeated_apply_writes_nothing(api: Api, maps: str, config: Make) -> None:
+def test_a_repeated_apply_writes_nothing(api: Api, maps: str) -> None:
     first = api.apply(f"{maps}/a", config(x="1"))
     assert api.apply(f"{maps}/a", config(x="1")) == first
 
 
-def test_defaults_belong_to_the_writer_and_what_the_server_adds_to_nobody(api: Api, core: str, pod: Make) -> None:
-    made = api.create(f"{core}/pods", pod(containers=[{"name": "c", "image": "i:1"}]), fieldManager="me")
+def test_defaults_belong_to_the_writer_and_what_the_server_adds_to_nobody(api: Api, core: str) -> None:
+    made = api.create(f"{core}/pods", bound_pod(containers=[{"name": "c", "image": "i:1"}]), fieldManager="me")
     spec = owners(made)["me (update)"]["f:spec"]
     given = {"f:containers", "f:nodeName"}
     assert spec.keys() == given | {
@@ -86,7 +83,7 @@ def test_defaults_belong_to_the_writer_and_what_the_server_adds_to_nobody(api: A
     assert container == {".": {}} | {f"f:{name}": {} for name in members}
 
 
-def test_a_list_with_keys_has_an_owner_for_each_item(api: Api, apps: str, workload: Make) -> None:
+def test_a_list_with_keys_has_an_owner_for_each_item(api: Api, apps: str) -> None:
     head = {"apiVersion": "apps/v1", "kind": "Deployment"}
     first = {**head, **workload()}
     api.apply(f"{apps}/deployments/d", first)
@@ -129,8 +126,8 @@ def test_a_schema_says_how_managers_share_a_custom_resource(api: Api, define: Ca
     assert owners(both)["other"] == {"f:spec": fields}
 
 
-def test_the_status_has_its_own_owners(api: Api, core: str, pod: Make) -> None:
-    api.create(f"{core}/pods", pod())
+def test_the_status_has_its_own_owners(api: Api, core: str) -> None:
+    api.create(f"{core}/pods", bound_pod())
     condition = {"type": "Ready", "status": "True"}
     status = {"metadata": {"name": "p"}, "status": {"conditions": [condition]}}
     applied = api.apply(f"{core}/pods/p/status", {"apiVersion": "v1", "kind": "Pod", **status}, "kubelet")
@@ -138,7 +135,7 @@ def test_the_status_has_its_own_owners(api: Api, core: str, pod: Make) -> None:
     assert owners(applied)["kubeletstatus"] == {"f:status": {"f:conditions": {'k:{"type":"Ready"}': fields}}}
 
 
-def test_an_empty_list_forgets_the_managers_until_the_next_apply(api: Api, maps: str, config: Make) -> None:
+def test_an_empty_list_forgets_the_managers_until_the_next_apply(api: Api, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1"))
     patched = api.merge(f"{maps}/a", {"metadata": {"managedFields": []}})
     assert owners(patched) == {}
@@ -150,7 +147,7 @@ def test_an_empty_list_forgets_the_managers_until_the_next_apply(api: Api, maps:
     }
 
 
-def test_a_writer_may_change_the_managers(api: Api, maps: str, config: Make) -> None:
+def test_a_writer_may_change_the_managers(api: Api, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1"))
     api.apply(f"{maps}/a", config(y="1"), "other")
     patch = [{"op": "replace", "path": "/metadata/managedFields/0/manager", "value": "third"}]
@@ -159,7 +156,7 @@ def test_a_writer_may_change_the_managers(api: Api, maps: str, config: Make) -> 
     assert owners(api.apply(f"{maps}/a", config(x="2"), "third")).keys() == {"third", "other"}
 
 
-def test_a_scale_takes_the_replicas_from_their_owner(api: Api, apps: str, workload: Make) -> None:
+def test_a_scale_takes_the_replicas_from_their_owner(api: Api, apps: str) -> None:
     api.apply(f"{apps}/deployments/d", {"apiVersion": "apps/v1", "kind": "Deployment", **workload(replicas=1)})
     api.merge(f"{apps}/deployments/d/scale", {"spec": {"replicas": 2}}, fieldManager="scaler")
     scaled = owners(api.get(f"{apps}/deployments/d"))
@@ -180,7 +177,7 @@ def test_a_scale_takes_the_replicas_from_their_owner(api: Api, apps: str, worklo
     ],
 )
 def test_a_configuration_is_refused(
-    api: Api, maps: str, config: Make, query: dict[str, str], change: Json, code: int, message: str
+    api: Api, maps: str, query: dict[str, str], change: Json, code: int, message: str
 ) -> None:
     api.apply(f"{maps}/a", config(x="1"))
     refused = api(
@@ -194,7 +191,7 @@ def test_a_configuration_is_refused(
     assert message in refused["message"]
 
 
-def test_only_an_apply_can_be_forced(api: Api, maps: str, config: Make) -> None:
+def test_only_an_apply_can_be_forced(api: Api, maps: str) -> None:
     api.create(maps, config(x="1"))
     refused = api.merge(f"{maps}/a", {"data": {"x": "2"}}, force="true")
     assert refused["code"] == 422

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
-    Make = Callable[..., Json]
+from tests.conformance.manifests import bound_pod, workload
+from tests.conformance.writing.api import Api
+
+Json = dict[str, Any]
+Make = Callable[..., Json]
 
 
 @pytest.fixture
@@ -111,7 +112,7 @@ def test_a_write_that_changes_nothing_makes_no_version(api: Api, maps: str, made
     assert api.strategic(f"{maps}/a", {"metadata": {"labels": {"l": "1"}}}) == made
 
 
-def test_the_main_endpoint_leaves_the_status_alone(api: Api, apps: str, workload: Make) -> None:
+def test_the_main_endpoint_leaves_the_status_alone(api: Api, apps: str) -> None:
     path = f"{apps}/deployments/d"
     api.create(f"{apps}/deployments", workload(replicas=0, paused=True))
     api.merge(path, {"metadata": {"labels": {"a": "b"}}, "status": {"collisionCount": 5}})
@@ -120,8 +121,8 @@ def test_the_main_endpoint_leaves_the_status_alone(api: Api, apps: str, workload
     assert "collisionCount" not in current["status"]
 
 
-def test_the_status_subresource_leaves_the_rest_alone(api: Api, core: str, pod: Make) -> None:
-    made = api.create(f"{core}/pods", pod())
+def test_the_status_subresource_leaves_the_rest_alone(api: Api, core: str) -> None:
+    made = api.create(f"{core}/pods", bound_pod())
     changed = {
         **made,
         "spec": {**made["spec"], "containers": [{"name": "main", "image": "other:2"}]},
@@ -163,17 +164,17 @@ def test_without_a_status_subresource_the_status_is_data(api: Api, define: Calla
 
 
 def test_the_status_subresource_of_a_built_in_kind_takes_annotations_and_that_of_a_custom_kind_does_not(
-    api: Api, core: str, pod: Make, define: Callable, widget: Make
+    api: Api, core: str, define: Callable, widget: Make
 ) -> None:
     note = {"metadata": {"annotations": {"a": "b"}}}
-    api.create(f"{core}/pods", pod())
+    api.create(f"{core}/pods", bound_pod())
     assert api.merge(f"{core}/pods/p/status", note)["metadata"]["annotations"] == {"a": "b"}
     widgets = define(subresources={"status": {}})
     api.create(widgets, widget())
     assert "annotations" not in api.merge(f"{widgets}/w/status", note)["metadata"]
 
 
-def test_the_generation_moves_with_the_spec_only(api: Api, apps: str, workload: Make) -> None:
+def test_the_generation_moves_with_the_spec_only(api: Api, apps: str) -> None:
     path = f"{apps}/deployments/d"
     made = api.create(f"{apps}/deployments", workload(replicas=0, paused=True))
     assert made["metadata"]["generation"] == 1
@@ -190,7 +191,7 @@ def test_the_generation_moves_with_the_spec_only(api: Api, apps: str, workload: 
 
 
 def test_a_changed_annotation_moves_the_generation_of_a_deployment_but_not_of_a_replica_set(
-    api: Api, apps: str, workload: Make
+    api: Api, apps: str
 ) -> None:
     api.create(f"{apps}/deployments", workload(replicas=0, paused=True))
     api.create(f"{apps}/replicasets", workload("r", replicas=0))
@@ -199,7 +200,7 @@ def test_a_changed_annotation_moves_the_generation_of_a_deployment_but_not_of_a_
     assert api.merge(f"{apps}/replicasets/r", note)["metadata"]["generation"] == 1
 
 
-def test_scale_shows_and_sets_the_replicas(api: Api, apps: str, namespace: str, workload: Make) -> None:
+def test_scale_shows_and_sets_the_replicas(api: Api, apps: str, namespace: str) -> None:
     path = f"{apps}/replicasets/r"
     made = api.create(f"{apps}/replicasets", workload("r", replicas=0))
     scale = api.get(f"{path}/scale")
@@ -246,7 +247,7 @@ def test_a_custom_scale_follows_the_paths_of_its_definition(api: Api, define: Ca
     assert (current["spec"], current["metadata"]["generation"]) == ({"size": 7}, 2)
 
 
-def test_the_status_subresource_does_not_change_the_labels_of_a_deployment(api: Api, apps: str, workload: Make) -> None:
+def test_the_status_subresource_does_not_change_the_labels_of_a_deployment(api: Api, apps: str) -> None:
     path = f"{apps}/deployments"
     api.create(path, workload())
     patch = {"metadata": {"labels": {"a": "1"}, "annotations": {"b": "1"}}, "status": {"observedGeneration": 1}}

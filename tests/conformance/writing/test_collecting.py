@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
-    Eventually = Callable[[Callable[[], object]], None]
-    Family = Callable[..., Json]
+from tests.conformance.writing.api import Api
+from tests.support.waiting import eventually
+
+Json = dict[str, Any]
+Family = Callable[..., Json]
 
 FINALIZER = "example.com/hold"
 
@@ -64,7 +64,7 @@ def release(api: Api, maps: str) -> Callable[[str], None]:
 
 
 def test_what_is_owned_goes_after_its_owner_and_so_do_its_own(
-    api: Api, maps: str, add: Family, gone: Callable[[str], bool], eventually: Eventually
+    api: Api, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     owner = add("owner")
     child = add("child", owner)
@@ -76,16 +76,12 @@ def test_what_is_owned_goes_after_its_owner_and_so_do_its_own(
     assert not gone("other")
 
 
-def test_whose_owners_are_absent_from_the_start_is_collected(
-    add: Family, gone: Callable[[str], bool], eventually: Eventually
-) -> None:
+def test_whose_owners_are_absent_from_the_start_is_collected(add: Family, gone: Callable[[str], bool]) -> None:
     add("child", {"apiVersion": "v1", "kind": "ConfigMap", "name": "never", "uid": "no-such-uid"})
     eventually(lambda: gone("child"))
 
 
-def test_an_owner_is_known_by_its_uid_and_not_by_its_name(
-    add: Family, gone: Callable[[str], bool], eventually: Eventually
-) -> None:
+def test_an_owner_is_known_by_its_uid_and_not_by_its_name(add: Family, gone: Callable[[str], bool]) -> None:
     owner = add("owner")
     add("child", {**_reference(owner), "uid": "that-of-a-predecessor"})
     eventually(lambda: gone("child"))
@@ -93,7 +89,7 @@ def test_an_owner_is_known_by_its_uid_and_not_by_its_name(
 
 
 def test_of_two_owners_one_goes_and_the_child_stays_without_that_reference(
-    api: Api, maps: str, add: Family, gone: Callable[[str], bool], eventually: Eventually
+    api: Api, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     first, second = add("first"), add("second")
     add("child", first, second)
@@ -104,7 +100,7 @@ def test_of_two_owners_one_goes_and_the_child_stays_without_that_reference(
 
 
 def test_orphaned_children_stay_and_lose_their_reference(
-    api: Api, maps: str, add: Family, gone: Callable[[str], bool], eventually: Eventually
+    api: Api, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     owner = add("owner")
     add("child", owner)
@@ -115,7 +111,7 @@ def test_orphaned_children_stay_and_lose_their_reference(
 
 
 def test_in_the_foreground_an_owner_waits_for_those_that_block_it(
-    api: Api, maps: str, add: Family, gone: Callable, release: Callable, eventually: Eventually
+    api: Api, maps: str, add: Family, gone: Callable, release: Callable
 ) -> None:
     owner = add("owner")
     add("blocking", _reference(owner, blockOwnerDeletion=True), finalizers=[FINALIZER])
@@ -131,9 +127,7 @@ def test_in_the_foreground_an_owner_waits_for_those_that_block_it(
     release("other")
 
 
-def test_in_the_background_nobody_waits(
-    api: Api, maps: str, add: Family, gone: Callable, release: Callable, eventually: Eventually
-) -> None:
+def test_in_the_background_nobody_waits(api: Api, maps: str, add: Family, gone: Callable, release: Callable) -> None:
     owner = add("owner")
     add("blocking", _reference(owner, blockOwnerDeletion=True), finalizers=[FINALIZER])
     api.delete(f"{maps}/owner")
@@ -143,7 +137,7 @@ def test_in_the_background_nobody_waits(
 
 
 def test_a_child_of_another_kind_or_namespace_is_told_apart(
-    api: Api, core: str, maps: str, add: Family, gone: Callable[[str], bool], eventually: Eventually
+    api: Api, core: str, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     owner = add("owner")
     api.create(f"{core}/secrets", {"metadata": {"name": "child", "ownerReferences": [_reference(owner)]}})

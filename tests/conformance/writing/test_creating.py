@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
+from tests.conformance.manifests import bound_pod, workload
+from tests.conformance.writing.api import Api
+
+Json = dict[str, Any]
 
 
 def test_a_generated_name_is_its_prefix_and_five_characters(api: Api, core: str) -> None:
@@ -104,7 +104,7 @@ def test_metadata_of_the_wrong_form_is_named_in_a_cause(
         assert f"{cause['field']}: {cause['message']}" in said["message"]
 
 
-def test_the_server_alone_sets_uid_version_generation_and_times(api: Api, apps: str, workload: Callable) -> None:
+def test_the_server_alone_sets_uid_version_generation_and_times(api: Api, apps: str) -> None:
     body = workload(replicas=0)
     body["metadata"] |= {
         "uid": "mine",
@@ -121,7 +121,7 @@ def test_the_server_alone_sets_uid_version_generation_and_times(api: Api, apps: 
     assert metadata.keys().isdisjoint({"deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"})
 
 
-def test_data_of_the_wrong_type_cannot_be_read(api: Api, core: str, workload: Callable, apps: str) -> None:
+def test_data_of_the_wrong_type_cannot_be_read(api: Api, core: str, apps: str) -> None:
     for path, body in {
         f"{core}/configmaps": {"metadata": {"name": "a"}, "data": {"b": 5}},
         f"{core}/secrets": {"metadata": {"name": "a"}, "data": []},
@@ -145,10 +145,8 @@ def test_an_object_to_be_created_has_no_version_yet(api: Api, core: str) -> None
     assert said["message"] == "resourceVersion should not be set on objects to be created"
 
 
-def test_what_belongs_to_the_status_subresource_is_dropped_at_creation(
-    api: Api, core: str, pod: Callable[..., Json], apps: str, workload: Callable[..., Json]
-) -> None:
-    made = api.create(f"{core}/pods", {**pod(), "status": {"phase": "Failed", "podIP": "10.0.0.1"}})
+def test_what_belongs_to_the_status_subresource_is_dropped_at_creation(api: Api, core: str, apps: str) -> None:
+    made = api.create(f"{core}/pods", {**bound_pod(), "status": {"phase": "Failed", "podIP": "10.0.0.1"}})
     assert made["status"]["phase"] == "Pending"
     assert "podIP" not in made["status"]
     made = api.create(f"{apps}/deployments", {**workload(replicas=0), "status": {"replicas": 3}})

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
-    Make = Callable[..., Json]
-    Eventually = Callable[[Callable[[], object]], None]
+from tests.conformance.manifests import bound_pod, workload
+from tests.conformance.writing.api import Api
+from tests.support.waiting import eventually
+
+Json = dict[str, Any]
 
 FINALIZER = "example.com/hold"
 
@@ -31,9 +30,7 @@ def maps(core: str) -> str:
     return f"{core}/configmaps"
 
 
-def test_a_delete_answers_with_a_status_or_for_some_kinds_with_the_object(
-    api: Api, core: str, maps: str, pod: Make
-) -> None:
+def test_a_delete_answers_with_a_status_or_for_some_kinds_with_the_object(api: Api, core: str, maps: str) -> None:
     made = api.create(maps, {"metadata": {"name": "a"}})
     answer = api.delete(f"{maps}/a")
     assert answer == {
@@ -45,7 +42,7 @@ def test_a_delete_answers_with_a_status_or_for_some_kinds_with_the_object(
     }
     api.create(f"{core}/serviceaccounts", {"metadata": {"name": "a"}})
     assert api.delete(f"{core}/serviceaccounts/a")["kind"] == "ServiceAccount"
-    api.create(f"{core}/pods", pod())
+    api.create(f"{core}/pods", bound_pod())
     assert api.delete(f"{core}/pods/p", gracePeriodSeconds="0")["kind"] == "Pod"
 
 
@@ -120,7 +117,7 @@ def test_a_mark_cannot_be_taken_back(api: Api, maps: str) -> None:
     api.merge(f"{maps}/a", {"metadata": {"finalizers": None}})
 
 
-def test_marking_an_object_moves_its_generation(api: Api, apps: str, workload: Make) -> None:
+def test_marking_an_object_moves_its_generation(api: Api, apps: str) -> None:
     body = workload(replicas=0)
     body["metadata"]["finalizers"] = [FINALIZER]
     api.create(f"{apps}/replicasets", body)
@@ -128,9 +125,9 @@ def test_marking_an_object_moves_its_generation(api: Api, apps: str, workload: M
     assert api.merge(f"{apps}/replicasets/d", {"metadata": {"finalizers": None}})["metadata"]["generation"] == 2
 
 
-def test_a_pod_on_a_node_is_given_time(api: Api, core: str, pod: Make) -> None:
+def test_a_pod_on_a_node_is_given_time(api: Api, core: str) -> None:
     path = f"{core}/pods/p"
-    api.create(f"{core}/pods", pod(terminationGracePeriodSeconds=300))
+    api.create(f"{core}/pods", bound_pod(terminationGracePeriodSeconds=300))
     marked = api.delete(path)
     assert marked["metadata"]["deletionGracePeriodSeconds"] == 300
     assert 299 <= _seconds_left(marked["metadata"]) <= 310
@@ -144,14 +141,14 @@ def test_a_pod_on_a_node_is_given_time(api: Api, core: str, pod: Make) -> None:
     assert api.get(path)["code"] == 404
 
 
-def test_a_pod_without_a_node_and_one_that_has_ended_go_at_once(api: Api, core: str, pod: Make) -> None:
-    free = pod("free")
+def test_a_pod_without_a_node_and_one_that_has_ended_go_at_once(api: Api, core: str) -> None:
+    free = bound_pod("free")
     # Nothing binds it meanwhile: the clusters of these cases have no nodes.
     del free["spec"]["nodeName"]
     api.create(f"{core}/pods", free)
     api.delete(f"{core}/pods/free")
     assert api.get(f"{core}/pods/free")["code"] == 404
-    api.create(f"{core}/pods", pod("ended"))
+    api.create(f"{core}/pods", bound_pod("ended"))
     api.merge(f"{core}/pods/ended/status", {"status": {"phase": "Succeeded"}})
     api.delete(f"{core}/pods/ended")
     assert api.get(f"{core}/pods/ended")["code"] == 404
@@ -183,7 +180,7 @@ def test_an_unknown_propagation_is_refused(api: Api, maps: str) -> None:
     assert api.get(f"{maps}/a")["kind"] == "ConfigMap"
 
 
-def test_a_collection_is_deleted_as_its_selectors_say(api: Api, core: str, maps: str, pod: Make) -> None:
+def test_a_collection_is_deleted_as_its_selectors_say(api: Api, core: str, maps: str) -> None:
     for name, labels in {"a": {"x": "1"}, "b": {"x": "2"}, "c": {}}.items():
         api.create(maps, {"metadata": {"name": name, "labels": labels}})
     api.create(maps, _held("held", labels={"x": "1"}))
@@ -198,13 +195,13 @@ def test_a_collection_is_deleted_as_its_selectors_say(api: Api, core: str, maps:
     assert left.isdisjoint({"a", "b", "held"})
 
     for name in ("p", "q"):
-        api.create(f"{core}/pods", pod(name))
+        api.create(f"{core}/pods", bound_pod(name))
     api.delete(f"{core}/pods", {"gracePeriodSeconds": 0})
     assert api.get(f"{core}/pods")["items"] == []
 
 
 @pytest.mark.slow
-def test_a_namespace_goes_after_all_that_is_in_it(api: Api, core: str, maps: str, eventually: Eventually) -> None:
+def test_a_namespace_goes_after_all_that_is_in_it(api: Api, core: str, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
     api.create(maps, _held("held"))
     api.create(f"{core}/secrets", {"metadata": {"name": "s"}})
@@ -236,11 +233,9 @@ def test_a_namespace_goes_after_all_that_is_in_it(api: Api, core: str, maps: str
 
 
 @pytest.mark.slow
-def test_the_pods_of_a_namespace_go_before_the_rest(
-    api: Api, core: str, maps: str, pod: Make, eventually: Eventually
-) -> None:
+def test_the_pods_of_a_namespace_go_before_the_rest(api: Api, core: str, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
-    body = pod()
+    body = bound_pod()
     body["metadata"]["finalizers"] = [FINALIZER]
     api.create(f"{core}/pods", body)
     api.delete(core)

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from leaderelection import Config, LeaderElector, Leadership, LeaseLock
+from pysedna.testing import Cluster
+from tests.conformance.writing.api import Api
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
+Json = dict[str, Any]
 
 
 @pytest.fixture
@@ -21,7 +21,7 @@ def leases(namespace: str) -> str:
 
 
 @pytest.fixture
-def elect(cluster: Any, namespace: str) -> Iterator[Callable[[str], Any]]:
+def elect(cluster: Cluster, namespace: str) -> Iterator[Callable[[str], Any]]:
     """elect(identity) starts an elector for the Lease `shared`; all are stopped at the end."""
     config = Config(lease_duration=3, renew_deadline=2, retry_period=0.2)
     electors: list[Elector] = []
@@ -94,7 +94,7 @@ def test_what_is_no_time_with_microseconds_is_refused(api: Api, leases: str) -> 
         assert (said["code"], said["reason"]) == (400, "BadRequest")
 
 
-def test_a_lease_passes_from_one_elector_to_the_next(cluster: Any, namespace: str, elect: Callable) -> None:
+def test_a_lease_passes_from_one_elector_to_the_next(cluster: Cluster, namespace: str, elect: Callable) -> None:
     lease = cluster.client.resource("coordination.k8s.io/v1", "Lease")
     lease.create({"metadata": {"name": "shared", "namespace": namespace}})
     first = elect("first")

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
-    Make = Callable[..., Json]
+from tests.conformance.manifests import workload
+from tests.conformance.writing.api import Api
+
+Json = dict[str, Any]
+Make = Callable[..., Json]
 
 
 @pytest.fixture
@@ -21,7 +22,7 @@ def path(api: Api, core: str) -> str:
 
 
 @pytest.fixture
-def deployment(api: Api, apps: str, workload: Make) -> str:
+def deployment(api: Api, apps: str) -> str:
     """A paused Deployment with two containers."""
     body = workload(replicas=0, paused=True)
     body["spec"]["template"]["spec"]["containers"] = [

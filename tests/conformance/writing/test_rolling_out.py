@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
-    Make = Callable[..., Json]
-    Eventually = Callable[[Callable[[], object]], None]
+from tests.conformance.manifests import workload
+from tests.conformance.writing.api import Api
+from tests.support.waiting import eventually
+
+Json = dict[str, Any]
 
 REVISION = "deployment.kubernetes.io/revision"
 NOW = "2026-01-01T00:00:00Z"
@@ -21,12 +21,11 @@ IMAGE_2 = {"spec": {"template": {"spec": {"containers": [{"name": "main", "image
 class Workload:
     """One Deployment `d`, its ReplicaSets and its pods."""
 
-    def __init__(self, api: Api, core: str, apps: str, eventually: Eventually) -> None:
+    def __init__(self, api: Api, core: str, apps: str) -> None:
         self.api = api
         self.core = core
         self.apps = apps
         self.path = f"{apps}/deployments/d"
-        self.eventually = eventually
 
     def get(self) -> Json:
         found: Json = self.api.get(self.path)
@@ -61,7 +60,7 @@ class Workload:
             self.work()
             return condition()
 
-        self.eventually(step)
+        eventually(step)
 
     def condition(self, kind: str) -> tuple[str, str]:
         conditions = {condition["type"]: condition for condition in self.get()["status"].get("conditions") or []}
@@ -76,18 +75,18 @@ class Workload:
 
 
 @pytest.fixture
-def roll(api: Api, core: str, apps: str, eventually: Eventually) -> Workload:
-    return Workload(api, core, apps, eventually)
+def roll(api: Api, core: str, apps: str) -> Workload:
+    return Workload(api, core, apps)
 
 
-def test_a_deployment_has_a_replica_set_that_has_its_pods(api: Api, apps: str, workload: Make, roll: Workload) -> None:
+def test_a_deployment_has_a_replica_set_that_has_its_pods(api: Api, apps: str, roll: Workload) -> None:
     made = api.create(f"{apps}/deployments", workload(replicas=2))
     assert made["status"] == {}
-    roll.eventually(lambda: len(roll.pods()) == 2)
-    roll.eventually(lambda: roll.condition("Available") == ("False", "MinimumReplicasUnavailable"))
+    eventually(lambda: len(roll.pods()) == 2)
+    eventually(lambda: roll.condition("Available") == ("False", "MinimumReplicasUnavailable"))
     roll.until(roll.complete)
     assert roll.condition("Available") == ("True", "MinimumReplicasAvailable")
-    roll.eventually(lambda: roll.condition("Progressing") == ("True", "NewReplicaSetAvailable"))
+    eventually(lambda: roll.condition("Progressing") == ("True", "NewReplicaSetAvailable"))
 
     [replica_set] = roll.replica_sets().values()
     digest = replica_set["metadata"]["labels"]["pod-template-hash"]
@@ -106,15 +105,15 @@ def test_a_deployment_has_a_replica_set_that_has_its_pods(api: Api, apps: str, w
     assert roll.get()["metadata"]["generation"] == 1
 
 
-def test_a_new_template_rolls_out_within_its_bounds(api: Api, apps: str, workload: Make, roll: Workload) -> None:
+def test_a_new_template_rolls_out_within_its_bounds(api: Api, apps: str, roll: Workload) -> None:
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
     api.create(f"{apps}/deployments", workload(replicas=3, strategy=strategy))
     roll.until(roll.complete)
     api.strategic(roll.path, IMAGE_2)
-    roll.eventually(lambda: roll.replicas() == {"busybox:1": 3, "busybox:2": 1})
-    roll.eventually(lambda: len(roll.pods()) == 4)
+    eventually(lambda: roll.replicas() == {"busybox:1": 3, "busybox:2": 1})
+    eventually(lambda: len(roll.pods()) == 4)
     assert roll.replicas() == {"busybox:1": 3, "busybox:2": 1}
-    roll.eventually(lambda: roll.get()["status"].get("updatedReplicas") == 1)
+    eventually(lambda: roll.get()["status"].get("updatedReplicas") == 1)
 
     def bounded() -> bool:
         alive = [pod for pod in roll.pods() if pod["status"]["phase"] in ("Pending", "Running")]
@@ -137,56 +136,48 @@ def test_a_new_template_rolls_out_within_its_bounds(api: Api, apps: str, workloa
     assert roll.replica_sets()["busybox:1"]["metadata"]["uid"] == found["busybox:1"]["metadata"]["uid"]
 
 
-def test_recreate_starts_nothing_before_the_old_pods_are_gone(
-    api: Api, apps: str, workload: Make, roll: Workload
-) -> None:
+def test_recreate_starts_nothing_before_the_old_pods_are_gone(api: Api, apps: str, roll: Workload) -> None:
     api.create(f"{apps}/deployments", workload(replicas=2, strategy={"type": "Recreate"}))
     roll.until(roll.complete)
     api.strategic(roll.path, IMAGE_2)
-    roll.eventually(lambda: roll.pods() == [])
+    eventually(lambda: roll.pods() == [])
     assert roll.replicas() == {"busybox:1": 0}
     roll.until(lambda: roll.complete() and roll.replicas() == {"busybox:1": 0, "busybox:2": 2})
 
 
-def test_a_paused_deployment_is_scaled_and_not_rolled_out(api: Api, apps: str, workload: Make, roll: Workload) -> None:
+def test_a_paused_deployment_is_scaled_and_not_rolled_out(api: Api, apps: str, roll: Workload) -> None:
     api.create(f"{apps}/deployments", workload(replicas=1))
     roll.until(roll.complete)
     api.strategic(roll.path, {"spec": {"paused": True, **IMAGE_2["spec"]}})
-    roll.eventually(lambda: roll.condition("Progressing") == ("Unknown", "DeploymentPaused"))
+    eventually(lambda: roll.condition("Progressing") == ("Unknown", "DeploymentPaused"))
     api.merge(f"{roll.path}/scale", {"spec": {"replicas": 2}})
-    roll.eventually(lambda: roll.replicas() == {"busybox:1": 2})
+    eventually(lambda: roll.replicas() == {"busybox:1": 2})
     api.merge(roll.path, {"spec": {"paused": None}})
     roll.until(lambda: roll.complete() and roll.replicas() == {"busybox:1": 0, "busybox:2": 2})
 
 
-def test_old_replica_sets_are_kept_as_far_as_the_limit_says(
-    api: Api, apps: str, workload: Make, roll: Workload
-) -> None:
+def test_old_replica_sets_are_kept_as_far_as_the_limit_says(api: Api, apps: str, roll: Workload) -> None:
     api.create(f"{apps}/deployments", workload(replicas=0, revisionHistoryLimit=1))
     for number in (1, 2, 3):
         image = f"busybox:{number}"
         api.strategic(roll.path, {"spec": {"template": {"spec": {"containers": [{"name": "main", "image": image}]}}}})
-        roll.eventually(lambda image=image: image in roll.replicas())
-    roll.eventually(lambda: set(roll.replicas()) == {"busybox:2", "busybox:3"})
+        eventually(lambda image=image: image in roll.replicas())
+    eventually(lambda: set(roll.replicas()) == {"busybox:2", "busybox:3"})
 
 
-def test_a_pod_of_a_replica_set_that_goes_is_made_again(
-    api: Api, core: str, apps: str, workload: Make, roll: Workload
-) -> None:
+def test_a_pod_of_a_replica_set_that_goes_is_made_again(api: Api, core: str, apps: str, roll: Workload) -> None:
     api.create(f"{apps}/replicasets", workload("r", replicas=2))
-    roll.eventually(lambda: len(roll.pods()) == 2)
+    eventually(lambda: len(roll.pods()) == 2)
     [first, _] = (pod["metadata"]["name"] for pod in roll.pods())
     api.delete(f"{core}/pods/{first}", gracePeriodSeconds="0")
-    roll.eventually(lambda: len(roll.pods()) == 2)
+    eventually(lambda: len(roll.pods()) == 2)
     assert first not in [pod["metadata"]["name"] for pod in roll.pods()]
     roll.until(lambda: api.get(f"{apps}/replicasets/r")["status"].get("readyReplicas") == 2)
 
 
-def test_a_deployment_takes_its_replica_sets_and_pods_with_it(
-    api: Api, core: str, apps: str, workload: Make, roll: Workload
-) -> None:
+def test_a_deployment_takes_its_replica_sets_and_pods_with_it(api: Api, core: str, apps: str, roll: Workload) -> None:
     api.create(f"{apps}/deployments", workload(replicas=2))
-    roll.eventually(lambda: len(roll.pods()) == 2)
+    eventually(lambda: len(roll.pods()) == 2)
     api.delete(roll.path, {"propagationPolicy": "Foreground"})
     roll.until(lambda: roll.get().get("code") == 404)
     assert roll.replica_sets() == {}

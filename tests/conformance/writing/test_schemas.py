@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
-    Make = Callable[..., Json]
-    Define = Callable[..., str]
+from tests.conformance.writing.api import Api
+from tests.support.waiting import eventually
+
+Json = dict[str, Any]
+Make = Callable[..., Json]
+Define = Callable[..., str]
 
 
 def _object(**properties: Json) -> Json:
@@ -81,9 +82,7 @@ def test_absent_fields_get_their_defaults_where_their_parent_is_there(api: Api, 
     assert "spec" not in api.create(widgets, bare)
 
 
-def test_stored_objects_show_what_the_present_schema_says(
-    api: Api, define: Define, widget: Make, eventually: Callable[[Callable[[], object]], None]
-) -> None:
+def test_stored_objects_show_what_the_present_schema_says(api: Api, define: Define, widget: Make) -> None:
     widgets = define(_object(size=INTEGER, old=INTEGER))
     made = api.create(widgets, widget(size=1, old=2))
     define(_object(size=INTEGER, mode={"type": "string", "default": "a"}))
@@ -344,9 +343,7 @@ def test_a_definition_is_refused_with_the_field_that_is_wrong(
 
 
 @pytest.mark.slow
-def test_a_definition_takes_its_objects_with_it(
-    api: Api, define: Define, widget: Make, namespace: str, eventually: Callable[[Callable[[], object]], None]
-) -> None:
+def test_a_definition_takes_its_objects_with_it(api: Api, define: Define, widget: Make, namespace: str) -> None:
     widgets = define()
     body = widget()
     body["metadata"]["finalizers"] = ["example.com/hold"]

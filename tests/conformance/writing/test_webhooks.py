@@ -14,9 +14,11 @@ import pytest
 from informers.errors import ApiError
 from pysedna.admission import AdmissionServer, Certificate, Handler, Request, Response, allow, deny, patch
 from pysedna.testing import Cluster, install_webhooks
+from tests.conformance.manifests import bound_pod, workload
+from tests.conformance.writing.api import Api
+from tests.support.waiting import eventually
 
 Json = dict[str, Any]
-Eventually = Callable[[Callable[[], object]], None]
 ADMISSION = "admissionregistration.k8s.io/v1"
 PODS: Json = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["*"]}
 MAPS: Json = {**PODS, "resources": ["configmaps"]}
@@ -26,11 +28,8 @@ SERVICE: Json = {"name": "any", "namespace": "any"}
 class Webhooks:
     """The webhooks of one test. All are asked about its namespace only."""
 
-    def __init__(
-        self, cluster: Cluster, namespace: str, pair: tuple[Path, Path], stack: ExitStack, eventually: Eventually
-    ) -> None:
+    def __init__(self, cluster: Cluster, namespace: str, pair: tuple[Path, Path], stack: ExitStack) -> None:
         self.cluster = cluster
-        self._eventually = eventually
         self.namespace = namespace
         self._pair = pair
         self._stack = stack
@@ -85,24 +84,20 @@ class Webhooks:
                 return '"ready.example.com" denied the request' in error.message
             return False
 
-        self._eventually(in_force)
+        eventually(in_force)
 
 
 @pytest.fixture
-def webhooks(
-    cluster: Cluster, namespace: str, issue: Callable[[str], tuple[Path, Path]], eventually: Eventually
-) -> Iterator[Webhooks]:
+def webhooks(cluster: Cluster, namespace: str, issue: Callable[[str], tuple[Path, Path]]) -> Iterator[Webhooks]:
     with ExitStack() as stack:
-        yield Webhooks(cluster, namespace, issue("webhooks"), stack, eventually)
+        yield Webhooks(cluster, namespace, issue("webhooks"), stack)
 
 
 def config_map(name: str = "a", **data: str) -> Json:
     return {"metadata": {"name": name}, "data": data}
 
 
-def test_rules_and_selectors_decide_which_webhooks_are_asked(
-    api: Any, core: str, webhooks: Webhooks, pod: Callable[..., Json]
-) -> None:
+def test_rules_and_selectors_decide_which_webhooks_are_asked(api: Api, core: str, webhooks: Webhooks) -> None:
     life = ["CREATE", "UPDATE", "UPDATE status", "DELETE"]
     whole = ["CREATE", "UPDATE", "DELETE"]
     cases: dict[str, tuple[Json, list[str]]] = {
@@ -133,14 +128,14 @@ def test_rules_and_selectors_decide_which_webhooks_are_asked(
     cases["gold"][0]["rules"] = [{**PODS, "resources": ["pods/*"]}]
     members = {path: {"rules": [PODS], **case} for path, (case, _) in cases.items()}
     webhooks.install(webhooks.configuration(**members), webhooks.serve(**{path: note(path) for path in cases}))
-    assert api.create(f"{core}/pods", pod())["kind"] == "Pod"
+    assert api.create(f"{core}/pods", bound_pod())["kind"] == "Pod"
     assert api.merge(f"{core}/pods/p", {"metadata": {"labels": {"tier": "gold"}}})["kind"] == "Pod"
     assert api.merge(f"{core}/pods/p/status", {"status": {"message": "x"}})["kind"] == "Pod"
     api.delete(f"{core}/pods/p", gracePeriodSeconds="0")
     assert asked == {path: expected for path, (_, expected) in cases.items()}
 
 
-def test_match_conditions_decide_which_webhooks_are_asked(api: Any, core: str, webhooks: Webhooks) -> None:
+def test_match_conditions_decide_which_webhooks_are_asked(api: Api, core: str, webhooks: Webhooks) -> None:
     cases = {
         "new": ("oldObject == null && object.data.size == '1'", ["CREATE"]),
         "changed": ("oldObject != null && object != null && object.data != oldObject.data", ["UPDATE"]),
@@ -177,7 +172,7 @@ def test_match_conditions_decide_which_webhooks_are_asked(api: Any, core: str, w
     ("policy", "others", "accepted"), [("Fail", [], False), ("Ignore", [], True), ("Fail", ["false"], True)]
 )
 def test_a_match_condition_that_fails_counts_unless_another_is_false(
-    api: Any, core: str, webhooks: Webhooks, policy: str, others: list[str], accepted: bool
+    api: Api, core: str, webhooks: Webhooks, policy: str, others: list[str], accepted: bool
 ) -> None:
     conditions = [{"name": f"c{i}", "expression": text} for i, text in enumerate(["object.data.tier == 'x'", *others])]
     members = {"matchConditions": conditions, "failurePolicy": policy}
@@ -192,7 +187,7 @@ def test_a_match_condition_that_fails_counts_unless_another_is_false(
         )
 
 
-def test_a_webhook_is_told_about_the_request(api: Any, core: str, webhooks: Webhooks, namespace: str) -> None:
+def test_a_webhook_is_told_about_the_request(api: Api, core: str, webhooks: Webhooks, namespace: str) -> None:
     asked: list[Request] = []
 
     def handler(request: Request) -> Response:
@@ -225,7 +220,7 @@ def test_a_webhook_is_told_about_the_request(api: Any, core: str, webhooks: Webh
     assert [request.dry_run for request in asked] == [False, True, False]
 
 
-def test_a_denial_reaches_the_client_with_its_status(api: Any, core: str, webhooks: Webhooks) -> None:
+def test_a_denial_reaches_the_client_with_its_status(api: Api, core: str, webhooks: Webhooks) -> None:
     def handler(request: Request) -> Response:
         return deny("size: at most 3 are allowed", code=422) if request.object["data"].get("size") == "4" else allow()
 
@@ -242,7 +237,7 @@ def test_a_denial_reaches_the_client_with_its_status(api: Any, core: str, webhoo
 
 @pytest.mark.parametrize(("policy", "copied"), [("Never", "nothing"), ("IfNeeded", "x")])
 def test_webhooks_change_an_object_in_the_order_of_their_configurations(
-    api: Any, core: str, webhooks: Webhooks, policy: str, copied: str
+    api: Api, core: str, webhooks: Webhooks, policy: str, copied: str
 ) -> None:
     def copy(request: Request) -> Response:
         request.object["data"]["copy"] = request.object["data"].get("other", "nothing")
@@ -262,20 +257,18 @@ def test_webhooks_change_an_object_in_the_order_of_their_configurations(
     assert api.create(f"{core}/configmaps", config_map(a="1"))["data"] == {"a": "1", "copy": copied, "other": "x"}
 
 
-def test_a_webhook_may_complete_an_object_that_is_invalid_without_it(
-    api: Any, core: str, webhooks: Webhooks, pod: Callable[..., Json]
-) -> None:
+def test_a_webhook_may_complete_an_object_that_is_invalid_without_it(api: Api, core: str, webhooks: Webhooks) -> None:
     def image(request: Request) -> Response:
         assert request.object["spec"]["restartPolicy"] == "Always"  # defaults are there
         request.object["spec"]["containers"][0]["image"] = "busybox"
         return patch(request.object)
 
     webhooks.install(webhooks.configuration(mutating=True, a={"rules": [PODS]}), webhooks.serve(a=image))
-    made = api.create(f"{core}/pods", pod(containers=[{"name": "main"}]))
+    made = api.create(f"{core}/pods", bound_pod(containers=[{"name": "main"}]))
     assert made["spec"]["containers"][0]["image"] == "busybox"
 
 
-def test_the_failure_policy_decides_when_a_webhook_does_not_answer(api: Any, core: str, webhooks: Webhooks) -> None:
+def test_the_failure_policy_decides_when_a_webhook_does_not_answer(api: Api, core: str, webhooks: Webhooks) -> None:
     gone = {"clientConfig": {"url": "https://127.0.0.1:1/"}}
     ignored = webhooks.configuration("a", a={**gone, "failurePolicy": "Ignore"})
     webhooks.install(ignored, webhooks.serve())
@@ -291,7 +284,7 @@ def test_the_failure_policy_decides_when_a_webhook_does_not_answer(api: Any, cor
 
 @pytest.mark.slow
 def test_a_webhook_that_takes_too_long_has_failed_and_delays_no_other_write(
-    api: Any, core: str, webhooks: Webhooks
+    api: Api, core: str, webhooks: Webhooks
 ) -> None:
     reached, go = threading.Event(), threading.Event()
 
@@ -315,7 +308,7 @@ def test_a_webhook_that_takes_too_long_has_failed_and_delays_no_other_write(
 
 
 def test_a_patch_is_applied_again_if_the_object_changes_while_a_webhook_answers(
-    api: Any, core: str, webhooks: Webhooks
+    api: Api, core: str, webhooks: Webhooks
 ) -> None:
     path = f"{core}/configmaps/a"
 
@@ -334,7 +327,7 @@ def test_a_patch_is_applied_again_if_the_object_changes_while_a_webhook_answers(
 
 
 def test_a_webhook_for_one_version_is_asked_about_all(
-    api: Any, webhooks: Webhooks, define: Callable[..., str], widget: Callable[..., Json], namespace: str
+    api: Api, webhooks: Webhooks, define: Callable[..., str], widget: Callable[..., Json], namespace: str
 ) -> None:
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     more = {"name": "v2", "served": True, "storage": False, "schema": schema}
@@ -353,9 +346,7 @@ def test_a_webhook_for_one_version_is_asked_about_all(
     assert asked == [("v1", "v1", "v1")]
 
 
-def test_a_webhook_is_asked_about_the_scale_of_an_object(
-    api: Any, apps: str, webhooks: Webhooks, workload: Callable[..., Json]
-) -> None:
+def test_a_webhook_is_asked_about_the_scale_of_an_object(api: Api, apps: str, webhooks: Webhooks) -> None:
     def limit(request: Request) -> Response:
         assert request.kind.kind == request.object["kind"] == "Scale"
         return deny("at most 1") if request.object["spec"].get("replicas", 0) > 1 else allow()
@@ -367,7 +358,7 @@ def test_a_webhook_is_asked_about_the_scale_of_an_object(
     assert api.merge(f"{apps}/replicasets/d/scale", {"spec": {"replicas": 1}})["spec"] == {"replicas": 1}
 
 
-def test_each_object_of_a_collection_can_be_kept_by_a_webhook(api: Any, core: str, webhooks: Webhooks) -> None:
+def test_each_object_of_a_collection_can_be_kept_by_a_webhook(api: Api, core: str, webhooks: Webhooks) -> None:
     def keep(request: Request) -> Response:
         assert request.name == ""
         return deny("it is needed") if request.old_object["metadata"]["name"] == "b" else allow()
@@ -443,7 +434,7 @@ def test_each_object_of_a_collection_can_be_kept_by_a_webhook(api: Any, core: st
     ],
 )
 def test_mistakes_in_a_configuration_are_named(
-    api: Any, webhooks: Webhooks, member: str, value: object, field: str, message: str
+    api: Api, webhooks: Webhooks, member: str, value: object, field: str, message: str
 ) -> None:
     configuration = webhooks.configuration(a={member: value})
     refused = api.create(f"/apis/{ADMISSION}/validatingwebhookconfigurations", configuration)
@@ -453,7 +444,7 @@ def test_mistakes_in_a_configuration_are_named(
     assert message in cause["message"]
 
 
-def test_kubectl_apply_changes_one_webhook_of_several(api: Any, webhooks: Webhooks) -> None:
+def test_kubectl_apply_changes_one_webhook_of_several(api: Api, webhooks: Webhooks) -> None:
     configurations = f"/apis/{ADMISSION}/validatingwebhookconfigurations"
     # They never match, as nothing serves them.
     unused = {"objectSelector": {"matchLabels": {"never": "set"}}, "clientConfig": {"url": "https://127.0.0.1:1"}}

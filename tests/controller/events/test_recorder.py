@@ -14,13 +14,15 @@ from informers.errors import ForbiddenError
 from pysedna.controller import Manager
 from pysedna.controller.events.recorder import EventBroadcaster, EventMetrics, EventRecorder
 from pysedna.controller.reconcile.metrics import CollectorRegistry
-from pysedna.testing import FakeClient, FakeRecorder
+from pysedna.testing import Cluster, FakeClient, FakeRecorder
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 
 WAIT = 20.0
 
 
 @pytest.fixture
-def subject(cluster: Any, namespace: str) -> Any:
+def subject(cluster: Cluster, namespace: str) -> Any:
     return cluster.client.resource("v1", "ConfigMap").create({"metadata": {"name": "one", "namespace": namespace}})
 
 
@@ -30,7 +32,7 @@ def events(cluster: Any, namespace: str) -> list[tuple[str, str, str, int]]:
 
 
 def test_events_are_written_and_the_same_one_is_counted(
-    cluster: Any, namespace: str, run: Any, subject: Any, eventually: Any
+    cluster: Cluster, namespace: str, run: RunManager, subject: Any
 ) -> None:
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")
@@ -45,7 +47,7 @@ def test_events_are_written_and_the_same_one_is_counted(
 
 
 def test_what_was_recorded_is_written_before_the_manager_has_stopped(
-    cluster: Any, namespace: str, run: Any, subject: Any
+    cluster: Cluster, namespace: str, run: RunManager, subject: Any
 ) -> None:
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")
@@ -62,12 +64,12 @@ def test_what_was_recorded_is_written_before_the_manager_has_stopped(
     manager.add(Last())
     running = run(manager)
     assert begun.wait(WAIT)
-    assert running.end() is None
+    assert running.stop() is None
     assert len(events(cluster, namespace)) == 20
 
 
 def test_the_log_tells_each_event_once_at_a_level_that_fits_its_type(
-    cluster: Any, namespace: str, run: Any, subject: Any, caplog: pytest.LogCaptureFixture
+    cluster: Cluster, namespace: str, run: RunManager, subject: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG, "pysedna.controller.events.recorder")
     manager = Manager(cluster.client, name="m", http=None)
@@ -78,7 +80,7 @@ def test_the_log_tells_each_event_once_at_a_level_that_fits_its_type(
         recorder.event(subject, "Warning", "Broken", "no such model")
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "edge-1", "uid": "1"}}
     recorder.event(Object.from_dict(node), "Normal", "Connected", "again")
-    assert running.end() is None
+    assert running.stop() is None
     assert [(record.levelname, record.getMessage()) for record in caplog.records] == [
         ("INFO", f"ConfigMap {namespace}/one: Created: a pod"),
         ("WARNING", f"ConfigMap {namespace}/one: Broken: no such model"),
@@ -88,7 +90,7 @@ def test_the_log_tells_each_event_once_at_a_level_that_fits_its_type(
 
 
 def test_an_event_that_is_gone_is_written_afresh(
-    cluster: Any, namespace: str, run: Any, subject: Any, eventually: Any
+    cluster: Cluster, namespace: str, run: RunManager, subject: Any
 ) -> None:
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")

@@ -14,7 +14,10 @@ from informers import ConnectionRefused, ObjectKey
 from leaderelection import FENCING_ANNOTATION, Config, ConfigError, fenced_update
 from pysedna.controller import Context, EventRecorder, LeaderElection, LeadershipLost, Manager, NotLeading
 from pysedna.controller.manager.election import Campaign, new_identity
-from pysedna.testing import FakeClient
+from pysedna.testing import Cluster, FakeClient
+from tests.support.http import http_get
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 
 CONFIG_MAP = ("v1", "ConfigMap")
 LEASE = ("coordination.k8s.io/v1", "Lease")
@@ -40,7 +43,7 @@ class Signs:
 
 
 @pytest.fixture
-def make(cluster: Any, namespace: str) -> Callable[..., tuple[Manager, Signs]]:
+def make(cluster: Cluster, namespace: str) -> Callable[..., tuple[Manager, Signs]]:
     # Released, so that the first manager leads at once.
     cluster.client.resource(LEASE).create({"metadata": {"name": "lock", "namespace": namespace}})
 
@@ -58,7 +61,7 @@ def make(cluster: Any, namespace: str) -> Callable[..., tuple[Manager, Signs]]:
 
 
 @pytest.fixture
-def one_object(cluster: Any, namespace: str) -> None:
+def one_object(cluster: Cluster, namespace: str) -> None:
     cluster.client.resource(CONFIG_MAP).create({"metadata": {"name": "one", "namespace": namespace}})
 
 
@@ -72,7 +75,9 @@ def renewed(cluster: Any, namespace: str) -> str:
 
 
 @pytest.mark.usefixtures("one_object")
-def test_one_acts_and_the_other_takes_over_when_it_stops(make: Any, run: Any, cluster: Any, namespace: str) -> None:
+def test_one_acts_and_the_other_takes_over_when_it_stops(
+    make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
+) -> None:
     first, signs = make("first")
     running = run(first)
     assert signs.reconciled.wait(WAIT)
@@ -82,14 +87,14 @@ def test_one_acts_and_the_other_takes_over_when_it_stops(make: Any, run: Any, cl
     assert first.is_leader()
     assert not second.is_leader()
     assert not others.led.is_set()
-    assert running.end() is None
+    assert running.stop() is None
     assert others.reconciled.wait(WAIT)
     assert holder(cluster, namespace) == "second"
 
 
 @pytest.mark.usefixtures("one_object")
 def test_a_controller_that_needs_no_leadership_runs_on_every_replica(
-    make: Any, run: Any, cluster: Any, namespace: str
+    make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
     first, signs = make("first")
     run(first)
@@ -110,7 +115,7 @@ def test_a_controller_that_needs_no_leadership_runs_on_every_replica(
 
 @pytest.mark.usefixtures("one_object")
 def test_the_lease_is_renewed_while_a_worker_finishes(
-    make: Any, run: Any, cluster: Any, namespace: str, eventually: Any
+    make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
     first, _ = make("first")
     begun, release = threading.Event(), threading.Event()
@@ -126,32 +131,34 @@ def test_the_lease_is_renewed_while_a_worker_finishes(
     second, others = make("second")
     run(second)
     assert others.unled.wait(WAIT)
-    running.stop.set()
+    running.request_stop()
     for _ in range(5):
         before = renewed(cluster, namespace)
         eventually(lambda before=before: renewed(cluster, namespace) > before)
     assert not others.led.is_set()
     assert holder(cluster, namespace) == "first"
     release.set()
-    assert running.ended() is None
+    assert running.wait() is None
     assert others.led.wait(WAIT)
 
 
-def test_a_manager_that_has_not_been_elected_is_not_elected_while_it_stops(make: Any, run: Any) -> None:
+def test_a_manager_that_has_not_been_elected_is_not_elected_while_it_stops(
+    make: Callable[..., tuple[Manager, Signs]], run: RunManager
+) -> None:
     first, signs = make("first")
     leading = run(first)
     assert signs.led.wait(WAIT)
     second, others = make("second")
     standby = run(second)
     assert others.unled.wait(WAIT)
-    assert standby.end() is None
+    assert standby.stop() is None
     assert not others.led.is_set()
-    assert leading.end() is None
+    assert leading.stop() is None
 
 
 @pytest.mark.usefixtures("one_object")
 def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
-    make: Any, run: Any, cluster: Any, namespace: str, eventually: Any
+    make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
     manager, _ = make("first")
     begun, lost, release = threading.Event(), threading.Event(), threading.Event()
@@ -173,7 +180,7 @@ def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
     assert begun.wait(WAIT)
     leases = cluster.client.resource(LEASE)
     leases.patch(f"{namespace}/lock", {"spec": {"holderIdentity": "thief", "leaseDurationSeconds": 60}})
-    error = running.ended()
+    error = running.wait()
     assert isinstance(error, LeadershipLost)
     assert str(error) == f"first lost the lease {namespace}/lock: 'thief' holds the lock; thief leads now"
     assert not lost.is_set()
@@ -185,19 +192,21 @@ def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
 
 
 @pytest.mark.usefixtures("one_object")
-def test_the_lease_of_a_worker_that_hangs_is_not_given_back(make: Any, run: Any, cluster: Any, namespace: str) -> None:
+def test_the_lease_of_a_worker_that_hangs_is_not_given_back(
+    make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
+) -> None:
     manager, _ = make("first", graceful_timeout=0.1)
     begun, release = threading.Event(), threading.Event()
     manager.controller("stuck", CONFIG_MAP, lambda key, context: begun.set() or (release.wait(WAIT) and None))
     running = run(manager)
     assert begun.wait(WAIT)
-    running.end()
+    running.stop()
     assert holder(cluster, namespace) == "first"
     release.set()
 
 
 def test_the_events_of_the_lease_tell_who_led_and_why_not_any_more(
-    make: Any, run: Any, cluster: Any, namespace: str, eventually: Any
+    make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
     def told() -> list[tuple[str, str]]:
         lease = cluster.client.resource(LEASE).get(f"{namespace}/lock")
@@ -209,14 +218,14 @@ def test_the_events_of_the_lease_tell_who_led_and_why_not_any_more(
     first, signs = make("first")
     running = run(first)
     assert signs.led.wait(WAIT)
-    assert running.end() is None
+    assert running.stop() is None
     assert told() == [("Normal", "first became leader"), ("Normal", "first stopped leading")]
     second, signs = make("second")
     running = run(second)
     assert signs.led.wait(WAIT)
     thief = {"spec": {"holderIdentity": "thief", "leaseDurationSeconds": 60}}
     cluster.client.resource(LEASE).patch(f"{namespace}/lock", thief)
-    assert isinstance(running.ended(), LeadershipLost)
+    assert isinstance(running.wait(), LeadershipLost)
     eventually(lambda: ("Warning", "second lost the lease: 'thief' holds the lock") in told())
 
 
@@ -243,7 +252,7 @@ def test_a_lease_that_could_not_be_renewed_is_reported_with_the_deadline_and_the
     assert [event.message for event in events] == ["first became leader"]  # nothing that the server would not get
 
 
-def test_while_the_api_server_is_down_a_standby_keeps_running_and_keeps_its_caches(run: Any, eventually: Any) -> None:
+def test_while_the_api_server_is_down_a_standby_keeps_running_and_keeps_its_caches(run: RunManager) -> None:
     held = {"holderIdentity": "other", "leaseDurationSeconds": 60}
     lease = {"apiVersion": LEASE[0], "kind": LEASE[1], "metadata": {"namespace": "a", "name": "lock"}, "spec": held}
     client = FakeClient(lease, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "a", "name": "one"}})
@@ -286,7 +295,9 @@ def test_a_lost_lease_is_not_said_to_expire_while_workers_are_still_running(capl
     assert "will expire" not in caplog.text
 
 
-def test_a_manager_gives_its_term_to_fenced_writes(make: Any, run: Any, cluster: Any, namespace: str) -> None:
+def test_a_manager_gives_its_term_to_fenced_writes(
+    make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
+) -> None:
     manager, _ = make("first")
     with pytest.raises(NotLeading):
         _ = manager.leadership
@@ -304,17 +315,19 @@ def test_a_manager_gives_its_term_to_fenced_writes(make: Any, run: Any, cluster:
     assert stored.annotations[FENCING_ANNOTATION] == str(manager.leadership.token.resource_version)
 
 
-def test_health_and_metrics_tell_of_the_election(make: Any, run: Any, http: Any) -> None:
+def test_health_and_metrics_tell_of_the_election(make: Callable[..., tuple[Manager, Signs]], run: RunManager) -> None:
     manager, signs = make("first", http="127.0.0.1:0")
     run(manager)
     assert signs.led.wait(WAIT)
-    status, text = http(f"http://{manager.http_address}/healthz?verbose")
+    status, text = http_get(f"http://{manager.http_address}/healthz?verbose")
     assert status == 200
     assert "[+]leader-election ok" in text
-    assert 'leader_election_master_status{name="first"} 1.0' in http(f"http://{manager.http_address}/metrics")[1]
+    assert 'leader_election_master_status{name="first"} 1.0' in http_get(f"http://{manager.http_address}/metrics")[1]
 
 
-def test_an_unsafe_configuration_is_refused_when_the_manager_is_made(make: Any) -> None:
+def test_an_unsafe_configuration_is_refused_when_the_manager_is_made(
+    make: Callable[..., tuple[Manager, Signs]],
+) -> None:
     with pytest.raises(ConfigError):
         make("first", Config(lease_duration=1, renew_deadline=2, retry_period=0.1))
 

@@ -26,6 +26,10 @@ from pysedna.controller import (
     ShutdownTimeout,
 )
 from pysedna.localcluster import LocalCluster
+from pysedna.testing import Cluster
+from tests.support.http import http_get
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 
 CONFIG_MAP = ("v1", "ConfigMap")
 WAIT = 20.0
@@ -52,7 +56,7 @@ class Blocking:
 
 
 @pytest.fixture
-def make(cluster: Any, namespace: str) -> Callable[..., Manager]:
+def make(cluster: Cluster, namespace: str) -> Callable[..., Manager]:
     def make(**options: Any) -> Manager:
         return Manager(cluster.client, **{"name": "m", "namespaces": [namespace], "http": None, **options})
 
@@ -60,7 +64,7 @@ def make(cluster: Any, namespace: str) -> Callable[..., Manager]:
 
 
 @pytest.fixture
-def create(cluster: Any, namespace: str) -> Callable[..., Any]:
+def create(cluster: Cluster, namespace: str) -> Callable[..., Any]:
     def create(name: str, **data: str) -> Any:
         body = config_map(name, **data)
         body["metadata"]["namespace"] = namespace
@@ -69,7 +73,9 @@ def create(cluster: Any, namespace: str) -> Callable[..., Any]:
     return create
 
 
-def test_no_reconcile_runs_before_caches_and_queue_hold_all_first_objects(make: Any, create: Any, run: Any) -> None:
+def test_no_reconcile_runs_before_caches_and_queue_hold_all_first_objects(
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager
+) -> None:
     for number in range(20):
         create(f"c{number}")
     manager = make()
@@ -89,7 +95,7 @@ def test_no_reconcile_runs_before_caches_and_queue_hold_all_first_objects(make: 
 
 
 def test_first_objects_come_at_low_priority_and_changes_at_normal(
-    make: Any, create: Any, run: Any, cluster: Any
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager, cluster: Cluster
 ) -> None:
     first = create("first")
     priorities: dict[str, int] = {}
@@ -110,7 +116,7 @@ def test_first_objects_come_at_low_priority_and_changes_at_normal(
 
 
 def test_a_child_leads_to_its_owner(
-    make: Any, create: Any, run: Any, cluster: Any, namespace: str, eventually: Any
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
     from pysedna.controller import owner_reference
 
@@ -126,7 +132,7 @@ def test_a_child_leads_to_its_owner(
     eventually(lambda: keys == [ObjectKey(namespace, "owner")])
 
 
-def test_a_cluster_scoped_owner_is_found_too(cluster: Any, run: Any, namespace: str, eventually: Any) -> None:
+def test_a_cluster_scoped_owner_is_found_too(cluster: Cluster, run: RunManager, namespace: str) -> None:
     from pysedna.controller import owner_reference
 
     keys: list[ObjectKey] = []
@@ -141,7 +147,9 @@ def test_a_cluster_scoped_owner_is_found_too(cluster: Any, run: Any, namespace: 
     eventually(lambda: keys == [node.key])
 
 
-def test_what_is_added_while_it_runs_starts_at_once(make: Any, create: Any, run: Any, eventually: Any) -> None:
+def test_what_is_added_while_it_runs_starts_at_once(
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager
+) -> None:
     manager, keys, late = make(), [], Blocking()
     early = Blocking("early")
     manager.add(early)
@@ -154,7 +162,9 @@ def test_what_is_added_while_it_runs_starts_at_once(make: Any, create: Any, run:
     eventually(lambda: "one" in keys)
 
 
-def test_a_running_reconcile_is_waited_for_and_nothing_new_begins(make: Any, create: Any, run: Any) -> None:
+def test_a_running_reconcile_is_waited_for_and_nothing_new_begins(
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager
+) -> None:
     begun, release, finished = threading.Event(), threading.Event(), []
 
     def reconcile(key: ObjectKey, context: Context) -> None:
@@ -169,16 +179,18 @@ def test_a_running_reconcile_is_waited_for_and_nothing_new_begins(make: Any, cre
     manager.controller("maps", CONFIG_MAP, reconcile)
     running = run(manager)
     assert begun.wait(WAIT)
-    running.stop.set()
+    running.request_stop()
     assert running.is_running()
     manager._leaders.stop.wait(WAIT)
     release.set()
-    assert running.ended() is None
+    assert running.wait() is None
     assert len(finished) == 1
 
 
 @pytest.mark.parametrize("seconds", [0.0, 0.2])
-def test_who_still_runs_after_the_graceful_time_is_named(make: Any, create: Any, run: Any, seconds: float) -> None:
+def test_who_still_runs_after_the_graceful_time_is_named(
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager, seconds: float
+) -> None:
     begun, release = threading.Event(), threading.Event()
 
     def reconcile(key: ObjectKey, context: Context) -> None:
@@ -190,27 +202,27 @@ def test_who_still_runs_after_the_graceful_time_is_named(make: Any, create: Any,
     manager.controller("maps", CONFIG_MAP, reconcile)
     running = run(manager)
     assert begun.wait(WAIT)
-    error = running.end()
+    error = running.stop()
     release.set()
     assert isinstance(error, ShutdownTimeout)
     assert error.names == ("maps",)
 
 
-def test_a_negative_graceful_time_waits_for_ever(make: Any, run: Any) -> None:
+def test_a_negative_graceful_time_waits_for_ever(make: Callable[..., Manager], run: RunManager) -> None:
     release = threading.Event()
     slow = Blocking("slow", on_stop=lambda: release.wait(WAIT) and None)
     manager = make(graceful_timeout=-1)
     manager.add(slow)
     running = run(manager)
     assert slow.running.wait(WAIT)
-    running.stop.set()
+    running.request_stop()
     with pytest.raises(AssertionError, match="still runs"):
-        running.ended(0.5)
+        running.wait(0.5)
     release.set()
-    assert running.ended() is None
+    assert running.wait() is None
 
 
-def test_a_runnable_that_raises_stops_everything_else(make: Any, run: Any) -> None:
+def test_a_runnable_that_raises_stops_everything_else(make: Callable[..., Manager], run: RunManager) -> None:
     class Raising:
         name = "raising"
 
@@ -222,7 +234,7 @@ def test_a_runnable_that_raises_stops_everything_else(make: Any, run: Any) -> No
     manager.add(other)
     manager.add(unled, needs_leadership=False)
     manager.add(Raising())
-    error = run(manager).ended()
+    error = run(manager).wait()
     assert isinstance(error, RunnableFailed)
     assert str(error) == "raising failed: OSError: disk full"
     assert isinstance(error.__cause__, OSError)
@@ -230,27 +242,29 @@ def test_a_runnable_that_raises_stops_everything_else(make: Any, run: Any) -> No
     assert unled.stopped.is_set()
 
 
-def test_a_reconcile_that_wants_to_end_the_process_ends_the_manager(make: Any, create: Any, run: Any) -> None:
+def test_a_reconcile_that_wants_to_end_the_process_ends_the_manager(
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager
+) -> None:
     def reconcile(key: ObjectKey, context: Context) -> None:
         raise SystemExit(3)
 
     create("a")
     manager = make()
     manager.controller("maps", CONFIG_MAP, reconcile)
-    error = run(manager).ended()
+    error = run(manager).wait()
     assert isinstance(error, RunnableFailed)
     assert isinstance(error.__cause__, SystemExit)
 
 
 def test_it_stops_others_first_then_workers_while_caches_and_health_still_serve(
-    cluster: Any, namespace: str, run: Any, http: Any
+    cluster: Cluster, namespace: str, run: RunManager
 ) -> None:
     manager = Manager(cluster.client, name="m", namespaces=[namespace])
     order: list[tuple[str, bool, int]] = []
     informer = manager.informers.informer(CONFIG_MAP)
 
     def note(name: str) -> None:
-        status, _ = http(f"http://{manager.http_address}/healthz")
+        status, _ = http_get(f"http://{manager.http_address}/healthz")
         order.append((name, informer.status().state == "stopped", status))
 
     unled, led = Blocking("unled", lambda: note("others")), Blocking("led", lambda: note("leaders"))
@@ -259,27 +273,29 @@ def test_it_stops_others_first_then_workers_while_caches_and_health_still_serve(
     running = run(manager)
     assert led.running.wait(WAIT)
     assert unled.running.wait(WAIT)
-    assert running.end() is None
+    assert running.stop() is None
     assert order == [("others", False, 200), ("leaders", False, 200)]
     assert manager.http_address is None
     assert informer.status().state == "stopped"
 
 
-def test_nothing_is_left_running(make: Any, create: Any, run: Any, living_threads: Callable[[], list[str]]) -> None:
+def test_nothing_is_left_running(
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager, living_threads: Callable[[], list[str]]
+) -> None:
     create("a")
     done = threading.Event()
     manager = make(http="127.0.0.1:0")
     manager.controller("maps", CONFIG_MAP, lambda key, context: done.set(), workers=3)
     running = run(manager)
     assert done.wait(WAIT)
-    assert running.end() is None
+    assert running.stop() is None
     assert living_threads() == []
 
 
-def test_a_manager_runs_once(make: Any, run: Any) -> None:
+def test_a_manager_runs_once(make: Callable[..., Manager], run: RunManager) -> None:
     manager = make()
     running = run(manager)
-    running.end()
+    running.stop()
     with pytest.raises(ManagerStopped):
         manager.run(threading.Event())
     with pytest.raises(ManagerStopped):
@@ -288,7 +304,7 @@ def test_a_manager_runs_once(make: Any, run: Any) -> None:
         manager.controller("late", CONFIG_MAP, lambda key, context: None)
 
 
-def test_a_stop_that_is_set_before_the_start_stops_it(make: Any, run: Any) -> None:
+def test_a_stop_that_is_set_before_the_start_stops_it(make: Callable[..., Manager], run: RunManager) -> None:
     stop = threading.Event()
     stop.set()
     manager, never = make(), Blocking()
@@ -297,7 +313,7 @@ def test_a_stop_that_is_set_before_the_start_stops_it(make: Any, run: Any) -> No
     assert not never.running.is_set()
 
 
-def test_two_controllers_of_one_name_are_refused(make: Any) -> None:
+def test_two_controllers_of_one_name_are_refused(make: Callable[..., Manager]) -> None:
     manager = make()
     manager.controller("maps", CONFIG_MAP, lambda key, context: None)
     with pytest.raises(DuplicateName, match="maps"):
@@ -305,35 +321,35 @@ def test_two_controllers_of_one_name_are_refused(make: Any) -> None:
 
 
 @pytest.mark.parametrize("options", [{"workers": 0}, {"timeout": 0}])
-def test_options_that_make_no_sense_are_refused(make: Any, options: dict) -> None:
+def test_options_that_make_no_sense_are_refused(make: Callable[..., Manager], options: dict) -> None:
     with pytest.raises(ValueError, match=next(iter(options)).rstrip("s")):
         make().controller("maps", CONFIG_MAP, lambda key, context: None, **options)
 
 
-def test_an_address_in_use_ends_the_start(make: Any, run: Any) -> None:
+def test_an_address_in_use_ends_the_start(make: Callable[..., Manager], run: RunManager) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
-        error = run(make(http=f"127.0.0.1:{taken.getsockname()[1]}")).ended()
+        error = run(make(http=f"127.0.0.1:{taken.getsockname()[1]}")).wait()
     assert isinstance(error, AddressUnavailable)
 
 
 def test_ready_when_caches_are_filled_and_metrics_tell_of_the_work(
-    make: Any, create: Any, run: Any, eventually: Any, http: Any
+    make: Callable[..., Manager], create: Callable[..., Any], run: RunManager
 ) -> None:
     create("a")
     manager = make(http="127.0.0.1:0")
     manager.controller("maps", CONFIG_MAP, lambda key, context: Result(requeue_after=1000))
     run(manager)
     eventually(lambda: manager.http_address)
-    eventually(lambda: http(f"http://{manager.http_address}/readyz")[0] == 200)
+    eventually(lambda: http_get(f"http://{manager.http_address}/readyz")[0] == 200)
     wanted = 'controller_runtime_reconcile_total{controller="maps",result="requeue_after"} 1.0'
-    eventually(lambda: wanted in http(f"http://{manager.http_address}/metrics")[1])
-    metrics = http(f"http://{manager.http_address}/metrics")[1]
+    eventually(lambda: wanted in http_get(f"http://{manager.http_address}/metrics")[1])
+    metrics = http_get(f"http://{manager.http_address}/metrics")[1]
     assert 'workqueue_depth{name="maps"} 0.0' in metrics
     assert "informer_objects{name=" in metrics
 
 
 def test_an_unreachable_server_is_named_and_makes_it_not_ready(
-    run: Any, http: Any, eventually: Any, caplog: pytest.LogCaptureFixture
+    run: RunManager, caplog: pytest.LogCaptureFixture
 ) -> None:
     with socket.create_server(("127.0.0.1", 0)) as free:
         address = f"http://127.0.0.1:{free.getsockname()[1]}"
@@ -343,20 +359,20 @@ def test_an_unreachable_server_is_named_and_makes_it_not_ready(
         manager.controller("maps", CONFIG_MAP, lambda key, context: None)
         running = run(manager)
         url = f"http://{eventually(lambda: manager.http_address)}"
-        eventually(lambda: "refused" in http(f"{url}/readyz")[1])
-        status, text = http(f"{url}/readyz")
+        eventually(lambda: "refused" in http_get(f"{url}/readyz")[1])
+        status, text = http_get(f"{url}/readyz")
         assert status == 500
         assert address in text
-        assert http(f"{url}/healthz")[0] == 200
+        assert http_get(f"{url}/healthz")[0] == 200
         eventually(lambda: any("is waiting for caches" in record.getMessage() for record in caplog.records))
         said = next(record.getMessage() for record in caplog.records if "is waiting for caches" in record.getMessage())
         assert address in said
         assert "refused" in said
-        assert running.end() is None
+        assert running.stop() is None
 
 
 def test_caches_that_wait_for_one_reason_are_named_together_and_name_the_address_once(
-    run: Any, http: Any, eventually: Any, caplog: pytest.LogCaptureFixture
+    run: RunManager, caplog: pytest.LogCaptureFixture
 ) -> None:
     with socket.create_server(("127.0.0.1", 0)) as free:
         address = f"http://127.0.0.1:{free.getsockname()[1]}"
@@ -366,14 +382,12 @@ def test_caches_that_wait_for_one_reason_are_named_together_and_name_the_address
         running = run(manager)
         url = f"http://{eventually(lambda: manager.http_address)}"
         said = f"v1 ConfigMap, apps/v1 Deployment: {address}: connection refused\n"
-        eventually(lambda: f"caches failed: {said}" in http(f"{url}/readyz")[1])
+        eventually(lambda: f"caches failed: {said}" in http_get(f"{url}/readyz")[1])
         eventually(lambda: f"v1 ConfigMap: {address}: connection refused" in caplog.messages)
-        assert running.end() is None
+        assert running.stop() is None
 
 
-def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_the_next_one(
-    run: Any, http: Any, eventually: Any
-) -> None:
+def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_the_next_one(run: RunManager) -> None:
     first = LocalCluster(controllers=False)
     first.start()
     address = first.address
@@ -383,16 +397,16 @@ def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_th
         manager.controller("maps", CONFIG_MAP, lambda key, context: seen.append(key))
         running = run(manager)
         url = f"http://{eventually(lambda: manager.http_address)}/readyz"
-        eventually(lambda: http(url)[0] == 200)
+        eventually(lambda: http_get(url)[0] == 200)
         first.stop()
-        eventually(lambda: address in http(url)[1])
-        assert http(url)[0] == 500
+        eventually(lambda: address in http_get(url)[1])
+        assert http_get(url)[0] == 500
         with LocalCluster(controllers=False, port=int(address.rpartition(":")[2])) as second:
             body = {"metadata": {"name": "here", "namespace": "default"}}
             second.client.resource(CONFIG_MAP).create(body)
             eventually(lambda: ObjectKey("default", "here") in seen)
-            eventually(lambda: http(url)[0] == 200)
-            assert running.end() is None
+            eventually(lambda: http_get(url)[0] == 200)
+            assert running.stop() is None
 
 
 PROGRAM = """
@@ -415,7 +429,7 @@ print("ended", flush=True)
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_stops_it_in_the_main_thread(cluster: Any, number: int) -> None:
+def test_a_signal_stops_it_in_the_main_thread(cluster: Cluster, number: int) -> None:
     with subprocess.Popen(
         [sys.executable, "-c", PROGRAM, cluster.kubeconfig], stdout=subprocess.PIPE, text=True, env={**os.environ}
     ) as process:
@@ -444,7 +458,7 @@ manager.run()
 """
 
 
-def test_a_reconcile_that_runs_when_the_signal_comes_can_finish_its_writes(cluster: Any, namespace: str) -> None:
+def test_a_reconcile_that_runs_when_the_signal_comes_can_finish_its_writes(cluster: Cluster, namespace: str) -> None:
     command = [sys.executable, "-c", AT_WORK, cluster.kubeconfig, namespace]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None

@@ -14,7 +14,10 @@ from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.events.recorder import MESSAGE_LIMIT, RECENT
 from pysedna.controller.manager.health import Answer, HealthServer
 from pysedna.controller.reconcile.metrics import CollectorRegistry
-from pysedna.testing import FakeClient
+from pysedna.testing import Cluster, FakeClient
+from tests.support.http import http_get
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 
 CONFIG_MAP = ("v1", "ConfigMap")
 
@@ -35,7 +38,7 @@ def test_without_election_a_manager_is_its_own_leader() -> None:
     assert manager.leader() == (manager.identity, None) == ("m", None)
 
 
-def test_every_replica_knows_who_leads_and_since_when(cluster: Any, namespace: str, run: Any, eventually: Any) -> None:
+def test_every_replica_knows_who_leads_and_since_when(cluster: Cluster, namespace: str, run: RunManager) -> None:
     leases = cluster.client.resource("coordination.k8s.io/v1", "Lease")
     leases.create({"metadata": {"name": "lock", "namespace": namespace}})  # released, so that a manager leads at once
     began = time.time()
@@ -56,7 +59,7 @@ def test_every_replica_knows_who_leads_and_since_when(cluster: Any, namespace: s
 
 
 def test_a_controller_tells_what_it_reconciles_and_how_long_that_has_taken(
-    cluster: Any, namespace: str, run: Any, eventually: Any
+    cluster: Cluster, namespace: str, run: RunManager
 ) -> None:
     def reconcile(key: object, context: object) -> None:
         time.sleep(0.01)
@@ -71,13 +74,13 @@ def test_a_controller_tells_what_it_reconciles_and_how_long_that_has_taken(
     assert controller.status().seconds >= 0.01
 
 
-def test_a_manager_serves_further_pages(run: Any, eventually: Any, http: Any) -> None:
+def test_a_manager_serves_further_pages(run: RunManager) -> None:
     manager = Manager(FakeClient(), name="m")
     manager.add_page("/", lambda headers: Answer(200, headers["Host"].encode(), headers={"ETag": '"1"'}))
     run(manager)
     address = eventually(lambda: manager.http_address)
-    assert http(f"http://{address}/?a=b") == (200, address)
-    assert http(f"http://{address}/other")[0] == 404
+    assert http_get(f"http://{address}/?a=b") == (200, address)
+    assert http_get(f"http://{address}/other")[0] == 404
 
 
 def test_a_page_that_fails_is_answered_and_logged(caplog: pytest.LogCaptureFixture) -> None:

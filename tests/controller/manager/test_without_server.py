@@ -8,12 +8,14 @@ from typing import Any
 from informers import ObjectKey
 from pysedna.controller import Context, Manager, Result, create_or_update, owner_reference
 from pysedna.testing import FakeClient
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 
 WAIT = 20.0
 CONFIG_MAP, SECRET = ("v1", "ConfigMap"), ("v1", "Secret")
 
 
-def test_a_controller_keeps_a_child_and_survives_a_failing_server(run: Any, eventually: Any) -> None:
+def test_a_controller_keeps_a_child_and_survives_a_failing_server(run: RunManager) -> None:
     client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}})
     client.fail_next("create", "Secret", ConnectionError("broken pipe"))
     manager = Manager(client, name="m", http=None)
@@ -40,7 +42,7 @@ def test_a_controller_keeps_a_child_and_survives_a_failing_server(run: Any, even
     assert again.controller.name == "one"
 
 
-def test_two_managers_live_in_one_process(run: Any) -> None:
+def test_two_managers_live_in_one_process(run: RunManager) -> None:
     client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}})
     seen = [threading.Event(), threading.Event()]
     for number, event in enumerate(seen):

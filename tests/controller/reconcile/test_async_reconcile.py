@@ -13,6 +13,8 @@ from informers import ObjectKey
 from pysedna.controller import Context, Controller, Manager, NotLeading, Result, RunnableFailed, ShutdownTimeout
 from pysedna.controller.reconcile.event_loop import EventLoop
 from pysedna.testing import FakeClient
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = ("v1", "ConfigMap")
@@ -56,14 +58,14 @@ class Call:
     [hour, Method(), Call(), partial(hour), lambda key, context: hour(key, context)],
     ids=["function", "method", "callable object", "partial", "function that returns a coroutine"],
 )
-def test_whatever_returns_an_awaitable_is_awaited(reconcile: Any, run: Any, eventually: Any) -> None:
+def test_whatever_returns_an_awaitable_is_awaited(reconcile: Any, run: RunManager) -> None:
     controller = manage(reconcile)
     run(controller.manager)
     eventually(lambda: metric(controller, "total", result="requeue_after") == 1)
     assert controller.status().failures == 0
 
 
-def test_an_exception_is_retried_like_any_other(run: Any, eventually: Any) -> None:
+def test_an_exception_is_retried_like_any_other(run: RunManager) -> None:
     errors: list[Exception] = [OSError("broken pipe")]
 
     async def reconcile(key: ObjectKey, context: Context) -> None:
@@ -76,7 +78,7 @@ def test_an_exception_is_retried_like_any_other(run: Any, eventually: Any) -> No
     assert controller.status().last_error == "OSError: broken pipe"
 
 
-def test_runs_of_several_workers_share_one_loop(run: Any, eventually: Any) -> None:
+def test_runs_of_several_workers_share_one_loop(run: RunManager) -> None:
     both = asyncio.Barrier(2)
 
     async def reconcile(key: ObjectKey, context: Context) -> None:
@@ -105,7 +107,7 @@ class Waiting:
             self.cleaned_up.set()
 
 
-def test_a_run_is_cancelled_when_its_time_is_up(run: Any, eventually: Any) -> None:
+def test_a_run_is_cancelled_when_its_time_is_up(run: RunManager) -> None:
     clock, waiting = FakeClock(), Waiting()
     controller = manage(waiting, clock=clock, timeout=2.0)
     run(controller.manager)
@@ -117,19 +119,19 @@ def test_a_run_is_cancelled_when_its_time_is_up(run: Any, eventually: Any) -> No
     assert metric(controller, "timeouts_total") == 1
 
 
-def test_a_run_is_cancelled_when_the_manager_stops_and_may_clean_up(run: Any) -> None:
+def test_a_run_is_cancelled_when_the_manager_stops_and_may_clean_up(run: RunManager) -> None:
     waiting = Waiting(delete=True)
     controller = manage(waiting)
     running = run(controller.manager)
     assert waiting.begun.wait(WAIT)
-    assert running.end() is None
+    assert running.stop() is None
     assert waiting.cleaned_up.is_set()
     assert controller.manager.client.stored(*CONFIG_MAP) == ()
     assert controller.status().failures == 0
     assert not [thread for thread in threading.enumerate() if thread.name == "maps-event-loop"]
 
 
-def test_a_manager_stops_while_a_run_waits_for_an_object_without_a_limit(run: Any) -> None:
+def test_a_manager_stops_while_a_run_waits_for_an_object_without_a_limit(run: RunManager) -> None:
     begun = threading.Event()
 
     async def reconcile(key: ObjectKey, context: Context) -> None:
@@ -138,10 +140,10 @@ def test_a_manager_stops_while_a_run_waits_for_an_object_without_a_limit(run: An
 
     running = run(manage(reconcile).manager)
     assert begun.wait(WAIT)
-    assert running.end() is None
+    assert running.stop() is None
 
 
-def test_a_run_that_ignores_its_cancellation_keeps_its_key_and_is_named_at_the_stop(run: Any, eventually: Any) -> None:
+def test_a_run_that_ignores_its_cancellation_keeps_its_key_and_is_named_at_the_stop(run: RunManager) -> None:
     clock, ignored, runs, release = FakeClock(), threading.Event(), [], threading.Event()
 
     async def reconcile(key: ObjectKey, context: Context) -> None:
@@ -158,7 +160,7 @@ def test_a_run_that_ignores_its_cancellation_keeps_its_key_and_is_named_at_the_s
     clock.advance(1)
     assert ignored.wait(WAIT)
     controller.enqueue(runs[0])
-    error = running.end()
+    error = running.stop()
     assert isinstance(error, ShutdownTimeout)
     assert error.names == ("maps",)
     assert len(runs) == 1
@@ -182,7 +184,7 @@ def test_a_run_is_cancelled_when_the_lease_is_lost() -> None:
     loop.close()
 
 
-def test_a_coroutine_that_cancels_itself_has_failed(run: Any, eventually: Any) -> None:
+def test_a_coroutine_that_cancels_itself_has_failed(run: RunManager) -> None:
     async def reconcile(key: ObjectKey, context: Context) -> None:
         raise asyncio.CancelledError
 
@@ -192,7 +194,7 @@ def test_a_coroutine_that_cancels_itself_has_failed(run: Any, eventually: Any) -
     assert controller.status().last_error == "RuntimeError: something other than the controller cancelled the reconcile"
 
 
-def test_a_coroutine_that_wants_to_end_the_process_ends_the_manager_and_the_other_runs(run: Any) -> None:
+def test_a_coroutine_that_wants_to_end_the_process_ends_the_manager_and_the_other_runs(run: RunManager) -> None:
     both = asyncio.Barrier(2)
 
     async def reconcile(key: ObjectKey, context: Context) -> None:
@@ -201,6 +203,6 @@ def test_a_coroutine_that_wants_to_end_the_process_ends_the_manager_and_the_othe
             raise SystemExit(3)
         await asyncio.Event().wait()
 
-    error = run(manage(reconcile, names=("one", "two"), workers=2).manager).ended()  # type: ignore[attr-defined]
+    error = run(manage(reconcile, names=("one", "two"), workers=2).manager).wait()  # type: ignore[attr-defined]
     assert isinstance(error, RunnableFailed)
     assert isinstance(error.__cause__, SystemExit)

@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import logging
-from typing import Any
 
 import pytest
 
 from informers import ObjectKey
 from pysedna.controller import Context, Manager, Result
 from pysedna.testing import FakeClient
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}}
 
 
-def test_the_debug_log_follows_a_key(run: Any, eventually: Any, caplog: pytest.LogCaptureFixture) -> None:
+def test_the_debug_log_follows_a_key(run: RunManager, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG, "pysedna.controller")
 
     def reconcile(key: ObjectKey, context: Context) -> Result:

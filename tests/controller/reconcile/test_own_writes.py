@@ -11,6 +11,8 @@ from informers import Indexer, InformerStopped, Object, ObjectKey, Timeout
 from pysedna.controller import Cancelled, Context, Manager, Result, owner_reference
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.testing import FakeClient
+from tests.controller.builders import make_object
+from tests.support.managers import RunManager
 
 KEY, POD, WAIT = ObjectKey("ns", "owner"), ("v1", "Pod"), 20.0
 
@@ -56,7 +58,7 @@ class World:
         return True
 
 
-def test_a_key_waits_until_the_cache_has_the_written_version(make_object: Any) -> None:
+def test_a_key_waits_until_the_cache_has_the_written_version() -> None:
     world = World()
     world.writes.record(KEY, POD, ObjectKey("ns", "a"), make_object("a", rv="5"))
     assert not world.is_shown()
@@ -67,7 +69,7 @@ def test_a_key_waits_until_the_cache_has_the_written_version(make_object: Any) -
     assert world.is_shown()
 
 
-def test_writes_that_a_later_list_does_not_show_are_not_waited_for(make_object: Any) -> None:
+def test_writes_that_a_later_list_does_not_show_are_not_waited_for() -> None:
     world = World()
     world.cache.indexer.replace([make_object("deleted")])
     world.writes.record(KEY, POD, ObjectKey("ns", "created"), make_object("created", rv="500"))
@@ -77,9 +79,7 @@ def test_writes_that_a_later_list_does_not_show_are_not_waited_for(make_object: 
     assert world.is_shown()
 
 
-def test_workers_are_blocked_once_by_a_cache_that_does_not_catch_up(
-    make_object: Any, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_workers_are_blocked_once_by_a_cache_that_does_not_catch_up(caplog: pytest.LogCaptureFixture) -> None:
     world, created = World(), make_object("a", rv="5")
     world.writes.record(KEY, POD, created.key, created)
     world.cache.timeouts.clear()
@@ -96,7 +96,7 @@ def test_workers_are_blocked_once_by_a_cache_that_does_not_catch_up(
     assert world.cache.timeouts[-1] == 1.0
 
 
-def test_a_key_waits_until_a_deleted_object_has_left_the_cache(make_object: Any) -> None:
+def test_a_key_waits_until_a_deleted_object_has_left_the_cache() -> None:
     world = World()
     world.cache.indexer.replace([make_object("a"), make_object("b")])
     world.writes.record(KEY, POD, ObjectKey("ns", "a"), None)
@@ -108,7 +108,7 @@ def test_a_key_waits_until_a_deleted_object_has_left_the_cache(make_object: Any)
     assert world.is_shown()
 
 
-def test_an_object_that_was_created_and_deleted_must_come_and_go(make_object: Any) -> None:
+def test_an_object_that_was_created_and_deleted_must_come_and_go() -> None:
     world = World()
     created = make_object("a", rv="5")
     world.writes.record(KEY, POD, created.key, created)
@@ -123,14 +123,14 @@ def test_an_object_that_was_created_and_deleted_must_come_and_go(make_object: An
     [(("v1", "Secret"), {}), (POD, {"namespace": "elsewhere"}), (POD, {"rv": "abc"}), (POD, {"rv": ""})],
     ids=["a kind that is not watched", "outside of the cache", "a version that is no number", "not an object"],
 )
-def test_what_the_cache_will_never_show_is_not_waited_for(kind: Any, change: Any, make_object: Any) -> None:
+def test_what_the_cache_will_never_show_is_not_waited_for(kind: Any, change: Any) -> None:
     world = World()
     obj = make_object("a", **{"rv": "5", **change})
     world.writes.record(KEY, kind, obj.key, obj)
     assert world.is_shown()
 
 
-def test_writes_for_keys_that_never_run_again_are_forgotten(make_object: Any) -> None:
+def test_writes_for_keys_that_never_run_again_are_forgotten() -> None:
     world = World()
     for number in range(10):
         obj = make_object(f"pod-{number}", rv="5")
@@ -139,7 +139,7 @@ def test_writes_for_keys_that_never_run_again_are_forgotten(make_object: Any) ->
     assert len(world.writes) <= 2
 
 
-def test_a_run_sees_what_the_last_one_wrote(run: Any) -> None:
+def test_a_run_sees_what_the_last_one_wrote(run: RunManager) -> None:
     """The cache is held up while the second run is due."""
     client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}})
     manager = Manager(client, name="m", http=None)
@@ -171,7 +171,7 @@ def test_a_run_sees_what_the_last_one_wrote(run: Any) -> None:
     assert seen[:2] == [0, 1]
 
 
-def test_a_cache_that_has_stopped_ends_the_wait(make_object: Any) -> None:
+def test_a_cache_that_has_stopped_ends_the_wait() -> None:
     world = World()
     world.writes.record(KEY, POD, ObjectKey("ns", "a"), make_object("a", rv="5"))
 

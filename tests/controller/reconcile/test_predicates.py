@@ -20,24 +20,25 @@ from pysedna.controller import (
     owned_by,
     resource_version_changed,
 )
+from tests.controller.builders import make_event, make_object
 
 CHANGES = [generation_changed, label_changed, annotation_changed, resource_version_changed]
 
 
 @pytest.mark.parametrize("predicate", CHANGES, ids=lambda p: p.__name__)
-def test_additions_and_deletions_pass(predicate: Predicate, make_object: Any, make_event: Any) -> None:
+def test_additions_and_deletions_pass(predicate: Predicate) -> None:
     assert predicate(make_event(None, make_object()))
     assert predicate(make_event(make_object(), None))
 
 
 @pytest.mark.parametrize("predicate", [*CHANGES, field_changed("spec.size")])
-def test_the_start_of_a_deletion_passes(predicate: Predicate, make_object: Any, make_event: Any) -> None:
+def test_the_start_of_a_deletion_passes(predicate: Predicate) -> None:
     deleted = make_object(metadata={"deletionTimestamp": "2030-01-01T00:00:00Z"})
     assert predicate(make_event(make_object(), deleted))
 
 
 @pytest.mark.parametrize("predicate", CHANGES, ids=lambda p: p.__name__)
-def test_an_update_that_changes_nothing_is_held_back(predicate: Predicate, make_object: Any, make_event: Any) -> None:
+def test_an_update_that_changes_nothing_is_held_back(predicate: Predicate) -> None:
     assert not predicate(make_event(make_object(), make_object()))
 
 
@@ -55,14 +56,12 @@ def test_an_update_that_changes_nothing_is_held_back(predicate: Predicate, make_
         (annotation_changed, {"annotations": {"a": "b"}}, {"annotations": {"a": "b"}, "labels": {"x": "y"}}, False),
     ],
 )
-def test_an_update_passes_when_that_part_changed(
-    predicate: Predicate, before: dict, after: dict, passes: bool, make_object: Any, make_event: Any
-) -> None:
+def test_an_update_passes_when_that_part_changed(predicate: Predicate, before: dict, after: dict, passes: bool) -> None:
     assert predicate(make_event(make_object(metadata=before), make_object(metadata=after))) is passes
 
 
 @pytest.mark.parametrize("selector", ["app in (a,b)", {"matchLabels": {"app": "a"}}])
-def test_a_label_selector_looks_at_the_object_as_it_is(selector: Any, make_object: Any, make_event: Any) -> None:
+def test_a_label_selector_looks_at_the_object_as_it_is(selector: Any) -> None:
     predicate = label_selector(selector)
     inside, outside = make_object(metadata={"labels": {"app": "a"}}), make_object(metadata={"labels": {"app": "z"}})
     assert predicate(make_event(None, inside))
@@ -85,12 +84,12 @@ def test_a_selector_that_cannot_be_read_is_refused_at_once() -> None:
         ({"spec": "text"}, {}, False),
     ],
 )
-def test_a_field_may_be_watched(before: Any, after: Any, passes: bool, make_object: Any, make_event: Any) -> None:
+def test_a_field_may_be_watched(before: Any, after: Any, passes: bool) -> None:
     assert field_changed("spec.size")(make_event(make_object(**before), make_object(**after))) is passes
     assert field_changed("spec.size")(make_event(make_object(**before), None))
 
 
-def test_a_field_selector_looks_at_the_object_as_it_is(make_object: Any, make_event: Any) -> None:
+def test_a_field_selector_looks_at_the_object_as_it_is() -> None:
     predicate = field_selector("spec.nodeName=n1")
     here, there = make_object(spec={"nodeName": "n1"}), make_object(spec={"nodeName": "n2"})
     assert [predicate(make_event(*pair)) for pair in ((there, here), (here, there), (here, None))] == [
@@ -100,7 +99,7 @@ def test_a_field_selector_looks_at_the_object_as_it_is(make_object: Any, make_ev
     ]
 
 
-def test_children_of_a_kind_pass_and_so_do_those_that_have_left_it(make_object: Any, make_event: Any) -> None:
+def test_children_of_a_kind_pass_and_so_do_those_that_have_left_it() -> None:
     owner = {"apiVersion": "apps/v1beta1", "kind": "Deployment", "name": "web", "uid": "u", "controller": True}
     child, free = make_object(metadata={"ownerReferences": [owner]}), make_object()
     predicate = owned_by(("apps/v1", "Deployment"))
@@ -118,7 +117,7 @@ def test_a_path_that_names_no_field_is_refused_at_once(path: Any) -> None:
         field_changed(path)
 
 
-def test_predicates_combine(make_object: Any, make_event: Any) -> None:
+def test_predicates_combine() -> None:
     event = make_event(None, make_object())
     yes: Predicate = lambda event: True  # noqa: E731
     no = negate(yes)

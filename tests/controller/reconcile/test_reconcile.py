@@ -25,6 +25,9 @@ from pysedna.controller import (
     create_or_update,
     remove_finalizer,
 )
+from pysedna.testing import Cluster
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = ("v1", "ConfigMap")
@@ -94,7 +97,9 @@ def is_async(request: pytest.FixtureRequest) -> bool:
 
 
 @pytest.fixture
-def begin(cluster: Any, namespace: str, run: Any, is_async: bool) -> Callable[..., tuple[Manager, Controller]]:
+def begin(
+    cluster: Cluster, namespace: str, run: RunManager, is_async: bool
+) -> Callable[..., tuple[Manager, Controller]]:
     """Runs a script over one object."""
 
     def begin(script: Script, **options: Any) -> tuple[Manager, Controller]:
@@ -115,7 +120,7 @@ def metric(manager: Manager, name: str, **labels: str) -> float:
 
 
 def test_an_error_is_retried_with_backoff_and_shown(
-    begin: Any, eventually: Any, namespace: str, caplog: pytest.LogCaptureFixture
+    begin: Callable[..., tuple[Manager, Controller]], namespace: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     script = Script(ConflictError("changed meanwhile"), ConflictError("again"), None)
     manager, controller = begin(script)
@@ -133,7 +138,9 @@ def test_an_error_is_retried_with_backoff_and_shown(
     assert record.reconcile_id == script.contexts[0].reconcile_id  # type: ignore[attr-defined]
 
 
-def test_failures_are_forgotten_after_a_success(begin: Any, eventually: Any, namespace: str) -> None:
+def test_failures_are_forgotten_after_a_success(
+    begin: Callable[..., tuple[Manager, Controller]], namespace: str
+) -> None:
     script = Script(OSError("x"), None)
     _, controller = begin(script)
     script.ran(2)
@@ -141,7 +148,7 @@ def test_failures_are_forgotten_after_a_success(begin: Any, eventually: Any, nam
 
 
 def test_an_error_of_the_program_is_counted_apart_and_logged_with_its_trace(
-    begin: Any, eventually: Any, caplog: pytest.LogCaptureFixture
+    begin: Callable[..., tuple[Manager, Controller]], caplog: pytest.LogCaptureFixture
 ) -> None:
     script = Script(KeyError("spec"), None)
     manager, _ = begin(script)
@@ -151,7 +158,7 @@ def test_an_error_of_the_program_is_counted_apart_and_logged_with_its_trace(
 
 
 def test_a_temporary_error_is_retried_and_logged_without_a_trace(
-    begin: Any, eventually: Any, caplog: pytest.LogCaptureFixture
+    begin: Callable[..., tuple[Manager, Controller]], caplog: pytest.LogCaptureFixture
 ) -> None:
     script = Script(TemporaryError("quota exceeded"), None)
     manager, _ = begin(script)
@@ -163,7 +170,7 @@ def test_a_temporary_error_is_retried_and_logged_without_a_trace(
 
 
 def test_a_terminal_error_is_not_retried_before_the_object_changes(
-    begin: Any, eventually: Any, cluster: Any, namespace: str
+    begin: Callable[..., tuple[Manager, Controller]], cluster: Cluster, namespace: str
 ) -> None:
     script = Script(TerminalError("no such image"))
     manager, controller = begin(script)
@@ -174,7 +181,7 @@ def test_a_terminal_error_is_not_retried_before_the_object_changes(
     script.ran(2)
 
 
-def test_what_is_no_result_is_an_error_that_says_so(begin: Any, eventually: Any) -> None:
+def test_what_is_no_result_is_an_error_that_says_so(begin: Callable[..., tuple[Manager, Controller]]) -> None:
     script = Script(lambda context, maps: True, None)
     _, controller = begin(script)
     script.ran(2)
@@ -182,7 +189,7 @@ def test_what_is_no_result_is_an_error_that_says_so(begin: Any, eventually: Any)
     assert controller.status().last_error == "TypeError: reconcile must return a Result or None, not bool"
 
 
-def test_requeue_after_comes_back_after_that_time(begin: Any, eventually: Any) -> None:
+def test_requeue_after_comes_back_after_that_time(begin: Callable[..., tuple[Manager, Controller]]) -> None:
     clock = FakeClock()
     script = Script(Result(requeue_after=60.0, priority=-5), None)
     _, controller = begin(script, clock=clock)
@@ -195,7 +202,7 @@ def test_requeue_after_comes_back_after_that_time(begin: Any, eventually: Any) -
     assert script.contexts[1].priority == -5
 
 
-def test_a_retry_keeps_its_priority(begin: Any) -> None:
+def test_a_retry_keeps_its_priority(begin: Callable[..., tuple[Manager, Controller]]) -> None:
     script = Script(OSError("x"), None)
     begin(script)
     script.ran(2)
@@ -203,7 +210,7 @@ def test_a_retry_keeps_its_priority(begin: Any) -> None:
 
 
 def test_a_run_that_outlives_its_timeout_is_counted_and_its_requests_are_not_sent(
-    begin: Any, eventually: Any, cluster: Any, namespace: str
+    begin: Callable[..., tuple[Manager, Controller]], cluster: Cluster, namespace: str
 ) -> None:
     clock = FakeClock()
     seen: list[Any] = []
@@ -228,14 +235,16 @@ def test_a_run_that_outlives_its_timeout_is_counted_and_its_requests_are_not_sen
     script.ran(2)
 
 
-def test_a_run_that_is_late_but_succeeds_is_counted_as_both(begin: Any, eventually: Any) -> None:
+def test_a_run_that_is_late_but_succeeds_is_counted_as_both(begin: Callable[..., tuple[Manager, Controller]]) -> None:
     clock = FakeClock()
     manager, _ = begin(Script(lambda context, maps: clock.advance(3)), clock=clock, timeout=2.0)
     eventually(lambda: metric(manager, "controller_runtime_reconcile_total", result="success") == 1)
     assert metric(manager, "controller_runtime_reconcile_timeouts_total") == 1
 
 
-def test_a_request_ends_with_the_time_of_its_run(begin: Any, namespace: str) -> None:
+def test_a_request_ends_with_the_time_of_its_run(
+    begin: Callable[..., tuple[Manager, Controller]], namespace: str
+) -> None:
     done = threading.Event()
 
     async def waits(context: Context, maps: Any) -> None:
@@ -248,7 +257,7 @@ def test_a_request_ends_with_the_time_of_its_run(begin: Any, namespace: str) -> 
 
 
 def test_check_raises_when_the_manager_stops_but_requests_may_finish(
-    begin: Any, run: Any, cluster: Any, namespace: str
+    begin: Callable[..., tuple[Manager, Controller]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
     begun, results = threading.Event(), list[Any]()
 
@@ -268,12 +277,14 @@ def test_check_raises_when_the_manager_stops_but_requests_may_finish(
     manager.controller("maps", CONFIG_MAP, Script(reconcile))
     running = run(manager)
     assert begun.wait(WAIT)
-    assert running.end() is None
+    assert running.stop() is None
     assert results == ["one", False]
     assert metric(manager, "controller_runtime_reconcile_errors_total") == 0
 
 
-def test_a_run_that_was_given_up_cannot_write_any_more(run: Any, cluster: Any, namespace: str, is_async: bool) -> None:
+def test_a_run_that_was_given_up_cannot_write_any_more(
+    run: RunManager, cluster: Cluster, namespace: str, is_async: bool
+) -> None:
     begun, go_on, outcome = threading.Event(), threading.Event(), list[Any]()
     over = threading.Event()
 
@@ -292,7 +303,7 @@ def test_a_run_that_was_given_up_cannot_write_any_more(run: Any, cluster: Any, n
     manager.controller("maps", CONFIG_MAP, Script(reconcile, is_async=is_async))
     running = run(manager)
     assert begun.wait(WAIT)
-    running.end()
+    running.stop()
     go_on.set()
     assert over.wait(WAIT)
     assert outcome == ["the manager has stopped and no longer waits for this reconcile"]
@@ -302,7 +313,7 @@ def test_a_run_that_was_given_up_cannot_write_any_more(run: Any, cluster: Any, n
 # Helpers that write
 
 
-def test_create_or_update_writes_only_what_differs(cluster: Any, namespace: str) -> None:
+def test_create_or_update_writes_only_what_differs(cluster: Cluster, namespace: str) -> None:
     resource = cluster.client.resource(CONFIG_MAP)
     desired = {"metadata": {"name": "x", "namespace": namespace}}
 
@@ -318,7 +329,7 @@ def test_create_or_update_writes_only_what_differs(cluster: Any, namespace: str)
     assert desired == {"metadata": {"name": "x", "namespace": namespace}}
 
 
-def test_finalizers_are_added_and_removed_once(cluster: Any, namespace: str) -> None:
+def test_finalizers_are_added_and_removed_once(cluster: Cluster, namespace: str) -> None:
     resource = cluster.client.resource(CONFIG_MAP)
     obj = resource.create({"metadata": {"name": "x", "namespace": namespace, "finalizers": ["example.com/other"]}})
     held = add_finalizer(resource, obj, "example.com/mine")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -12,6 +10,8 @@ from informers import ObjectKey
 from pysedna.controller import Context, Manager
 from pysedna.controller.reconcile.controller import Throttle
 from pysedna.testing import FakeClient
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = ("v1", "ConfigMap")
@@ -31,7 +31,7 @@ def test_the_runs_of_an_object_are_an_interval_apart(interval: int, attempts: li
             last[name] = now
 
 
-def test_changes_within_the_interval_cause_one_run(run: Any, eventually: Any) -> None:
+def test_changes_within_the_interval_cause_one_run(run: RunManager) -> None:
     clock, client = FakeClock(), FakeClient()
     maps = client.resource(CONFIG_MAP)
     created = maps.create({"metadata": {"name": "one", "namespace": "ns"}})

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from typing import Any
 
 import pytest
 
@@ -12,11 +11,11 @@ from informers import ObjectKey
 from pysedna.controller import Context, Manager
 from pysedna.controller.reconcile.controller import TracebackLog
 from pysedna.testing import FakeClient
+from tests.support.managers import RunManager
+from tests.support.waiting import eventually
 
 
-def test_retries_that_fail_in_the_same_way_log_one_traceback(
-    run: Any, eventually: Any, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_retries_that_fail_in_the_same_way_log_one_traceback(run: RunManager, caplog: pytest.LogCaptureFixture) -> None:
     def reconcile(key: ObjectKey, context: Context) -> None:
         raise KeyError(controller.status().runs)
 

@@ -12,6 +12,7 @@ from informers.errors import ConflictError
 from pysedna.controller import ControllerRefManager, owner_reference
 from pysedna.controller.util.adoption import Claim, judge
 from pysedna.testing import FakeClient
+from tests.controller.builders import make_object
 
 Json = dict[str, Any]
 SELECTOR, DELETED = {"matchLabels": {"app": "web"}}, {"deletionTimestamp": "2027-01-15T08:00:00Z"}
@@ -54,7 +55,7 @@ GUEST = {"ownerReferences": [{**MINE["ownerReferences"][0], "controller": False}
         "in another namespace",
     ],
 )
-def test_the_selector_and_the_owner_references_decide(owner: Json, obj: Json, claim: Claim, make_object: Any) -> None:
+def test_the_selector_and_the_owner_references_decide(owner: Json, obj: Json, claim: Claim) -> None:
     me = make_object("o", uid="me", metadata=owner)
     found = make_object("x", namespace=obj.get("namespace", "ns"), metadata=obj)
     assert judge(me, LabelSelector.from_dict(SELECTOR), found) is claim

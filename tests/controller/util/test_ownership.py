@@ -9,13 +9,14 @@ import pytest
 from informers import Object, ObjectKey
 from pysedna.controller import create_or_update, owner_reference, owners, rfc3339, set_condition
 from pysedna.testing import FakeClient
+from tests.controller.builders import make_object
 
 
 def reference(api_version: str = "apps/v1", kind: str = "Deployment", name: str = "web", **more: Any) -> dict[str, Any]:
     return {"apiVersion": api_version, "kind": kind, "name": name, "uid": "u", "controller": True, **more}
 
 
-def test_a_reference_names_version_kind_name_and_uid_and_blocks_deletion(make_object: Any) -> None:
+def test_a_reference_names_version_kind_name_and_uid_and_blocks_deletion() -> None:
     assert owner_reference(make_object("web", uid="u1")) == {
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -47,18 +48,18 @@ def test_an_object_that_no_server_has_stored_cannot_own() -> None:
     ],
     ids=["none", "match", "other version", "other group", "other kind", "not controller", "one controls", "unreadable"],
 )
-def test_owners_match_by_group_and_kind(references: list[dict], found: list[str], make_object: Any) -> None:
+def test_owners_match_by_group_and_kind(references: list[dict], found: list[str]) -> None:
     child = make_object(metadata={"ownerReferences": references})
     keys = owners(("apps/v1", "Deployment"))(child)
     assert list(keys) == [ObjectKey("ns", name) for name in found]
 
 
-def test_all_owners_count_when_asked(make_object: Any) -> None:
+def test_all_owners_count_when_asked() -> None:
     child = make_object(metadata={"ownerReferences": [reference(name="a", controller=False), reference(name="b")]})
     assert len(list(owners(("apps/v1", "Deployment"), controller_only=False)(child))) == 2
 
 
-def test_a_cluster_scoped_owner_has_no_namespace(make_object: Any) -> None:
+def test_a_cluster_scoped_owner_has_no_namespace() -> None:
     child = make_object(metadata={"ownerReferences": [reference("v1", "Node", "n1")]})
     assert list(owners(("v1", "Node"), cluster_scoped=True)(child)) == [ObjectKey("", "n1")]
 

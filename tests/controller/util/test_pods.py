@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -11,6 +10,7 @@ from informers import Object
 from informers.errors import ForbiddenError, InternalError
 from pysedna.controller import PodControl, rank_for_deletion
 from pysedna.testing import FakeClient, FakeRecorder
+from tests.controller.builders import make_object
 
 Json = dict[str, Any]
 NOW = 1_800_000_000.0
@@ -67,7 +67,7 @@ class World:
 
 
 @pytest.fixture
-def world(make_object: Callable[..., Object]) -> World:
+def world() -> World:
     return World(make_object("web"))
 
 

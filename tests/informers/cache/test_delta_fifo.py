@@ -7,6 +7,7 @@ import threading
 import pytest
 
 from informers import Delta, DeltaFIFO, DeltaType, FIFOClosed, Indexer, ObjectKey, Timeout, Tombstone
+from tests.informers.events import pod
 
 ADDED, UPDATED, DELETED = DeltaType.ADDED, DeltaType.UPDATED, DeltaType.DELETED
 REPLACED, SYNC = DeltaType.REPLACED, DeltaType.SYNC
@@ -36,7 +37,7 @@ def drain(fifo: DeltaFIFO) -> list[list[str]]:
 
 
 @pytest.fixture
-def known(pod) -> Indexer:
+def known() -> Indexer:
     store = Indexer()
     for name, version in (("foo", 5), ("bar", 6), ("baz", 7)):
         store.add(pod(name, version))
@@ -48,7 +49,7 @@ def fifo() -> DeltaFIFO:
     return DeltaFIFO()
 
 
-def test_basic_every_key_pops_once_and_in_order_whoever_adds(fifo, pod):
+def test_basic_every_key_pops_once_and_in_order_whoever_adds(fifo):
     def add(prefix: str) -> None:
         for version in range(1, 501):
             fifo.add(pod(f"{prefix}{version % 7}", version))
@@ -66,7 +67,7 @@ def test_basic_every_key_pops_once_and_in_order_whoever_adds(fifo, pod):
     assert all(versions == sorted(versions) for versions in seen.values())
 
 
-def test_add_update_delete_of_one_key_are_one_entry(fifo, pod):
+def test_add_update_delete_of_one_key_are_one_entry(fifo):
     fifo.add(pod("foo", 10))
     fifo.update(pod("foo", 12))
     fifo.delete(pod("foo", 15))
@@ -76,7 +77,7 @@ def test_add_update_delete_of_one_key_are_one_entry(fifo, pod):
         pop(fifo)
 
 
-def test_enqueueing_without_a_store_drops_deletes_of_what_is_not_queued(fifo, pod):
+def test_enqueueing_without_a_store_drops_deletes_of_what_is_not_queued(fifo):
     fifo.add(pod("foo", 10))
     fifo.update(pod("bar", 15))
     fifo.add(pod("qux", 17))
@@ -85,7 +86,7 @@ def test_enqueueing_without_a_store_drops_deletes_of_what_is_not_queued(fifo, po
     assert drain(fifo) == [["Added foo@10"], ["Updated bar@15"], ["Added qux@17", "Deleted qux@18"]]
 
 
-def test_enqueueing_with_a_store_queues_deletes_of_what_is_known(known, pod):
+def test_enqueueing_with_a_store_queues_deletes_of_what_is_known(known):
     fifo = DeltaFIFO(known)
     fifo.add(pod("foo", 10))
     fifo.update(pod("bar", 15))
@@ -94,7 +95,7 @@ def test_enqueueing_with_a_store_queues_deletes_of_what_is_known(known, pod):
     assert drain(fifo) == [["Added foo@10"], ["Updated bar@15"], ["Deleted baz@20"]]
 
 
-def test_two_consecutive_deletes_are_one_and_the_more_telling_one_stays(fifo, pod):
+def test_two_consecutive_deletes_are_one_and_the_more_telling_one_stays(fifo):
     fifo.add(pod("a", 1))
     fifo.delete(pod("a", 2))
     fifo.delete(pod("a", 3))
@@ -105,7 +106,7 @@ def test_two_consecutive_deletes_are_one_and_the_more_telling_one_stays(fifo, po
     assert pop(fifo) == ["Added a@1", "Deleted a@2"]
 
 
-def test_detect_line_jumpers_a_queued_key_keeps_its_place(fifo, pod):
+def test_detect_line_jumpers_a_queued_key_keeps_its_place(fifo):
     fifo.add(pod("foo", 10))
     fifo.add(pod("bar", 1))
     fifo.add(pod("foo", 11))
@@ -119,13 +120,13 @@ def test_detect_line_jumpers_a_queued_key_keeps_its_place(fifo, pod):
 # ---- replace
 
 
-def test_add_replace_gives_both_in_order(fifo, pod):
+def test_add_replace_gives_both_in_order(fifo):
     fifo.add(pod("foo", 10))
     fifo.replace([pod("foo", 15)], "15")
     assert pop(fifo) == ["Added foo@10", "Replaced foo@15"]
 
 
-def test_replace_with_a_delete_delta_in_the_queue_loses_neither(known, pod):
+def test_replace_with_a_delete_delta_in_the_queue_loses_neither(known):
     fifo = DeltaFIFO(known)
     fifo.delete(pod("foo", 8))
     fifo.replace([pod("foo", 9), pod("bar", 6), pod("baz", 7)])
@@ -146,7 +147,7 @@ REPLACE_ONLY_QUEUED = {
 
 
 @pytest.mark.parametrize(("calls", "expected"), REPLACE_ONLY_QUEUED.values(), ids=REPLACE_ONLY_QUEUED)
-def test_replace_makes_deletions_for_objects_only_in_the_queue(fifo, pod, calls, expected):
+def test_replace_makes_deletions_for_objects_only_in_the_queue(fifo, calls, expected):
     for call, version in calls:
         obj = pod("a", version)
         getattr(fifo, call)([obj] if call == "replace" else obj)
@@ -154,7 +155,7 @@ def test_replace_makes_deletions_for_objects_only_in_the_queue(fifo, pod, calls,
     assert drain(fifo) == [expected, ["Replaced b@9"]]
 
 
-def test_replace_makes_deletions_for_known_objects_first_then_the_list(known, pod):
+def test_replace_makes_deletions_for_known_objects_first_then_the_list(known):
     fifo = DeltaFIFO(known)
     fifo.replace([pod("new", 8), pod("foo", 5)])
     assert drain(fifo) == [
@@ -162,33 +163,33 @@ def test_replace_makes_deletions_for_known_objects_first_then_the_list(known, po
     ]  # fmt: skip
 
 
-def test_a_tombstone_carries_the_newest_state_queued_or_known(known, pod):
+def test_a_tombstone_carries_the_newest_state_queued_or_known(known):
     fifo = DeltaFIFO(known)
     fifo.update(pod("foo", 20))
     fifo.replace([])
     assert drain(fifo)[0] == ["Updated foo@20", "Deleted tomb foo@20"]
 
 
-def test_a_tombstone_of_a_tombstone_carries_the_object(fifo, pod):
+def test_a_tombstone_of_a_tombstone_carries_the_object(fifo):
     fifo.add(pod("a", 1))
     fifo.replace([])
     fifo.replace([])
     assert pop(fifo) == ["Added a@1", "Deleted tomb a@1"]
 
 
-def test_a_key_listed_twice_counts_once(fifo, pod):
+def test_a_key_listed_twice_counts_once(fifo):
     fifo.replace([pod("a", 1), pod("b", 1), pod("a", 2)])
     assert drain(fifo) == [["Replaced a@2"], ["Replaced b@1"]]
     assert fifo.has_synced()
 
 
-def test_replace_keeps_what_could_not_be_read(known, pod):
+def test_replace_keeps_what_could_not_be_read(known):
     fifo = DeltaFIFO(known)
     fifo.replace([pod("foo", 5)], keep=[ObjectKey("ns", "bar")])
     assert drain(fifo) == [["Deleted tomb baz@7"], ["Replaced foo@5"]]
 
 
-def test_replace_of_one_namespace_leaves_the_others_alone(pod):
+def test_replace_of_one_namespace_leaves_the_others_alone():
     known = Indexer()
     for namespace in ("one", "two"):
         known.add(pod("a", 1, namespace=namespace))
@@ -214,7 +215,7 @@ def test_resync_emits_one_sync_for_each_known_object(known):
     assert drain(fifo) == [["Sync foo@5"], ["Sync bar@6"], ["Sync baz@7"]]
 
 
-def test_resync_of_nothing_known_emits_nothing(fifo, pod):
+def test_resync_of_nothing_known_emits_nothing(fifo):
     fifo.resync()
     assert len(fifo) == 0
     fifo = DeltaFIFO(Indexer())
@@ -222,7 +223,7 @@ def test_resync_of_nothing_known_emits_nothing(fifo, pod):
     assert len(fifo) == 0
 
 
-def test_update_resync_race_a_pending_change_is_not_followed_by_a_stale_sync(known, pod):
+def test_update_resync_race_a_pending_change_is_not_followed_by_a_stale_sync(known):
     fifo = DeltaFIFO(known)
     fifo.update(pod("foo", 10))
     fifo.resync()
@@ -232,7 +233,7 @@ def test_update_resync_race_a_pending_change_is_not_followed_by_a_stale_sync(kno
 # ---- transform
 
 
-def test_the_transform_runs_once_on_entry_and_not_on_tombstones_or_sync(pod):
+def test_the_transform_runs_once_on_entry_and_not_on_tombstones_or_sync():
     seen: list[str] = []
 
     def transform(obj):
@@ -258,7 +259,7 @@ def failing(obj):
     return obj
 
 
-def test_a_failing_transform_raises_before_anything_changes(pod):
+def test_a_failing_transform_raises_before_anything_changes():
     fifo = DeltaFIFO(transform=failing)
     with pytest.raises(ValueError, match="bad object"):
         fifo.extend([Delta(ADDED, pod("a")), Delta(ADDED, pod("b", bad="yes"))])
@@ -266,7 +267,7 @@ def test_a_failing_transform_raises_before_anything_changes(pod):
     assert not fifo.has_synced()
 
 
-def test_with_a_hook_a_failing_transform_leaves_the_change_out(pod):
+def test_with_a_hook_a_failing_transform_leaves_the_change_out():
     poisoned: list[str] = []
     known = Indexer()
     known.add(pod("b", 1))
@@ -278,12 +279,12 @@ def test_with_a_hook_a_failing_transform_leaves_the_change_out(pod):
 
 
 @pytest.mark.parametrize("result", [None, {"metadata": {"name": "a"}}])
-def test_a_transform_must_give_an_object(pod, result):
+def test_a_transform_must_give_an_object(result):
     with pytest.raises(TypeError, match="transform"):
         DeltaFIFO(transform=lambda obj: result).add(pod("a"))
 
 
-def test_a_transform_must_keep_the_key(pod):
+def test_a_transform_must_keep_the_key():
     with pytest.raises(ValueError, match="changed the key from ns/a to ns/b"):
         DeltaFIFO(transform=lambda obj: pod("b")).add(pod("a"))
 
@@ -302,7 +303,7 @@ SYNCED = {
 
 
 @pytest.mark.parametrize(("calls", "pops", "expected"), SYNCED.values(), ids=SYNCED)
-def test_has_synced(fifo, pod, calls, pops, expected):
+def test_has_synced(fifo, calls, pops, expected):
     for call, names in calls:
         objs = [pod(name, 1) for name in names]
         if call == "replace":
@@ -314,7 +315,7 @@ def test_has_synced(fifo, pod, calls, pops, expected):
     assert fifo.has_synced() is expected
 
 
-def test_derived_deletions_belong_to_the_first_list(known, pod):
+def test_derived_deletions_belong_to_the_first_list(known):
     fifo = DeltaFIFO(known)
     fifo.replace([pod("foo", 5)])
     for expected in (False, False, True):
@@ -322,7 +323,7 @@ def test_derived_deletions_belong_to_the_first_list(known, pod):
         assert fifo.has_synced() is expected
 
 
-def test_has_synced_turns_true_after_process_returned_even_if_it_raised(fifo, pod):
+def test_has_synced_turns_true_after_process_returned_even_if_it_raised(fifo):
     during: list[bool] = []
 
     def process(deltas, initial):
@@ -338,7 +339,7 @@ def test_has_synced_turns_true_after_process_returned_even_if_it_raised(fifo, po
         pop(fifo)
 
 
-def test_later_changes_are_not_initial(fifo, pod):
+def test_later_changes_are_not_initial(fifo):
     flags: list[bool] = []
     fifo.replace([pod("a", 1)])
     fifo.add(pod("b", 2))
@@ -357,7 +358,7 @@ def batches(fifo: DeltaFIFO, limit: int = 1000) -> list[tuple[list[list[str]], b
     return found
 
 
-def test_a_batch_takes_all_that_is_there_up_to_its_limit(fifo, pod):
+def test_a_batch_takes_all_that_is_there_up_to_its_limit(fifo):
     for name in "abcde":
         fifo.add(pod(name, 1))
     sizes: list[int] = []
@@ -366,7 +367,7 @@ def test_a_batch_takes_all_that_is_there_up_to_its_limit(fifo, pod):
     assert sizes == [2, 2, 1]
 
 
-def test_a_batch_ends_where_the_first_list_ends(fifo, pod):
+def test_a_batch_ends_where_the_first_list_ends(fifo):
     fifo.replace([pod("a", 1), pod("b", 1)])
     fifo.add(pod("c", 2))
     fifo.update(pod("b", 3))
@@ -376,7 +377,7 @@ def test_a_batch_ends_where_the_first_list_ends(fifo, pod):
     ]
 
 
-def test_process_may_add_but_not_pop(fifo, pod):
+def test_process_may_add_but_not_pop(fifo):
     def process(deltas, initial):
         fifo.add(pod("b", 2))
         with pytest.raises(RuntimeError, match="must not pop"):
@@ -387,7 +388,7 @@ def test_process_may_add_but_not_pop(fifo, pod):
     assert drain(fifo) == [["Added b@2"]]
 
 
-def test_an_exception_passes_to_the_caller_and_the_deltas_are_gone(fifo, pod):
+def test_an_exception_passes_to_the_caller_and_the_deltas_are_gone(fifo):
     fifo.add(pod("a", 1))
     fifo.add(pod("b", 1))
 
@@ -399,7 +400,7 @@ def test_an_exception_passes_to_the_caller_and_the_deltas_are_gone(fifo, pod):
     assert drain(fifo) == [["Added b@1"]]
 
 
-def test_after_close_what_is_queued_is_still_handed_out(fifo, pod):
+def test_after_close_what_is_queued_is_still_handed_out(fifo):
     fifo.add(pod("a", 1))
     fifo.close()
     assert pop(fifo) == ["Added a@1"]
@@ -441,41 +442,41 @@ def test_an_empty_queue_times_out_at_once_when_polled(fifo):
 # ---- many deltas of one key
 
 
-def hot(pod, *steps: str):
+def hot(*steps: str):
     """ "A1/u", "M2/u", "D3/u": what happened, the version, the uid."""
     types = {"A": ADDED, "M": UPDATED, "D": DELETED}
     return [Delta(types[step[0]], pod("a", *step[1:].split("/"))) for step in steps]
 
 
-def test_what_one_object_goes_through_is_kept_to_a_bound_and_its_last_state_always(fifo, pod):
-    fifo.extend(hot(pod, "A1/t", *(f"M{version}/u" for version in range(2, 5001))))
+def test_what_one_object_goes_through_is_kept_to_a_bound_and_its_last_state_always(fifo):
+    fifo.extend(hot("A1/t", *(f"M{version}/u" for version in range(2, 5001))))
     (deltas,) = drain(fifo)
     assert len(deltas) <= 1000
     assert (deltas[0], deltas[-1]) == ("Added a@1", "Updated a@5000")
 
 
-def test_objects_that_come_and_go_under_one_name_are_kept_to_a_bound(pod):
+def test_objects_that_come_and_go_under_one_name_are_kept_to_a_bound():
     fifo = DeltaFIFO(Indexer())
     lives = [
         step
         for number in range(2, 5000, 3)
         for step in (f"A{number}/{number}", f"M{number + 1}/{number}", f"D{number + 2}/{number}")
     ]
-    fifo.extend(hot(pod, "A1/u", "D2/u", *lives))
+    fifo.extend(hot("A1/u", "D2/u", *lives))
     (deltas,) = drain(fifo)
     assert len(deltas) <= 1001
     assert deltas[:2] == ["Added a@1", "Deleted a@2"]
-    fifo.extend(hot(pod, *lives, "A9999/w"))
+    fifo.extend(hot(*lives, "A9999/w"))
     assert drain(fifo)[0][-1] == "Added a@9999"
 
 
-def test_an_older_state_never_replaces_a_newer_one(fifo, pod):
-    fifo.extend(hot(pod, *(f"M{version}/u" for version in range(10, 2000)), "M5/u"))
+def test_an_older_state_never_replaces_a_newer_one(fifo):
+    fifo.extend(hot(*(f"M{version}/u" for version in range(10, 2000)), "M5/u"))
     (deltas,) = drain(fifo)
     assert deltas[-2:] == ["Updated a@1999", "Updated a@5"]
 
 
-def test_the_first_list_ends_with_its_last_item_wherever_that_was_queued(pod):
+def test_the_first_list_ends_with_its_last_item_wherever_that_was_queued():
     fifo = DeltaFIFO(namespaces=["one", "two"])
     fifo.add(pod("x", 1, namespace="two"))
     fifo.replace([pod("y", 2, namespace="one")], namespace="one")

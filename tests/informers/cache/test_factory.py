@@ -9,6 +9,7 @@ import pytest
 from informers import InformerStopped, Object, SharedInformerFactory, SyncTimeout
 from informers.errors import SelectorError
 from informers.testing import FakeListWatch
+from tests.informers.events import pod
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
@@ -71,7 +72,7 @@ def test_the_factorys_scope_is_the_default(client):
     factory.stop()
 
 
-def test_several_namespaces_are_one_informer_with_a_watch_in_each(client, pod):
+def test_several_namespaces_are_one_informer_with_a_watch_in_each(client):
     with SharedInformerFactory(client, namespace=["two", "one"]) as factory:
         informer = factory.informer("v1", "Pod")
         assert [options for _, options in client.made] == [{"namespace": "one"}, {"namespace": "two"}]

@@ -10,6 +10,7 @@ import pytest
 from informers import BackoffConfig, ProtocolConfig, SharedInformer, SharedInformerFactory
 from informers.testing import FakeListWatch
 from pysedna.testing import FakeClient
+from tests.informers.events import pod
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
@@ -30,7 +31,7 @@ def fail_without_text(*_):
 
 
 @pytest.fixture
-def source(pod):
+def source():
     return FakeListWatch([pod(name, uid=f"uid-{name}") for name in "abc"])
 
 
@@ -88,7 +89,7 @@ def test_an_index_function_that_exits_leaves_the_object_out_of_that_index_only(i
 
 
 @BROKEN
-def test_a_transform_that_exits_leaves_out_that_object_only(source, pod, broken, said, recorder):
+def test_a_transform_that_exits_leaves_out_that_object_only(source, broken, said, recorder):
     informer = SharedInformer(source, protocol=FAST, transform=lambda obj: broken() if obj.name == "b" else obj)
     informer.add_event_handler(on_event=recorder)
     informer.start()
@@ -165,7 +166,7 @@ def test_removed_handlers_are_not_kept(informer):
     assert len(informer._removed) <= 2
 
 
-def test_a_version_of_any_length_spoils_no_batch(informer, source, pod, recorder):
+def test_a_version_of_any_length_spoils_no_batch(informer, source, recorder):
     informer.add_event_handler(on_event=recorder)
     informer.start()
     informer.wait_for_sync(10)

@@ -6,6 +6,7 @@ import pytest
 
 from informers import Event, EventType, Reason
 from informers.cache.handlers import EventHandler, pause_after
+from tests.informers.events import pod
 
 ADD, UPDATE, DELETE = EventType.ADD, EventType.UPDATE, EventType.DELETE
 
@@ -41,7 +42,7 @@ FILTERED = {
 
 
 @pytest.mark.parametrize(("type_", "old", "new", "held", "expected"), FILTERED.values(), ids=FILTERED)
-def test_the_filter_follows_what_the_handler_was_shown(pod, type_, old, new, held, expected):
+def test_the_filter_follows_what_the_handler_was_shown(type_, old, new, held, expected):
     def parse(text):
         return None if text is None else pod("a", text[0], "u", app="x" if text[1] == "+" else "y")
 
@@ -50,7 +51,7 @@ def test_the_filter_follows_what_the_handler_was_shown(pod, type_, old, new, hel
     assert show(handler.filtered(event)) == expected
 
 
-def test_each_event_calls_its_function_and_on_event(pod):
+def test_each_event_calls_its_function_and_on_event():
     calls: list[tuple] = []
     handler = EventHandler(
         on_add=lambda obj, is_initial: calls.append(("add", obj.resource_version, is_initial)),
@@ -72,7 +73,7 @@ def test_each_event_calls_its_function_and_on_event(pod):
     ]  # fmt: skip
 
 
-def test_functions_that_are_not_given_are_skipped(pod):
+def test_functions_that_are_not_given_are_skipped():
     handler = EventHandler(on_add=lambda obj, is_initial: None)
     handler.deliver(Event(DELETE, pod("a"), None, Reason.WATCH), fail)
 

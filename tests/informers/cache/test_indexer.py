@@ -8,6 +8,7 @@ import pytest
 
 from informers import NAMESPACE_INDEX, Indexer, InformersError, Object, ObjectKey, UnknownIndex
 from informers.cache.indexer import namespace_index
+from tests.informers.events import pod
 
 
 def by_users(obj: Object) -> list[str]:
@@ -29,7 +30,7 @@ def keys(objs: list[Object]) -> list[str]:
     return sorted(obj.name for obj in objs)
 
 
-def test_add_get_update_delete(store, pod):
+def test_add_get_update_delete(store):
     assert store.get("ns/a") is None
     store.add(pod("a", 1))
     assert store.get("ns/a") == store.get(ObjectKey("ns", "a"))
@@ -41,13 +42,13 @@ def test_add_get_update_delete(store, pod):
     assert store.list() == store.keys() == []
 
 
-def test_add_and_update_are_both_upserts(store, pod):
+def test_add_and_update_are_both_upserts(store):
     store.update(pod("a", 1))
     store.add(pod("a", 2))
     assert [obj.resource_version for obj in store.list()] == ["2"]
 
 
-def test_replace_swaps_the_whole_content(store, pod):
+def test_replace_swaps_the_whole_content(store):
     store.add(pod("a"))
     store.add(pod("b", users="x"))
     store.replace([pod("b", 2), pod("c", users="x")], "7")
@@ -56,20 +57,20 @@ def test_replace_swaps_the_whole_content(store, pod):
     assert store.resource_version == "7"
 
 
-def test_a_key_listed_twice_holds_the_last(store, pod):
+def test_a_key_listed_twice_holds_the_last(store):
     store.replace([pod("a", 1), pod("b", 1), pod("a", 2)])
     assert len(store) == 2
     assert store.get("ns/a").resource_version == "2"
 
 
-def test_replace_keeps_the_named_keys(store, pod):
+def test_replace_keeps_the_named_keys(store):
     store.add(pod("a", 1, users="x"))
     store.replace([pod("b")], keep=[ObjectKey("ns", "a"), ObjectKey("ns", "unknown")])
     assert keys(store.list()) == ["a", "b"]
     assert keys(store.by_index("users", "x")) == ["a"]
 
 
-def test_an_object_moves_between_index_values(store, pod):
+def test_an_object_moves_between_index_values(store):
     store.add(pod("a", users="foo.bar"))
     store.add(pod("b", users="bar"))
     assert keys(store.by_index("users", "bar")) == ["a", "b"]
@@ -81,7 +82,7 @@ def test_an_object_moves_between_index_values(store, pod):
     assert store.by_index("users", "foo") == []
 
 
-def test_the_last_key_of_a_value_takes_the_value_with_it(store, pod):
+def test_the_last_key_of_a_value_takes_the_value_with_it(store):
     store.add(pod("a", users="x"))
     store.add(pod("b", users="x"))
     store.delete(pod("a"))
@@ -90,14 +91,14 @@ def test_the_last_key_of_a_value_takes_the_value_with_it(store, pod):
     assert store.index_values("users") == []
 
 
-def test_index_keys_are_sorted_and_values_listed_twice_count_once(store, pod):
+def test_index_keys_are_sorted_and_values_listed_twice_count_once(store):
     for name in "cab":
         store.add(pod(name, users="x.x"))
     assert [str(key) for key in store.index_keys("users", "x")] == ["ns/a", "ns/b", "ns/c"]
     assert store.index_keys("users", "nobody") == []
 
 
-def test_the_namespace_index_has_cluster_scoped_objects_under_nothing(store, pod):
+def test_the_namespace_index_has_cluster_scoped_objects_under_nothing(store):
     store.add(pod("a", namespace="ns1"))
     store.add(pod("b", namespace=""))
     assert keys(store.by_index(NAMESPACE_INDEX, "ns1")) == ["a"]
@@ -113,7 +114,7 @@ def test_an_unknown_index_is_an_error_that_names_what_there_is(store, read):
     assert isinstance(caught.value, InformersError)
 
 
-def test_an_index_added_later_covers_what_is_there(store, pod):
+def test_an_index_added_later_covers_what_is_there(store):
     store.add(pod("a", team="red"))
     store.add_index("team", lambda obj: [obj.labels.get("team", "")])
     assert keys(store.by_index("team", "red")) == ["a"]
@@ -121,7 +122,7 @@ def test_an_index_added_later_covers_what_is_there(store, pod):
         store.add_index("team", by_users)
 
 
-def test_a_failing_index_function_leaves_everything_as_it_was(store, pod):
+def test_a_failing_index_function_leaves_everything_as_it_was(store):
     store.add_index("broken", broken)
     store.add(pod("a", 1, users="x"))
     bad = pod("a", 2, users="y", broken="yes")
@@ -139,14 +140,14 @@ def test_a_failing_index_function_leaves_everything_as_it_was(store, pod):
 
 
 @pytest.mark.parametrize("values", ["text", [1], None, [None]])
-def test_index_functions_must_give_strings(pod, values):
+def test_index_functions_must_give_strings(values):
     store = Indexer({"odd": lambda obj: values})
     with pytest.raises(TypeError):
         store.add(pod("a"))
     assert store.list() == []
 
 
-def test_with_a_hook_the_object_is_stored_and_absent_from_that_index(pod):
+def test_with_a_hook_the_object_is_stored_and_absent_from_that_index():
     errors: list[tuple[str, ObjectKey, Exception]] = []
     store = Indexer({"broken": broken, "users": by_users}, on_index_error=lambda *args: errors.append(args))
     store.add(pod("a", users="x"))
@@ -163,7 +164,7 @@ def test_what_is_no_object_is_refused(store, value):
             write(value)
 
 
-def test_the_version_is_that_of_the_last_change(store, pod):
+def test_the_version_is_that_of_the_last_change(store):
     assert store.resource_version == ""
     for write, version in ((store.add, 10), (store.update, 20), (store.delete, 30)):
         write(pod("a", version))
@@ -172,7 +173,7 @@ def test_the_version_is_that_of_the_last_change(store, pod):
     assert store.resource_version == "50"
 
 
-def test_indices_agree_with_a_scan_after_any_changes(pod):
+def test_indices_agree_with_a_scan_after_any_changes():
     rng = random.Random(1)
     store = Indexer({"users": by_users})
     model: dict[str, Object] = {}

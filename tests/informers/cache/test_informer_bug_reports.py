@@ -17,6 +17,7 @@ import pytest
 
 from informers import Client, ProtocolConfig, SharedInformer
 from informers.testing import FakeListWatch, HistoryChecker
+from tests.informers.events import pod
 
 CORE, REFLECTOR = "test_reflector_core", "test_reflector"
 INFORMER, LIFE = "test_shared_informer", "test_informer_life"
@@ -110,7 +111,7 @@ def test_a_rule_holds_it_off(report: str) -> None:
     assert re.search(rf"^def {name}\(", text, re.MULTILINE), ELSEWHERE[report]
 
 
-def test_watches_that_end_in_time_are_not_worth_a_word(informers, pod, caplog):
+def test_watches_that_end_in_time_are_not_worth_a_word(informers, caplog):
     """kubernetes#102464: a front end that ends watches each minute fills the log with errors."""
     caplog.set_level(logging.INFO)
     source = FakeListWatch([pod("a")])

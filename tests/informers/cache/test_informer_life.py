@@ -19,6 +19,7 @@ from informers import (
 )
 from informers.errors import ConnectionRefused, ForbiddenError, KindNotFoundError, ScopeError, UnauthorizedError
 from informers.testing import FakeListWatch
+from tests.informers.events import Recorder, pod
 from workqueue.testing import FakeClock
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
@@ -27,10 +28,10 @@ pytestmark = pytest.mark.usefixtures("no_stray_threads")
 # ---- resync
 
 
-def test_each_handler_is_resynced_at_its_own_period(source, informers, recorders):
+def test_each_handler_is_resynced_at_its_own_period(source, informers):
     clock = FakeClock()
     informer = informers(source, clock=clock, random=lambda: 0.5)
-    often, seldom, never = recorders(), recorders(), recorders()
+    often, seldom, never = Recorder(), Recorder(), Recorder()
     for recorder, period in ((often, 10.0), (seldom, 25.0), (never, None)):
         informer.add_event_handler(on_event=recorder, resync=period)
     informer.start()
@@ -62,7 +63,7 @@ def test_a_handler_may_ask_for_resync_where_the_informer_does_not_and_late(sourc
 # ---- waiting
 
 
-def test_wait_for_reads_your_writes(source, informers, pod):
+def test_wait_for_reads_your_writes(source, informers):
     informer = informers(source)
     informer.start()
     for number in range(50):
@@ -71,7 +72,7 @@ def test_wait_for_reads_your_writes(source, informers, pod):
         assert int(informer.lister.get("ns/a").resource_version) >= int(written.resource_version)
 
 
-def test_wait_for_an_object_that_was_deleted_since_or_never_matched_ends_with_a_later_version(source, informers, pod):
+def test_wait_for_an_object_that_was_deleted_since_or_never_matched_ends_with_a_later_version(source, informers):
     informer = informers(source)
     informer.start()
     written = source.modify(pod("a", app="x"))
@@ -81,7 +82,7 @@ def test_wait_for_an_object_that_was_deleted_since_or_never_matched_ends_with_a_
     informer.wait_for(hidden, 10)
 
 
-def test_wait_for_ends_with_a_bookmark(source, informers, pod):
+def test_wait_for_ends_with_a_bookmark(source, informers):
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)
@@ -96,7 +97,7 @@ def test_wait_for_ends_with_a_bookmark(source, informers, pod):
     assert not waiting.is_alive()
 
 
-def test_wait_for_is_not_content_with_what_is_only_queued(source, informers, pod):
+def test_wait_for_is_not_content_with_what_is_only_queued(source, informers):
     inside, go_on, returned = threading.Event(), threading.Event(), threading.Event()
 
     def slow_index(obj):
@@ -127,7 +128,7 @@ def test_wait_for_is_not_content_with_what_is_only_queued(source, informers, pod
     assert returned.is_set()
 
 
-def test_wait_for_deletion_waits_for_that_uid_only(source, informers, pod):
+def test_wait_for_deletion_waits_for_that_uid_only(source, informers):
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)
@@ -140,7 +141,7 @@ def test_wait_for_deletion_waits_for_that_uid_only(source, informers, pod):
     informer.wait_for_deletion(ObjectKey("ns", "never"), "u", 0)
 
 
-def test_waiting_ends_when_the_informer_is_stopped(source, informers, pod):
+def test_waiting_ends_when_the_informer_is_stopped(source, informers):
     informer = informers(source)
     informer.start()
     errors: list[BaseException] = []
@@ -228,7 +229,7 @@ def test_a_kind_that_does_not_exist_yet_is_waited_for(source, informers):
     assert len(informer.lister.list()) == 2
 
 
-def test_the_objects_of_a_kind_that_is_not_served_are_kept_until_a_list_lacks_them(source, informers, recorder, pod):
+def test_the_objects_of_a_kind_that_is_not_served_are_kept_until_a_list_lacks_them(source, informers, recorder):
     informer = informers(source)
     informer.add_event_handler(on_event=recorder)
     informer.start()
@@ -324,9 +325,9 @@ def test_run_blocks_until_told(source, informers):
     assert not runner.is_alive()
 
 
-def test_the_start_race_no_handler_is_lost(source, informers, recorders):
+def test_the_start_race_no_handler_is_lost(source, informers):
     informer = informers(source)
-    found = [recorders() for _ in range(20)]
+    found = [Recorder() for _ in range(20)]
     adding = threading.Thread(target=lambda: [informer.add_event_handler(on_event=handler) for handler in found])
     adding.start()
     informer.start()
@@ -335,7 +336,7 @@ def test_the_start_race_no_handler_is_lost(source, informers, recorders):
         handler.wait(2)
 
 
-def test_handlers_may_come_and_go_while_events_flow(source, informers, pod):
+def test_handlers_may_come_and_go_while_events_flow(source, informers):
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)

@@ -10,6 +10,8 @@ import pytest
 from informers import ProtocolConfig, SharedInformer, SyncTimeout, wait_for_sync
 from informers.errors import ConnectionRefused, ForbiddenError, InternalError
 from informers.testing import FakeListWatch, Fault
+from tests.informers.events import pod
+from tests.support.waiting import eventually
 from workqueue.testing import FakeClock
 
 QUIET = ProtocolConfig(watch_timeout=(600.0, 600.0))
@@ -21,7 +23,7 @@ def clock():
 
 
 @pytest.fixture
-def watched(clock, pod):
+def watched(clock):
     """A source on the clock and its informer, synced and watching."""
     source = FakeListWatch([pod("a"), pod("b")], clock=clock)
     informer = SharedInformer(source, protocol=QUIET, clock=clock, random=lambda: 0.0)
@@ -30,15 +32,6 @@ def watched(clock, pod):
     clock.wait_for_sleepers(2)  # the stream's time-out and the keeper's
     yield source, informer
     assert informer.stop(10)
-
-
-def wait_until(condition):
-    pause = threading.Event()
-    for _ in range(10_000):
-        if condition():
-            return
-        pause.wait(0.001)
-    raise AssertionError("it did not come to that")
 
 
 # ---- freshness
@@ -56,11 +49,11 @@ def test_lag_grows_while_nothing_is_heard_and_ends_with_a_bookmark(watched, cloc
     assert informer.status().lag == 50.0
     assert informer.status().sources[0].connected_age == 50.0
     source.bookmark()
-    wait_until(lambda: informer.status().lag == 0.0)
+    eventually(lambda: informer.status().lag == 0.0)
     assert informer.status().sources[0].connected_age == 50.0
 
 
-def test_an_event_ends_the_lag_too(watched, clock, pod):
+def test_an_event_ends_the_lag_too(watched, clock):
     source, informer = watched
     clock.advance(50.0)
     informer.wait_for(source.add(pod("c")), 10)
@@ -72,7 +65,7 @@ def test_taking_a_watch_that_goes_on_shows_that_nothing_was_missed(watched, cloc
     clock.advance(50.0)
     source.drop_watches()
     source.wait_for_requests("watch", 2)
-    wait_until(lambda: informer.status().lag == 0.0)
+    eventually(lambda: informer.status().lag == 0.0)
     assert informer.status().sources[0].connected_age == 0.0
 
 
@@ -80,41 +73,41 @@ def test_a_server_that_went_silent_is_noticed_said_and_lags_until_it_speaks(watc
     source, informer = watched
     clock.advance(1.0)
     source.bookmark()
-    wait_until(lambda: informer.status().lag == 0.0)
+    eventually(lambda: informer.status().lag == 0.0)
     source.inject(Fault.HALF_OPEN)
     source.fail_next("watch", ConnectionRefused("nobody"), times=10**6)
     begun = clock.now()
-    wait_until(lambda: clock.advance(10.0) or informer.status().last_error == "nobody")
+    eventually(lambda: clock.advance(10.0) or informer.status().last_error == "nobody")
     status = informer.status()
     assert status.lag == clock.now() - begun
     assert status.sources[0].connected_age is None
     source.recover()
     source.bookmark()
     late = "nothing received on the watch for 180 s; reconnecting"
-    wait_until(lambda: clock.advance(1.0) or informer.status().last_error in ("", late))
+    eventually(lambda: clock.advance(1.0) or informer.status().last_error in ("", late))
     source.bookmark()
-    wait_until(lambda: not informer.status().last_error)
+    eventually(lambda: not informer.status().last_error)
 
 
-def test_while_a_list_is_read_again_the_lag_goes_on(watched, clock, pod):
+def test_while_a_list_is_read_again_the_lag_goes_on(watched, clock):
     source, informer = watched
     clock.advance(40.0)
     source.fail_next("watch", InternalError("etcd"), times=10**6)
     source.fail_next("list", InternalError("etcd"), times=10**6)
     source.drop_watches()
-    wait_until(lambda: informer.status().last_error)
+    eventually(lambda: informer.status().last_error)
     heard = informer.status().lag
     clock.advance(5.0)
     assert informer.status().lag == heard + 5.0
     source.recover()
-    wait_until(lambda: clock.advance(1.0) or not informer.status().last_error)
+    eventually(lambda: clock.advance(1.0) or not informer.status().last_error)
     assert informer.status().lag <= 1.0
 
 
 # ---- what could not be read
 
 
-def test_what_could_not_be_read_is_counted_and_named(watched, pod):
+def test_what_could_not_be_read_is_counted_and_named(watched):
     source, informer = watched
     source.poison("ns/a")
     informer.wait_for(source.modify(pod("b", app="x")), 10)
@@ -125,7 +118,7 @@ def test_what_could_not_be_read_is_counted_and_named(watched, pod):
 
 
 @pytest.mark.parametrize("watch_list", [False, True], ids=["paged", "streamed"])
-def test_what_a_list_cannot_show_is_named_and_stays_cached(watch_list, pod, informers):
+def test_what_a_list_cannot_show_is_named_and_stays_cached(watch_list, informers):
     source = FakeListWatch([pod("a"), pod("b")], watch_list=watch_list)
     informer = informers(source)
     informer.start()
@@ -156,7 +149,7 @@ def test_who_waits_for_sync_logs_why_every_ten_seconds_and_learns_since_when(clo
     source.fail_next("list", ForbiddenError("no", verb="list", resource="pods"), times=10**6)
     informer = SharedInformer(source, name="v1 Pod", clock=clock, random=lambda: 0.0)
     informer.start()
-    wait_until(lambda: informer.status().last_error)
+    eventually(lambda: informer.status().last_error)
     errors = []
 
     def wait():
@@ -167,12 +160,12 @@ def test_who_waits_for_sync_logs_why_every_ten_seconds_and_learns_since_when(clo
 
     waiting = threading.Thread(target=wait)
     waiting.start()
-    wait_until(lambda: informer._changed.waiters)
+    eventually(lambda: informer._changed.waiters)
     sleepers = 2  # the one who waits, and the informer, which tries again later
-    wait_until(lambda: clock.sleepers() == sleepers)
+    eventually(lambda: clock.sleepers() == sleepers)
     while waiting.is_alive():
         clock.advance(0.5)
-        wait_until(lambda: clock.sleepers() == sleepers or not waiting.is_alive())  # both act before time goes on
+        eventually(lambda: clock.sleepers() == sleepers or not waiting.is_alive())  # both act before time goes on
     said = [record.message for record in caplog.records if record.name == "informers.cache.shared_informer"]
     assert len(said) == 3
     assert all("v1 Pod: still waiting for the first sync: no [403 Forbidden; list pods] (for " in line for line in said)
@@ -187,11 +180,11 @@ def test_that_something_failed_earlier_is_not_counted_into_the_trouble_of_now(wa
         clock.advance(30.0)
         source.fail_next("watch", ConnectionRefused("nobody"), times=1)
         source.drop_watches()
-        wait_until(lambda: informer.status().last_error)
+        eventually(lambda: informer.status().last_error)
         assert informer._sync_reason() == "nobody"
         count = len(source.requests("watch"))
-        wait_until(lambda count=count: clock.advance(1.0) or len(source.requests("watch")) > count)
-        wait_until(lambda: not informer.status().last_error)
+        eventually(lambda count=count: clock.advance(1.0) or len(source.requests("watch")) > count)
+        eventually(lambda: not informer.status().last_error)
 
 
 def test_several_that_are_missing_are_logged_together(informers, monkeypatch, caplog):

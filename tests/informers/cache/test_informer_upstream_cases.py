@@ -19,6 +19,7 @@ from informers import BackoffConfig, InformerStopped, Object, ProtocolConfig, Re
 from informers.errors import InternalError
 from informers.rest.decoder import ObjectDecoder
 from informers.testing import FakeListWatch, HistoryChecker, assert_cache_matches
+from tests.informers.events import pod
 from workqueue.testing import FakeClock
 
 FIFO, INDEXER, EVENTS = "test_delta_fifo", "test_indexer", "test_process_deltas"
@@ -212,7 +213,7 @@ def test_what_is_not_here_has_a_reason():
 # ---- cases of their own
 
 
-def test_many_writers_lose_nothing_and_nothing_is_added_twice(informers, pod):
+def test_many_writers_lose_nothing_and_nothing_is_added_twice(informers):
     """TestHammerController."""
     source = FakeListWatch()
     informer, checker = informers(source), HistoryChecker()
@@ -240,7 +241,7 @@ def test_many_writers_lose_nothing_and_nothing_is_added_twice(informers, pod):
     assert_cache_matches(informer, source)
 
 
-def test_the_version_is_known_even_if_the_transform_takes_it_away(informers, pod):
+def test_the_version_is_known_even_if_the_transform_takes_it_away(informers):
     """TestStoreResourceVersion, TestStoreResourceVersionWithNonMetaTransform."""
     source = FakeListWatch([pod("a")])
 
@@ -296,7 +297,7 @@ class FakeSink:
             assert self.condition.wait_for(predicate, 10)
 
 
-def test_an_error_event_closes_the_stream_that_brought_it(pod):
+def test_an_error_event_closes_the_stream_that_brought_it():
     """TestCloseWatchChannelOnError."""
     source, sink = FakeListWatch([pod("a")]), FakeSink()
     reflector = Reflector(source, sink, protocol=FAST)
@@ -309,7 +310,7 @@ def test_an_error_event_closes_the_stream_that_brought_it(pod):
     assert reflector.stop(10)
 
 
-def test_a_resync_that_fails_is_counted_and_ends_nothing(pod):
+def test_a_resync_that_fails_is_counted_and_ends_nothing():
     """TestReflectorResync. Upstream the error ends the watch, which did nothing wrong."""
     clock = FakeClock()
     source, sink = FakeListWatch([pod("a")], clock=clock), FakeSink()
@@ -371,7 +372,7 @@ def test_removing_and_waiting_ends_the_handlers_thread_in_every_phase(informers,
     assert informer.status().handlers == ()
 
 
-def test_a_handler_that_always_fails_is_told_of_everything(informers, source, pod):
+def test_a_handler_that_always_fails_is_told_of_everything(informers, source):
     """TestEventPanics/many. Upstream each costs a second."""
     told: list[str] = []
     done = threading.Event()

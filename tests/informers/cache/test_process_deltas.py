@@ -6,6 +6,7 @@ import pytest
 
 from informers import Delta, DeltaType, Tombstone
 from informers.cache.process_deltas import apply_deltas
+from tests.informers.events import pod
 
 # Objects are written uid/version; "-" is nothing.
 TABLE = {
@@ -46,7 +47,7 @@ TABLE = {
 
 
 @pytest.mark.parametrize(("before", "deltas", "expected", "after", "dropped"), TABLE.values(), ids=TABLE)
-def test_rule(pod, before, deltas, expected, after, dropped):
+def test_rule(before, deltas, expected, after, dropped):
     def parse(text):
         if text == "-":
             return None
@@ -76,14 +77,14 @@ def test_rule(pod, before, deltas, expected, after, dropped):
     assert count == dropped
 
 
-def test_the_first_list_adds_with_the_reason_initial(pod):
+def test_the_first_list_adds_with_the_reason_initial():
     events = []
     apply_deltas([Delta(DeltaType.REPLACED, pod("a", 1, "u"))], None, is_initial=True, events=events)
     assert [event.reason.value for event in events] == ["initial"]
 
 
 @pytest.mark.parametrize("again", [DeltaType.ADDED, DeltaType.REPLACED])
-def test_what_came_after_the_first_list_is_no_part_of_it(pod, again):
+def test_what_came_after_the_first_list_is_no_part_of_it(again):
     events = []
     deltas = [Delta(DeltaType.REPLACED, pod("a", 1, "u")), Delta(DeltaType.DELETED, pod("a", 2, "u"))]
     apply_deltas([*deltas, Delta(again, pod("a", 3, "v"))], None, is_initial=True, events=events)
@@ -93,7 +94,7 @@ def test_what_came_after_the_first_list_is_no_part_of_it(pod, again):
     ]  # fmt: skip
 
 
-def test_a_delete_remembers_what_the_cache_held(pod):
+def test_a_delete_remembers_what_the_cache_held():
     events = []
     cached, final = pod("a", 1, "u", app="x"), pod("a", 2, "u", app="y")
     apply_deltas([Delta(DeltaType.DELETED, final)], cached, is_initial=False, events=events)

@@ -12,6 +12,7 @@ import pytest
 from informers import BackoffConfig, Indexer, ProtocolConfig, Reflector
 from informers.errors import ConnectionRefused, ExpiredError, ForbiddenError, InternalError, TooManyRequestsError
 from informers.testing import FakeListWatch
+from tests.informers.events import pod
 from workqueue.testing import FakeClock
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
@@ -83,7 +84,7 @@ def reflect(store):
 
 
 @pytest.mark.parametrize("protocol", [FAST, PAGED], ids=["streamed", "paged"])
-def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, pod, protocol):
+def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, protocol):
     source = FakeListWatch([pod(f"p{number}") for number in range(10)])
     reflector = reflect(source, replace(protocol, page_size=4))
     store.wait_equal(source)
@@ -97,7 +98,7 @@ def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, pod, 
     assert reflector.status().state == "watching"
 
 
-def test_pages_are_of_the_size_asked_for(store, reflect, pod):
+def test_pages_are_of_the_size_asked_for(store, reflect):
     source = FakeListWatch([pod(f"p{number}") for number in range(10)])
     reflect(source, replace(PAGED, page_size=4))
     store.wait_equal(source)
@@ -105,21 +106,21 @@ def test_pages_are_of_the_size_asked_for(store, reflect, pod):
     assert "resource_version" not in source.requests("list")[0].options
 
 
-def test_a_list_may_be_stale_if_the_protocol_says_so(store, reflect, pod):
+def test_a_list_may_be_stale_if_the_protocol_says_so(store, reflect):
     source = FakeListWatch([pod("a")])
     reflect(source, replace(PAGED, prefer_stale=True))
     store.wait_equal(source)
     assert source.requests("list")[0].options["resource_version"] == "0"
 
 
-def test_a_server_without_watch_list_is_listed(store, reflect, pod):
+def test_a_server_without_watch_list_is_listed(store, reflect):
     source = FakeListWatch([pod("a")], watch_list=False)
     reflector = reflect(source)
     store.wait_equal(source)
     assert not reflector.status().watch_list
 
 
-def test_a_dropped_watch_goes_on_from_the_last_version(store, reflect, pod):
+def test_a_dropped_watch_goes_on_from_the_last_version(store, reflect):
     source = FakeListWatch([pod("a")])
     reflect(source)
     store.wait_equal(source)
@@ -133,7 +134,7 @@ def test_a_dropped_watch_goes_on_from_the_last_version(store, reflect, pod):
     assert source.requests("list") == []
 
 
-def test_changes_in_a_gap_that_was_compacted_come_with_the_next_list(store, reflect, pod):
+def test_changes_in_a_gap_that_was_compacted_come_with_the_next_list(store, reflect):
     source = FakeListWatch([pod("a"), pod("b")])
     reflect(source)
     store.wait_equal(source)
@@ -156,7 +157,7 @@ def test_changes_in_a_gap_that_was_compacted_come_with_the_next_list(store, refl
 )  # fmt: skip
 @pytest.mark.parametrize("verb", ["list", "watch", "stream"])
 @pytest.mark.parametrize("protocol", [FAST, PAGED], ids=["streamed", "paged"])
-def test_after_any_failure_the_sink_equals_the_source(store, reflect, pod, error, verb, protocol):
+def test_after_any_failure_the_sink_equals_the_source(store, reflect, error, verb, protocol):
     source = FakeListWatch([pod("a")])
     if verb != "stream":
         source.fail_next(verb, error, times=3)
@@ -173,7 +174,7 @@ def test_after_any_failure_the_sink_equals_the_source(store, reflect, pod, error
     assert reflector.status().sink_errors == 0
 
 
-def test_a_sink_that_refuses_one_object_does_not_stop_the_stream(store, reflect, pod):
+def test_a_sink_that_refuses_one_object_does_not_stop_the_stream(store, reflect):
     source = FakeListWatch([pod("a")])
     reflector = reflect(source)
     store.wait_equal(source)
@@ -184,7 +185,7 @@ def test_a_sink_that_refuses_one_object_does_not_stop_the_stream(store, reflect,
     assert reflector.status().sink_errors == 1
 
 
-def test_a_sink_that_refuses_a_list_is_given_another_one(store, reflect, pod):
+def test_a_sink_that_refuses_a_list_is_given_another_one(store, reflect):
     store.refuse = 2
     source = FakeListWatch([pod("a")])
     reflector = reflect(source)
@@ -193,7 +194,7 @@ def test_a_sink_that_refuses_a_list_is_given_another_one(store, reflect, pod):
     assert reflector.status().sink_errors == 2
 
 
-def test_unreadable_items_keep_what_was_known_and_are_counted(store, reflect, pod):
+def test_unreadable_items_keep_what_was_known_and_are_counted(store, reflect):
     source = FakeListWatch([pod("a"), pod("b"), pod("c")])
     reflector = reflect(source, PAGED)
     store.wait_equal(source)
@@ -211,7 +212,7 @@ def test_unreadable_items_keep_what_was_known_and_are_counted(store, reflect, po
 # ---- time
 
 
-def test_a_silent_stream_is_closed_and_opened_again(store, pod):
+def test_a_silent_stream_is_closed_and_opened_again(store):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
     reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
@@ -232,7 +233,7 @@ def test_a_silent_stream_is_closed_and_opened_again(store, pod):
     assert reflector.stop(10)
 
 
-def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_this_allows(store, pod):
+def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_this_allows(store):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
     protocol = ProtocolConfig(watch_list=False, watch_timeout=(600.0, 600.0))
@@ -258,7 +259,7 @@ def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_t
     assert reflector.stop(10)
 
 
-def test_a_streamed_list_that_never_ends_falls_back_to_pages(store, pod):
+def test_a_streamed_list_that_never_ends_falls_back_to_pages(store):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
     source.stall()
@@ -274,7 +275,7 @@ def test_a_streamed_list_that_never_ends_falls_back_to_pages(store, pod):
     assert reflector.stop(10)
 
 
-def test_resync_calls_the_sink_about_that_often(store, pod):
+def test_resync_calls_the_sink_about_that_often(store):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
     reflector = Reflector(source, store, resync=10.0, clock=clock, random=lambda: 0.5)
@@ -336,7 +337,7 @@ def test_the_status_tells_how_long_requests_have_failed_and_in_which_way(store):
 # ---- life
 
 
-def test_stop_ends_a_blocked_read_at_once(store, pod):
+def test_stop_ends_a_blocked_read_at_once(store):
     source = FakeListWatch([pod("a")])
     reflector = Reflector(source, store)
     reflector.start()
@@ -347,7 +348,7 @@ def test_stop_ends_a_blocked_read_at_once(store, pod):
         reflector.start()
 
 
-def test_run_blocks_until_the_event_is_set(store, pod):
+def test_run_blocks_until_the_event_is_set(store):
     source = FakeListWatch([pod("a")])
     reflector = Reflector(source, store)
     stop = threading.Event()
@@ -359,7 +360,7 @@ def test_run_blocks_until_the_event_is_set(store, pod):
     assert not runner.is_alive()
 
 
-def test_run_ends_when_stopped_from_elsewhere(store, pod):
+def test_run_ends_when_stopped_from_elsewhere(store):
     reflector = Reflector(FakeListWatch([pod("a")]), store)
     runner = threading.Thread(target=reflector.run, args=(threading.Event(),))
     runner.start()
@@ -388,7 +389,7 @@ def test_a_stop_while_the_watch_is_opened_closes_it(store):
     assert source.open_watches == 0
 
 
-def test_a_failure_that_is_remembered_keeps_nothing_of_the_answer_alive(store, pod):
+def test_a_failure_that_is_remembered_keeps_nothing_of_the_answer_alive(store):
     class Refused(Exception):
         pass
 

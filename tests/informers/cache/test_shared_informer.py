@@ -16,6 +16,7 @@ from informers import (
 )
 from informers.errors import ConnectionRefused
 from informers.testing import FakeListWatch
+from tests.informers.events import Recorder, pod
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
@@ -23,7 +24,7 @@ pytestmark = pytest.mark.usefixtures("no_stray_threads")
 # ---- delivery
 
 
-def test_adds_updates_and_deletes_arrive_with_old_and_new(source, informers, pod):
+def test_adds_updates_and_deletes_arrive_with_old_and_new(source, informers):
     calls: list[tuple] = []
     informer = informers(source)
     registration = informer.add_event_handler(
@@ -46,7 +47,7 @@ def test_adds_updates_and_deletes_arrive_with_old_and_new(source, informers, pod
     ]  # fmt: skip
 
 
-def test_the_cache_is_ahead_of_the_handler(source, informers, pod):
+def test_the_cache_is_ahead_of_the_handler(source, informers):
     seen: list[bool] = []
     done = threading.Event()
     informer = informers(source)
@@ -66,7 +67,7 @@ def test_the_cache_is_ahead_of_the_handler(source, informers, pod):
     assert seen == [True, True, True]
 
 
-def test_a_relist_delivers_only_what_changed(source, informers, pod, recorder):
+def test_a_relist_delivers_only_what_changed(source, informers, recorder):
     informer = informers(source)
     informer.add_event_handler(on_event=recorder)
     informer.start()
@@ -93,7 +94,7 @@ def test_a_gap_with_a_delete_gives_the_last_known_state(source, informers, recor
     assert recorder.lines()[2:] == ["delete b@2 relist unknown"]
 
 
-def test_deleted_and_recreated_in_a_gap_is_a_delete_and_an_add_and_the_cache_holds_the_new_one(source, informers, pod):
+def test_deleted_and_recreated_in_a_gap_is_a_delete_and_an_add_and_the_cache_holds_the_new_one(source, informers):
     informer = informers(source)
     cached: list[str] = []
     calls: list[str] = []
@@ -118,7 +119,7 @@ def test_deleted_and_recreated_in_a_gap_is_a_delete_and_an_add_and_the_cache_hol
     assert cached[1:] == ["uid-3", "uid-3"]
 
 
-def test_time_travel_is_dropped_and_counted(informers, pod, recorder):
+def test_time_travel_is_dropped_and_counted(informers, recorder):
     class Replaying(FakeListWatch):
         """Sends the first change once more, as a lagging server behind a load balancer does."""
 
@@ -147,14 +148,14 @@ def test_time_travel_is_dropped_and_counted(informers, pod, recorder):
 # ---- handlers that come late, fail, filter, are slow, or go
 
 
-def test_a_late_handler_sees_everything_and_misses_nothing(informers, pod, recorders):
+def test_a_late_handler_sees_everything_and_misses_nothing(informers):
     source = FakeListWatch(pod(f"p{number}") for number in range(50))
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)
     writing = threading.Thread(target=lambda: [source.modify(pod(f"p{n % 50}", app=str(n))) for n in range(1000)])
     writing.start()
-    late = [recorders() for _ in range(20)]
+    late = [Recorder() for _ in range(20)]
     registrations = [informer.add_event_handler(on_event=handler, max_pending=None) for handler in late]
     writing.join()
     for registration in registrations:
@@ -206,7 +207,7 @@ def test_an_empty_kind_syncs(informers):
     assert informer.lister.list() == []
 
 
-def test_an_exception_in_a_handler_is_counted_and_ends_nothing(source, informers, pod, recorder):
+def test_an_exception_in_a_handler_is_counted_and_ends_nothing(source, informers, recorder):
     informer = informers(source)
 
     def on_add(obj, is_initial):
@@ -242,7 +243,7 @@ def test_a_failing_filter_skips_the_event(source, informers, recorder):
     assert registration.statistics().failed == 1
 
 
-def test_a_filter_turns_entering_into_add_and_leaving_into_delete_with_the_old_object(source, informers, pod, recorder):
+def test_a_filter_turns_entering_into_add_and_leaving_into_delete_with_the_old_object(source, informers, recorder):
     informer = informers(source)
     registration = informer.add_event_handler(on_event=recorder, filter=lambda obj: obj.labels.get("app") == "x")
     informer.start()
@@ -257,7 +258,7 @@ def test_a_filter_turns_entering_into_add_and_leaving_into_delete_with_the_old_o
     ]  # fmt: skip
 
 
-def test_a_slow_handler_is_bounded_and_holds_up_nobody(source, informers, pod, recorder):
+def test_a_slow_handler_is_bounded_and_holds_up_nobody(source, informers, recorder):
     busy, go_on = threading.Event(), threading.Event()
     slow: list[Event] = []
 
@@ -285,8 +286,8 @@ def test_a_slow_handler_is_bounded_and_holds_up_nobody(source, informers, pod, r
     assert [event.type for event in slow if event.object.name == "b"] == [EventType.ADD]
 
 
-def test_remove_ends_one_handler_and_leaves_the_others(source, informers, pod, recorders):
-    first, second = recorders(), recorders()
+def test_remove_ends_one_handler_and_leaves_the_others(source, informers):
+    first, second = Recorder(), Recorder()
     informer = informers(source)
     registration = informer.add_event_handler(on_event=first)
     informer.add_event_handler(on_event=second)
@@ -333,7 +334,7 @@ def test_a_handler_without_sense_is_refused(source, informers, options):
 # ---- cache, lister, indices, transform
 
 
-def test_the_lister_finds_by_key_selector_namespace_and_index(informers, pod):
+def test_the_lister_finds_by_key_selector_namespace_and_index(informers):
     source = FakeListWatch([pod("a", app="x"), pod("b", app="y"), pod("a", namespace="other", app="x")])
     informer = informers(source, indexers={"app": lambda obj: [obj.labels["app"]]})
     informer.start()
@@ -357,7 +358,7 @@ def test_an_index_may_be_added_while_running(source, informers):
     assert not hasattr(informer.lister, "add")
 
 
-def test_an_index_function_that_fails_is_counted_and_the_object_kept(source, informers, pod):
+def test_an_index_function_that_fails_is_counted_and_the_object_kept(source, informers):
     informer = informers(source, indexers={"app": lambda obj: [obj.labels["app"]]})
     informer.start()
     informer.wait_for(source.modify(pod("b", app="x")), 10)
@@ -368,7 +369,7 @@ def test_an_index_function_that_fails_is_counted_and_the_object_kept(source, inf
     assert [obj.name for obj in informer.lister.by_index("app", "x")] == ["b"]
 
 
-def test_the_transform_is_what_cache_and_handlers_see(source, informers, pod, recorder):
+def test_the_transform_is_what_cache_and_handlers_see(source, informers, recorder):
     def strip(obj):
         if obj.labels.get("bad"):
             raise ValueError("bad object")
@@ -386,7 +387,7 @@ def test_the_transform_is_what_cache_and_handlers_see(source, informers, pod, re
     assert informer.status().unreadable == 1
 
 
-def test_several_namespaces_fill_one_cache(informers, pod, recorder):
+def test_several_namespaces_fill_one_cache(informers, recorder):
     sources = {name: FakeListWatch([pod("a", namespace=name)]) for name in ("one", "two")}
     sources["two"].fail_next("watch", ConnectionRefused("nobody"), times=3)
     informer = informers(sources)
@@ -405,7 +406,7 @@ def test_several_namespaces_fill_one_cache(informers, pod, recorder):
         informer.wait_for(pod("x", 1, "u", namespace="three"), 0)
 
 
-def test_a_cluster_scoped_kind_by_namespaces_is_said_to_be_a_mistake(informers, pod):
+def test_a_cluster_scoped_kind_by_namespaces_is_said_to_be_a_mistake(informers):
     informer = informers({name: FakeListWatch([pod("node", namespace="")]) for name in ("one", "two")})
     informer.start()
     message = ""
@@ -415,7 +416,7 @@ def test_a_cluster_scoped_kind_by_namespaces_is_said_to_be_a_mistake(informers, 
         message = str(caught.value)
 
 
-def test_a_pause_in_a_flood_ends_for_a_thread_that_waits_for_a_write(source, informers, pod, monkeypatch):
+def test_a_pause_in_a_flood_ends_for_a_thread_that_waits_for_a_write(source, informers, monkeypatch):
     pauses = iter([3600.0])
     monkeypatch.setattr("informers.cache.shared_informer.pause_after", lambda changes, handlers: next(pauses, 0.0))
     informer = informers(source)

@@ -16,11 +16,12 @@ from informers import (
     WatchStream,
 )
 from informers.cache.sink import QueueSink, runs
+from tests.informers.events import pod
 
 ADDED, UPDATED, DELETED = DeltaType.ADDED, DeltaType.UPDATED, DeltaType.DELETED
 
 
-def events(pod, text: str) -> list[WatchEvent]:
+def events(text: str) -> list[WatchEvent]:
     """ "A1 M2 B3 D4": ADDED, MODIFIED, BOOKMARK, DELETED at these versions."""
     types = {"A": "ADDED", "M": "MODIFIED", "B": "BOOKMARK", "D": "DELETED", "?": "NEW"}
     return [WatchEvent(types[word[0]], pod("a", word[1:], "u")) for word in text.split()]
@@ -42,16 +43,16 @@ def show(parts) -> list[str]:
         ("B1 ?2 M3", ["BOOKMARK", "NEW", "3"]),
     ],
 )
-def test_changes_in_a_row_are_one_run(pod, text, expected):
-    assert show(runs(events(pod, text), lambda: True)) == expected
+def test_changes_in_a_row_are_one_run(text, expected):
+    assert show(runs(events(text), lambda: True)) == expected
 
 
-def test_until_changes_are_plain_each_is_by_itself(pod):
+def test_until_changes_are_plain_each_is_by_itself():
     answers = iter([False, False, True])
-    assert show(runs(events(pod, "A1 A2 M3 M4"), lambda: next(answers))) == ["ADDED", "ADDED", "3+4"]
+    assert show(runs(events("A1 A2 M3 M4"), lambda: next(answers))) == ["ADDED", "ADDED", "3+4"]
 
 
-def test_a_run_for_another_namespace_is_refused_as_a_whole(pod):
+def test_a_run_for_another_namespace_is_refused_as_a_whole():
     fifo = DeltaFIFO(namespaces=["one", "two"])
     sink = QueueSink(fifo, "one")
     good, bad = pod("a", 1, namespace="one"), pod("b", 2, namespace="two")
@@ -124,9 +125,9 @@ class BatchSink(Sink):
     ],
     ids=["together", "one refused", "a sink of single changes"],
 )
-def test_a_reflector_hands_a_batch_over_and_an_error_costs_one_object(pod, sink, text, told, refused):
+def test_a_reflector_hands_a_batch_over_and_an_error_costs_one_object(sink, text, told, refused):
     config = ProtocolConfig(watch_list=False)
-    reflector = Reflector(Source(events(pod, text)), sink, protocol=config)
+    reflector = Reflector(Source(events(text)), sink, protocol=config)
     for _ in range(2):  # one list, one watch; the shell's thread would do no more
         reflector._step()
     status = reflector.status()

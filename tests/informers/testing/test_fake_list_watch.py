@@ -16,6 +16,7 @@ from informers.errors import (
     ServerTimeoutError,
 )
 from informers.testing import FakeListWatch, Fault
+from tests.informers.events import pod
 from workqueue.testing import FakeClock
 
 
@@ -25,11 +26,11 @@ def take(stream, count: int) -> list[str]:
 
 
 @pytest.fixture
-def source(pod):
+def source():
     return FakeListWatch([pod("a"), pod("b")])
 
 
-def test_writes_count_versions_and_keep_uids(source, pod):
+def test_writes_count_versions_and_keep_uids(source):
     changed = source.modify(pod("a", app="x"))
     assert (changed.resource_version, changed.uid, changed.labels) == ("3", "uid-1", {"app": "x"})
     assert source.delete("ns/a").resource_version == "4"
@@ -42,7 +43,7 @@ def test_writes_count_versions_and_keep_uids(source, pod):
             write()
 
 
-def test_lists_come_in_pages_of_one_version(source, pod):
+def test_lists_come_in_pages_of_one_version(source):
     first = source.list(limit=1)
     source.add(pod("c"))
     second = source.list(limit=1, continue_=first.continue_)
@@ -51,7 +52,7 @@ def test_lists_come_in_pages_of_one_version(source, pod):
     assert second.continue_ == ""
 
 
-def test_a_compaction_ends_half_read_lists_and_old_watches(source, pod):
+def test_a_compaction_ends_half_read_lists_and_old_watches(source):
     page = source.list(limit=1)
     stream = source.watch(resource_version="2")
     source.add(pod("c"))
@@ -71,7 +72,7 @@ def test_a_compaction_ends_half_read_lists_and_old_watches(source, pod):
     up_to_date.close()
 
 
-def test_a_watch_gives_what_came_after_its_version(source, pod):
+def test_a_watch_gives_what_came_after_its_version(source):
     source.modify(pod("a"))
     source.delete("ns/b")
     with source.watch(resource_version="2") as stream:
@@ -117,7 +118,7 @@ def test_planned_failures_come_in_order_and_can_be_taken_back(source):
     assert [request.verb for request in source.requests()] == ["list"] * 3
 
 
-def test_a_stalled_watch_delivers_nothing_until_resumed(source, pod):
+def test_a_stalled_watch_delivers_nothing_until_resumed(source):
     stream = source.watch(resource_version="2", timeout_seconds=0)
     source.stall()
     source.add(pod("c"))
@@ -129,7 +130,7 @@ def test_a_stalled_watch_delivers_nothing_until_resumed(source, pod):
     stream.close()
 
 
-def test_what_is_poisoned_shows_by_its_key_only(source, pod):
+def test_what_is_poisoned_shows_by_its_key_only(source):
     with source.watch(resource_version="2") as stream:
         source.poison("ns/a")
         page = source.list()
@@ -174,7 +175,7 @@ def test_waiting_for_requests_times_out(source):
 # ---- faults by name
 
 
-def test_410_hits_the_open_watches_and_the_next_one(source, pod):
+def test_410_hits_the_open_watches_and_the_next_one(source):
     stream = source.watch(resource_version="2")
     source.add(pod("late"))
     source.inject(Fault.GONE)
@@ -185,7 +186,7 @@ def test_410_hits_the_open_watches_and_the_next_one(source, pod):
     assert take(source.watch(resource_version="2"), 1) == ["ADDED late@3"]
 
 
-def test_what_a_cut_watch_had_not_delivered_comes_with_the_next_one(source, pod):
+def test_what_a_cut_watch_had_not_delivered_comes_with_the_next_one(source):
     stream = source.watch(resource_version="2")
     source.add(pod("late"))
     source.inject(Fault.CUT)
@@ -194,7 +195,7 @@ def test_what_a_cut_watch_had_not_delivered_comes_with_the_next_one(source, pod)
     assert take(source.watch(resource_version="2"), 1) == ["ADDED late@3"]
 
 
-def test_a_half_open_watch_is_deaf_until_it_is_closed_and_new_ones_are_well(source, pod):
+def test_a_half_open_watch_is_deaf_until_it_is_closed_and_new_ones_are_well(source):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
     stream = source.watch(resource_version="1", timeout_seconds=10.0)
@@ -212,7 +213,7 @@ def test_a_half_open_watch_is_deaf_until_it_is_closed_and_new_ones_are_well(sour
     assert found == []
 
 
-def test_a_slow_watch_delivers_an_event_a_second(pod):
+def test_a_slow_watch_delivers_an_event_a_second():
     clock = FakeClock()
     source = FakeListWatch(clock=clock)
     stream = source.watch(resource_version="0")
@@ -237,7 +238,7 @@ def test_a_slow_watch_delivers_an_event_a_second(pod):
     reader.join(10)
 
 
-def test_a_poison_event_is_counted_and_named_and_what_follows_arrives(source, pod):
+def test_a_poison_event_is_counted_and_named_and_what_follows_arrives(source):
     stream = source.watch(resource_version="2")
     source.inject(Fault.POISON)
     source.add(pod("late"))
@@ -245,7 +246,7 @@ def test_a_poison_event_is_counted_and_named_and_what_follows_arrives(source, po
     assert (stream.unreadable, stream.last_unreadable) == (1, "MODIFIED of something without a readable key")
 
 
-def test_duplicates_come_one_after_the_other_until_recovery(source, pod):
+def test_duplicates_come_one_after_the_other_until_recovery(source):
     stream = source.watch(resource_version="2")
     source.inject(Fault.DUPLICATE)
     source.add(pod("x"))
@@ -254,7 +255,7 @@ def test_duplicates_come_one_after_the_other_until_recovery(source, pod):
     assert take(stream, 3) == ["ADDED x@3", "ADDED x@3", "ADDED y@4"]
 
 
-def test_new_connections_come_to_a_server_that_stands_still(source, pod):
+def test_new_connections_come_to_a_server_that_stands_still(source):
     well = source.watch(resource_version="2")
     source.inject(Fault.REORDER)
     source.modify(pod("a", app="x"))

@@ -8,12 +8,13 @@ import pytest
 
 from informers import Event, EventType, Reason
 from informers.testing import FakeListWatch, HistoryChecker, assert_cache_matches
+from tests.informers.events import pod
 
 WATCH, RELIST, RESYNC = Reason.WATCH, Reason.RELIST, Reason.RESYNC
 
 
 @pytest.fixture
-def event(pod):
+def event():
     """event("update u/1 u/2 relist unknown") -> Event; the name is "a" unless a third part says otherwise."""
 
     def make(text: str) -> Event:
@@ -118,7 +119,7 @@ def test_waiting_in_vain_says_what_differs(source, event):
     checker.check()
 
 
-def test_a_cache_is_compared_with_a_fresh_list(source, informers, pod):
+def test_a_cache_is_compared_with_a_fresh_list(source, informers):
     informer = informers(source)
     informer.start()
     assert_cache_matches(informer, source)

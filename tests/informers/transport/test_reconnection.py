@@ -14,6 +14,7 @@ import pytest
 from informers import BackoffConfig, Client, ConfigError, ProtocolConfig, SharedInformerFactory, TlsError
 from informers.transport.config import InClusterSource
 from informers.transport.kubeconfig import KubeconfigSource
+from tests.support import objects
 
 FAST = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.1))
 
@@ -30,8 +31,7 @@ uXgSRJHZxaE4AgEP+RFPFp1uDFLB6dNGTPmarxf7w9a+muZT1be5lpuR/rTRig==
 
 
 def pod(name: str, version: int) -> dict[str, object]:
-    metadata = {"name": name, "namespace": "ns", "uid": name, "resourceVersion": str(version)}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata}
+    return objects.pod(name, namespace="ns", uid=name, version=version)
 
 
 def pods_then(name: str, version: int):

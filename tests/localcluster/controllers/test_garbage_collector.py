@@ -8,9 +8,11 @@ from typing import Any
 
 import pytest
 
-from informers import Object
+from informers import Client, Object
 from pysedna.controller import owner_reference
 from pysedna.localcluster import LocalCluster
+from pysedna.testing import Cluster
+from tests.localcluster.controllers.kit import Kit
 
 MAP = "ConfigMap"
 
@@ -19,14 +21,14 @@ def owned_by(owner: Object, *, block: bool = True) -> dict[str, Any]:
     return owner_reference(owner, controller=False, block_owner_deletion=block)
 
 
-def test_a_dependent_goes_after_its_owner(kit: Any) -> None:
+def test_a_dependent_goes_after_its_owner(kit: Kit) -> None:
     owner = kit.create(MAP, "owner")
     kit.create("Secret", "child", owners=[owned_by(owner)])
     kit.delete(MAP, "owner")
     kit.gone("Secret", "child")
 
 
-def test_a_chain_goes_link_by_link(kit: Any) -> None:
+def test_a_chain_goes_link_by_link(kit: Kit) -> None:
     first = kit.create(MAP, "a")
     second = kit.create("Secret", "b", owners=[owned_by(first)])
     kit.create(MAP, "c", owners=[owned_by(second)])
@@ -34,14 +36,14 @@ def test_a_chain_goes_link_by_link(kit: Any) -> None:
     kit.gone(MAP, "c")
 
 
-def test_an_object_made_for_an_owner_that_is_gone_already_goes(kit: Any) -> None:
+def test_an_object_made_for_an_owner_that_is_gone_already_goes(kit: Kit) -> None:
     owner = kit.create(MAP, "owner")
     kit.delete(MAP, "owner")
     kit.create(MAP, "late", owners=[owned_by(owner)])
     kit.gone(MAP, "late")
 
 
-def test_another_object_under_the_owners_name_is_not_the_owner(kit: Any) -> None:
+def test_another_object_under_the_owners_name_is_not_the_owner(kit: Kit) -> None:
     owner = kit.create(MAP, "owner")
     kit.delete(MAP, "owner")
     kit.create(MAP, "owner")
@@ -50,7 +52,7 @@ def test_another_object_under_the_owners_name_is_not_the_owner(kit: Any) -> None
     assert kit.get(MAP, "owner") is not None
 
 
-def test_of_two_owners_one_goes_and_the_dependent_stays_without_it(kit: Any) -> None:
+def test_of_two_owners_one_goes_and_the_dependent_stays_without_it(kit: Kit) -> None:
     first, second = kit.create(MAP, "first"), kit.create(MAP, "second")
     kit.create("Secret", "child", owners=[owned_by(first), owned_by(second)])
     kit.delete(MAP, "first")
@@ -60,7 +62,7 @@ def test_of_two_owners_one_goes_and_the_dependent_stays_without_it(kit: Any) -> 
     kit.gone("Secret", "child")
 
 
-def test_foreground_deletion_waits_for_the_dependents_that_block(kit: Any) -> None:
+def test_foreground_deletion_waits_for_the_dependents_that_block(kit: Kit) -> None:
     owner = kit.create(MAP, "owner")
     kit.create(MAP, "held", owners=[owned_by(owner)], metadata={"finalizers": ["example.com/hold"]})
     kit.create(MAP, "free", owners=[owned_by(owner, block=False)], metadata={"finalizers": ["example.com/hold"]})
@@ -73,7 +75,7 @@ def test_foreground_deletion_waits_for_the_dependents_that_block(kit: Any) -> No
     assert kit.get(MAP, "free") is not None
 
 
-def test_orphaned_dependents_stay_without_their_owner(kit: Any) -> None:
+def test_orphaned_dependents_stay_without_their_owner(kit: Kit) -> None:
     owner = kit.create(MAP, "owner")
     kit.create("Secret", "child", owners=[owned_by(owner)])
     kit.delete(MAP, "owner", propagation="Orphan")
@@ -84,7 +86,7 @@ def test_orphaned_dependents_stay_without_their_owner(kit: Any) -> None:
     assert child.deletion_timestamp is None
 
 
-def test_a_cycle_of_owners_does_not_wait_for_ever(kit: Any) -> None:
+def test_a_cycle_of_owners_does_not_wait_for_ever(kit: Kit) -> None:
     first = kit.create(MAP, "a")
     second = kit.create(MAP, "b", owners=[owned_by(first)])
     references = {"metadata": {"ownerReferences": [owned_by(second)]}}
@@ -94,14 +96,14 @@ def test_a_cycle_of_owners_does_not_wait_for_ever(kit: Any) -> None:
     kit.gone(MAP, "b")
 
 
-def test_a_cluster_scoped_owner_counts_too(kit: Any) -> None:
+def test_a_cluster_scoped_owner_counts_too(kit: Kit) -> None:
     node = kit.client.resource("v1", "Node").create({"metadata": {"name": f"x-{kit.namespace}"}, "spec": {}})
     kit.create(MAP, "child", owners=[owned_by(node)])
     kit.client.resource("v1", "Node").delete(node.key)
     kit.gone(MAP, "child")
 
 
-def test_an_owner_in_another_namespace_does_not_count(kit: Any, client: Any) -> None:
+def test_an_owner_in_another_namespace_does_not_count(kit: Kit, client: Client) -> None:
     other = client.resource("v1", MAP).create({"metadata": {"name": "far", "namespace": "default"}})
     kit.create(MAP, "child", owners=[owned_by(other)])
     kit.gone(MAP, "child")
@@ -109,7 +111,7 @@ def test_an_owner_in_another_namespace_does_not_count(kit: Any, client: Any) -> 
 
 
 @pytest.fixture
-def widgets(cluster: Any, client: Any, request: pytest.FixtureRequest) -> Any:
+def widgets(cluster: Cluster, client: Client, request: pytest.FixtureRequest) -> Any:
     crd = {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -136,7 +138,7 @@ def widgets(cluster: Any, client: Any, request: pytest.FixtureRequest) -> Any:
     definitions.wait_until("widgets.example.com", lambda obj: obj is None, 60)
 
 
-def test_kinds_that_come_later_own_and_are_owned(kit: Any, widgets: str) -> None:
+def test_kinds_that_come_later_own_and_are_owned(kit: Kit, widgets: str) -> None:
     owner = kit.create("Widget", "owner", api_version=widgets)
     middle = kit.create(MAP, "middle", owners=[owned_by(owner)])
     kit.create("Widget", "leaf", api_version=widgets, owners=[owned_by(middle)])
@@ -145,7 +147,7 @@ def test_kinds_that_come_later_own_and_are_owned(kit: Any, widgets: str) -> None
     kit.gone("Widget", "leaf", api_version=widgets)
 
 
-def test_dependents_are_deleted_with_the_kind_of_their_owner(kit: Any, widgets: str, client: Any) -> None:
+def test_dependents_are_deleted_with_the_kind_of_their_owner(kit: Kit, widgets: str, client: Client) -> None:
     # Kubernetes' collector discovers kinds every 30 s, and cannot resolve an owner whose kind is gone by then.
     # So wait until it watches this kind.
     gone = kit.create(MAP, "gone")
@@ -159,7 +161,7 @@ def test_dependents_are_deleted_with_the_kind_of_their_owner(kit: Any, widgets: 
     kit.gone(MAP, "child")
 
 
-def test_kinds_without_a_controller_own_and_are_owned(kit: Any) -> None:
+def test_kinds_without_a_controller_own_and_are_owned(kit: Kit) -> None:
     rbac = "rbac.authorization.k8s.io/v1"
     owner = kit.create("PodDisruptionBudget", "owner", api_version="policy/v1")
     kit.create("Role", "child", api_version=rbac, owners=[owned_by(owner)])
@@ -178,7 +180,7 @@ def test_garbage_from_before_a_restart_is_collected(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("cluster", ["embedded"], indirect=True)
-def test_a_kind_costs_no_thread(kit: Any, widgets: str) -> None:
+def test_a_kind_costs_no_thread(kit: Kit, widgets: str) -> None:
     owner = kit.create(MAP, "owner")
     kit.create("Widget", "child", api_version=widgets, owners=[owned_by(owner)])
     kit.delete(MAP, "owner")

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from informers import Object
 from informers.errors import InvalidError
-
-if TYPE_CHECKING:
-    from conftest import Kit
+from tests.localcluster.controllers.kit import Kit
 
 Json = dict[str, Any]
 API = {"api_version": "batch/v1"}

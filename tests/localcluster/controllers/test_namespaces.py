@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
+from informers import Client
 from informers.errors import ApiError
+from tests.localcluster.controllers.kit import Kit
 
 
-def test_a_deleted_namespace_is_emptied_and_goes(kit: Any, client: Any) -> None:
+def test_a_deleted_namespace_is_emptied_and_goes(kit: Kit, client: Client) -> None:
     kit.create("ConfigMap", "a")
     kit.create("Secret", "b")
     kit.pod("p")
@@ -18,7 +18,7 @@ def test_a_deleted_namespace_is_emptied_and_goes(kit: Any, client: Any) -> None:
     assert kit.list("ConfigMap") == kit.list("Secret") == kit.list("Pod") == []
 
 
-def test_it_waits_for_what_a_finalizer_holds(kit: Any, client: Any) -> None:
+def test_it_waits_for_what_a_finalizer_holds(kit: Kit, client: Client) -> None:
     kit.create("ConfigMap", "held", metadata={"finalizers": ["example.com/hold"]})
     namespaces = client.resource("v1", "Namespace")
     namespaces.delete(kit.namespace)
@@ -30,7 +30,7 @@ def test_it_waits_for_what_a_finalizer_holds(kit: Any, client: Any) -> None:
     namespaces.wait_until(kit.namespace, lambda obj: obj is None, 60)
 
 
-def test_each_has_a_service_account_that_comes_back(kit: Any) -> None:
+def test_each_has_a_service_account_that_comes_back(kit: Kit) -> None:
     first = kit.wait("ServiceAccount", "default", lambda obj: obj is not None)
     kit.delete("ServiceAccount", "default")
     kit.wait("ServiceAccount", "default", lambda obj: obj is not None and obj.uid != first.uid)

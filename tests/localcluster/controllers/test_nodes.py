@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
-from informers import Object
+from informers import Client, Object
 from pysedna.controller import Manager
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels, node_status
 from pysedna.testing import FakeClient
+from tests.localcluster.controllers.kit import Kit
+from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 
 def phase(wanted: str) -> Any:
@@ -26,7 +28,7 @@ def test_a_node_names_its_architecture_as_kubernetes_does(machine: str, architec
     assert node_status(node, [], "2027-01-15T08:00:00Z")["nodeInfo"]["architecture"] == architecture
 
 
-def test_a_pod_is_bound_and_runs(kit: Any) -> None:
+def test_a_pod_is_bound_and_runs(kit: Kit) -> None:
     kit.pod("p")
     running = kit.wait("Pod", "p", phase("Running"))
     assert running["spec"]["nodeName"] in ("n1", "n2")
@@ -34,33 +36,33 @@ def test_a_pod_is_bound_and_runs(kit: Any) -> None:
     assert running["status"]["containerStatuses"][0]["ready"]
 
 
-def test_pods_are_spread_over_the_nodes(kit: Any) -> None:
+def test_pods_are_spread_over_the_nodes(kit: Kit) -> None:
     for number in range(4):
         kit.pod(f"p{number}")
     nodes = [kit.wait("Pod", f"p{number}", phase("Running"))["spec"]["nodeName"] for number in range(4)]
     assert set(nodes) == {"n1", "n2"}
 
 
-def test_each_pod_has_an_address_of_its_own(kit: Any) -> None:
+def test_each_pod_has_an_address_of_its_own(kit: Kit) -> None:
     for number in range(3):
         kit.pod(f"p{number}")
     addresses = {kit.wait("Pod", f"p{number}", phase("Running"))["status"]["podIP"] for number in range(3)}
     assert len(addresses) == 3
 
 
-def test_a_pod_that_names_its_node_runs_there(kit: Any) -> None:
+def test_a_pod_that_names_its_node_runs_there(kit: Kit) -> None:
     kit.pod("p", nodeName="n2")
     assert kit.wait("Pod", "p", phase("Running"))["spec"]["nodeName"] == "n2"
 
 
-def test_a_node_selector_is_kept_to(kit: Any) -> None:
+def test_a_node_selector_is_kept_to(kit: Kit) -> None:
     for number in range(3):
         kit.pod(f"p{number}", nodeSelector={"kubernetes.io/hostname": "n2"})
         assert kit.wait("Pod", f"p{number}", phase("Running"))["spec"]["nodeName"] == "n2"
 
 
 @pytest.fixture
-def cordoned(client: Any) -> Iterator[str]:
+def cordoned(client: Client) -> Iterator[str]:
     """The name of a node that takes no more pods."""
     nodes = client.resource("v1", "Node")
     nodes.wait_until("n1", lambda node: node is not None, 60)
@@ -69,7 +71,7 @@ def cordoned(client: Any) -> Iterator[str]:
     nodes.patch("n1", {"spec": {"unschedulable": None}})
 
 
-def test_a_cordoned_node_gets_no_pods_until_it_is_uncordoned(kit: Any, client: Any, cordoned: str) -> None:
+def test_a_cordoned_node_gets_no_pods_until_it_is_uncordoned(kit: Kit, client: Client, cordoned: str) -> None:
     there = {"kubernetes.io/hostname": cordoned}
     kit.pod("waits", nodeSelector=there)
     waiting = kit.wait("Pod", "waits", _scheduled)
@@ -81,7 +83,7 @@ def test_a_cordoned_node_gets_no_pods_until_it_is_uncordoned(kit: Any, client: A
     assert kit.wait("Pod", "waits", phase("Running"))["spec"]["nodeName"] == cordoned
 
 
-def test_a_pod_that_waits_for_a_label_is_bound_when_a_node_gets_it(kit: Any, client: Any) -> None:
+def test_a_pod_that_waits_for_a_label_is_bound_when_a_node_gets_it(kit: Kit, client: Client) -> None:
     kit.pod("p", nodeSelector={"camera": "yes"})
     kit.wait("Pod", "p", _scheduled)
     client.resource("v1", "Node").patch("n2", {"metadata": {"labels": {"camera": "yes"}}})
@@ -94,7 +96,7 @@ def _scheduled(obj: Object) -> Any:
     return next((condition for condition in found if condition["type"] == "PodScheduled"), None)
 
 
-def test_a_pod_that_fits_no_node_says_so(kit: Any, eventually: Any) -> None:
+def test_a_pod_that_fits_no_node_says_so(kit: Kit) -> None:
     kit.pod("p", nodeSelector={"gpu": "yes"})
     pod = kit.wait("Pod", "p", _scheduled)
     condition = _scheduled(pod)
@@ -107,7 +109,7 @@ def test_a_pod_that_fits_no_node_says_so(kit: Any, eventually: Any) -> None:
 @pytest.mark.parametrize(
     "spec", [{"nodeName": "elsewhere"}, {"schedulerName": "mine"}], ids=["another node", "another scheduler"]
 )
-def test_what_is_not_ours_is_left_alone(kit: Any, spec: dict) -> None:
+def test_what_is_not_ours_is_left_alone(kit: Kit, spec: dict) -> None:
     kit.pod("other", **spec)
     kit.pod("ours")
     kit.wait("Pod", "ours", phase("Running"))
@@ -115,14 +117,14 @@ def test_what_is_not_ours_is_left_alone(kit: Any, spec: dict) -> None:
 
 
 @pytest.mark.parametrize(("code", "wanted"), [("0", "Succeeded"), ("4", "Failed")])
-def test_a_pod_ends_as_it_was_told_to(kit: Any, code: str, wanted: str) -> None:
+def test_a_pod_ends_as_it_was_told_to(kit: Kit, code: str, wanted: str) -> None:
     annotations = {"simulate.pysedna.io/run-seconds": "0.05", "simulate.pysedna.io/exit-code": code}
     kit.pod("p", annotations=annotations, restartPolicy="Never")
     ended = kit.wait("Pod", "p", phase(wanted))
     assert ended["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"] == int(code)
 
 
-def test_a_deleted_pod_is_stopped_and_then_gone(kit: Any) -> None:
+def test_a_deleted_pod_is_stopped_and_then_gone(kit: Kit) -> None:
     kit.pod("p", annotations={"simulate.pysedna.io/stop-seconds": "0.2"})
     kit.wait("Pod", "p", phase("Running"))
     kit.delete("Pod", "p")
@@ -132,7 +134,7 @@ def test_a_deleted_pod_is_stopped_and_then_gone(kit: Any) -> None:
     kit.gone("Pod", "p")
 
 
-def test_a_new_pod_under_the_name_of_a_stopping_one_is_another(kit: Any) -> None:
+def test_a_new_pod_under_the_name_of_a_stopping_one_is_another(kit: Kit) -> None:
     first = kit.pod("p")
     kit.wait("Pod", "p", phase("Running"))
     kit.delete("Pod", "p")
@@ -142,7 +144,7 @@ def test_a_new_pod_under_the_name_of_a_stopping_one_is_another(kit: Any) -> None
     assert running.uid == second.uid != first.uid
 
 
-def test_a_pod_that_a_finalizer_holds_has_ended(kit: Any, client: Any) -> None:
+def test_a_pod_that_a_finalizer_holds_has_ended(kit: Kit, client: Client) -> None:
     kit.create(
         "Pod", "p", metadata={"finalizers": ["example.com/hold"]}, spec={"containers": [{"name": "c", "image": "i"}]}
     )
@@ -154,7 +156,7 @@ def test_a_pod_that_a_finalizer_holds_has_ended(kit: Any, client: Any) -> None:
     kit.gone("Pod", "p")
 
 
-def test_a_pod_on_a_node_that_does_not_exist_says_so(kit: Any, eventually: Any) -> None:
+def test_a_pod_on_a_node_that_does_not_exist_says_so(kit: Kit) -> None:
     kit.pod("p", nodeName="elsewhere")
     [event] = eventually(lambda: kit.list("Event", field_selector="involvedObject.name=p"))
     assert (event["type"], event["reason"]) == ("Warning", "NodeNotFound")
@@ -162,13 +164,13 @@ def test_a_pod_on_a_node_that_does_not_exist_says_so(kit: Any, eventually: Any) 
     assert kit.get("Pod", "p")["status"]["phase"] == "Pending"
 
 
-def test_a_deleted_pod_on_a_node_that_does_not_exist_is_soon_gone(kit: Any) -> None:
+def test_a_deleted_pod_on_a_node_that_does_not_exist_is_soon_gone(kit: Kit) -> None:
     kit.pod("p", nodeName="elsewhere")
     kit.delete("Pod", "p")
     kit.gone("Pod", "p")
 
 
-def test_nodes_are_ready(client: Any, eventually: Any) -> None:
+def test_nodes_are_ready(client: Client) -> None:
     def ready() -> dict[str, bool]:
         return {
             node.name: any(
@@ -182,7 +184,7 @@ def test_nodes_are_ready(client: Any, eventually: Any) -> None:
     eventually(lambda: ready() == {"n1": True, "n2": True})
 
 
-def test_a_node_that_is_deleted_comes_back(client: Any) -> None:
+def test_a_node_that_is_deleted_comes_back(client: Client) -> None:
     nodes = client.resource("v1", "Node")
     old = nodes.get("n1")
     nodes.delete("n1")
@@ -192,13 +194,8 @@ def test_a_node_that_is_deleted_comes_back(client: Any) -> None:
 def test_simulated_nodes_work_in_a_manager_that_is_limited_to_a_namespace() -> None:
     """Nodes are cluster-scoped, so their cache must not be limited."""
     pod = {"metadata": {"name": "p", "namespace": "ns"}, "spec": {"containers": [{"name": "main", "image": "img"}]}}
-    client, stop = FakeClient({"apiVersion": "v1", "kind": "Pod", **pod}), threading.Event()
+    client = FakeClient({"apiVersion": "v1", "kind": "Pod", **pod})
     manager = Manager(client, name="nodes", namespaces=["ns"], http=None)
     setup_nodes(manager, ["n1"])
-    running = threading.Thread(target=manager.run, args=(stop,))
-    running.start()
-    try:
+    with RunningManager(manager):
         client.resource("v1", "Pod").wait_until("ns/p", phase("Running"), 30)
-    finally:
-        stop.set()
-        running.join()

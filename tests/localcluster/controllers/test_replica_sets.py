@@ -11,6 +11,7 @@ from informers.errors import ForbiddenError
 from pysedna.controller import Context
 from pysedna.localcluster.controllers.replicasets import CONTROLLER_INDEX, ReplicaSets, controller_uid
 from pysedna.testing import FakeClient, FakeRecorder
+from tests.support import objects
 
 KEY = ObjectKey("ns", "rs")
 REPLICA_SET: dict[str, Any] = {
@@ -84,8 +85,7 @@ def test_a_namespace_that_goes_away_is_left_alone_without_a_word() -> None:
 
 
 def pod(name: str, **labels: str) -> dict[str, Any]:
-    spec = {"containers": [{"name": "c", "image": "i"}]}
-    return {"metadata": {"name": name, "namespace": "ns", "labels": labels}, "spec": spec}
+    return objects.pod(name, namespace="ns", labels=labels)
 
 
 def test_pods_without_a_controller_count_if_they_match() -> None:

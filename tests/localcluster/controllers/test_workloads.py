@@ -6,7 +6,9 @@ from typing import Any
 
 import pytest
 
-from informers import Object
+from informers import Client, Object
+from tests.localcluster.controllers.kit import Kit
+from tests.support.waiting import eventually
 
 APPS = "apps/v1"
 LABELS = {"app": "web"}
@@ -19,7 +21,7 @@ def template(image: str = "web:1", **annotations: str) -> dict[str, Any]:
     return {"metadata": metadata, "spec": {"containers": [{"name": "web", "image": image}]}}
 
 
-def deployment(kit: Any, replicas: int = 3, *, pod: dict[str, Any] | None = None, **spec: Any) -> Object:
+def deployment(kit: Kit, replicas: int = 3, *, pod: dict[str, Any] | None = None, **spec: Any) -> Object:
     body = {"replicas": replicas, "selector": {"matchLabels": LABELS}, "template": pod or template(), **spec}
     return kit.create("Deployment", "web", api_version=APPS, spec=body)
 
@@ -31,11 +33,11 @@ def rolled_out(obj: Object | None) -> bool:
     return status.get("observedGeneration") == obj.generation and numbers == [wanted] * 3
 
 
-def wait_rolled_out(kit: Any) -> Object:
+def wait_rolled_out(kit: Kit) -> Object:
     return kit.wait("Deployment", "web", rolled_out, api_version=APPS)
 
 
-def active(kit: Any) -> list[Object]:
+def active(kit: Kit) -> list[Object]:
     return [pod for pod in kit.list("Pod") if pod.deletion_timestamp is None]
 
 
@@ -46,11 +48,11 @@ def conditions(obj: Object) -> dict[str, tuple[str, str]]:
     }
 
 
-def patch(kit: Any, change: dict[str, Any]) -> None:
+def patch(kit: Kit, change: dict[str, Any]) -> None:
     kit.client.resource(APPS, "Deployment").patch(f"{kit.namespace}/web", change)
 
 
-def test_a_deployment_gets_its_pods_through_one_replica_set(kit: Any) -> None:
+def test_a_deployment_gets_its_pods_through_one_replica_set(kit: Kit) -> None:
     deployment(kit)
     done = wait_rolled_out(kit)
     (replica_set,) = kit.list("ReplicaSet", api_version=APPS)
@@ -63,7 +65,7 @@ def test_a_deployment_gets_its_pods_through_one_replica_set(kit: Any) -> None:
     assert done.annotations["deployment.kubernetes.io/revision"] == "1"
 
 
-def test_a_deleted_pod_is_replaced_by_one(kit: Any) -> None:
+def test_a_deleted_pod_is_replaced_by_one(kit: Kit) -> None:
     deployment(kit)
     wait_rolled_out(kit)
     victim = active(kit)[0]
@@ -73,7 +75,7 @@ def test_a_deleted_pod_is_replaced_by_one(kit: Any) -> None:
     assert len(active(kit)) == 3
 
 
-def test_a_deleted_replica_set_comes_back(kit: Any) -> None:
+def test_a_deleted_replica_set_comes_back(kit: Kit) -> None:
     deployment(kit, 2)
     wait_rolled_out(kit)
     (old,) = kit.list("ReplicaSet", api_version=APPS)
@@ -83,7 +85,7 @@ def test_a_deleted_replica_set_comes_back(kit: Any) -> None:
 
 
 @pytest.mark.parametrize("replicas", [5, 1, 0])
-def test_scaling_changes_the_number_and_nothing_else(kit: Any, replicas: int, eventually: Any) -> None:
+def test_scaling_changes_the_number_and_nothing_else(kit: Kit, replicas: int) -> None:
     deployment(kit)
     before = {pod.uid for pod in active(kit)} if wait_rolled_out(kit) else set()
     patch(kit, {"spec": {"replicas": replicas}})
@@ -92,7 +94,7 @@ def test_scaling_changes_the_number_and_nothing_else(kit: Any, replicas: int, ev
     assert len(after & before) == min(replicas, 3)
 
 
-def test_a_new_template_rolls_without_falling_below_or_above(kit: Any, client: Any) -> None:
+def test_a_new_template_rolls_without_falling_below_or_above(kit: Kit, client: Client) -> None:
     deployment(kit, 4, strategy={"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}})
     wait_rolled_out(kit)
     replica_sets = client.resource(APPS, "ReplicaSet")
@@ -134,7 +136,7 @@ def _is_ready(pod: Object) -> bool:
     return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in found)
 
 
-def test_recreate_starts_nothing_before_the_old_pods_are_gone(kit: Any, client: Any) -> None:
+def test_recreate_starts_nothing_before_the_old_pods_are_gone(kit: Kit, client: Client) -> None:
     slow = template("web:1", stop_seconds="0.3")
     deployment(kit, 2, pod=slow, strategy={"type": "Recreate"})
     wait_rolled_out(kit)
@@ -154,7 +156,7 @@ def test_recreate_starts_nothing_before_the_old_pods_are_gone(kit: Any, client: 
     wait_rolled_out(kit)
 
 
-def test_going_back_uses_the_old_replica_set_again(kit: Any) -> None:
+def test_going_back_uses_the_old_replica_set_again(kit: Kit) -> None:
     deployment(kit, 1)
     wait_rolled_out(kit)
     (first,) = kit.list("ReplicaSet", api_version=APPS)
@@ -173,7 +175,7 @@ def test_going_back_uses_the_old_replica_set_again(kit: Any) -> None:
     assert len(kit.list("ReplicaSet", api_version=APPS)) == 2
 
 
-def test_old_replica_sets_beyond_the_limit_go(kit: Any, eventually: Any) -> None:
+def test_old_replica_sets_beyond_the_limit_go(kit: Kit) -> None:
     deployment(kit, 1, revisionHistoryLimit=1)
     wait_rolled_out(kit)
     for number in (2, 3, 4):
@@ -187,7 +189,7 @@ def test_old_replica_sets_beyond_the_limit_go(kit: Any, eventually: Any) -> None
     eventually(lambda: images() == ["web:3", "web:4"])
 
 
-def test_a_change_of_labels_of_the_deployment_rolls_nothing(kit: Any) -> None:
+def test_a_change_of_labels_of_the_deployment_rolls_nothing(kit: Kit) -> None:
     deployment(kit, 2)
     wait_rolled_out(kit)
     before = {pod.uid for pod in active(kit)}
@@ -201,7 +203,7 @@ def _waits_for_its_next_start(pod: Object) -> bool:
     return any("waiting" in container["state"] and container["restartCount"] > 0 for container in containers)
 
 
-def test_pods_that_crash_make_it_unavailable(kit: Any, eventually: Any) -> None:
+def test_pods_that_crash_make_it_unavailable(kit: Kit) -> None:
     crashing = template("web:1", run_seconds="0", exit_code="1")
     deployment(kit, 1, pod=crashing)
     found = kit.wait(
@@ -217,7 +219,7 @@ def test_pods_that_crash_make_it_unavailable(kit: Any, eventually: Any) -> None:
     assert crashed["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "CrashLoopBackOff"
 
 
-def test_a_rollout_that_does_not_come_on_is_told_after_its_deadline(kit: Any) -> None:
+def test_a_rollout_that_does_not_come_on_is_told_after_its_deadline(kit: Kit) -> None:
     never = template("web:1", start_seconds="3600")
     deployment(kit, 1, pod=never, progressDeadlineSeconds=1)
     found = kit.wait(
@@ -233,7 +235,7 @@ def test_a_rollout_that_does_not_come_on_is_told_after_its_deadline(kit: Any) ->
     assert conditions(found)["Progressing"] == ("False", "ProgressDeadlineExceeded")
 
 
-def test_a_paused_deployment_scales_but_does_not_roll(kit: Any, eventually: Any) -> None:
+def test_a_paused_deployment_scales_but_does_not_roll(kit: Kit) -> None:
     deployment(kit, 1)
     wait_rolled_out(kit)
     patch(kit, {"spec": {"paused": True, "template": template("web:2"), "replicas": 2}})
@@ -245,14 +247,14 @@ def test_a_paused_deployment_scales_but_does_not_roll(kit: Any, eventually: Any)
 
 
 @pytest.mark.parametrize("propagation", ["Background", "Foreground"])
-def test_everything_goes_with_the_deployment(kit: Any, propagation: str, eventually: Any) -> None:
+def test_everything_goes_with_the_deployment(kit: Kit, propagation: str) -> None:
     deployment(kit)
     wait_rolled_out(kit)
     kit.delete("Deployment", "web", api_version=APPS, propagation=propagation)
     eventually(lambda: not kit.list("Pod") and not kit.list("ReplicaSet", api_version=APPS))
 
 
-def test_a_replica_set_alone_keeps_its_number(kit: Any, eventually: Any) -> None:
+def test_a_replica_set_alone_keeps_its_number(kit: Kit) -> None:
     spec = {"replicas": 2, "selector": {"matchLabels": LABELS}, "template": template()}
     kit.create("ReplicaSet", "rs", api_version=APPS, spec=spec)
     found = kit.wait(
@@ -264,7 +266,7 @@ def test_a_replica_set_alone_keeps_its_number(kit: Any, eventually: Any) -> None
     eventually(lambda: len([pod for pod in active(kit) if _is_ready(pod)]) == 2)
 
 
-def test_a_replica_set_adopts_and_releases_pods_by_their_labels(kit: Any, eventually: Any) -> None:
+def test_a_replica_set_adopts_and_releases_pods_by_their_labels(kit: Kit) -> None:
     """Changing the label of a pod takes it out of service and keeps it, to look for the fault."""
     labels = {"app": "adopted"}
     body = {"containers": [{"name": "main", "image": "img"}]}

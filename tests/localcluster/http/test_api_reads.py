@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
-
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
+from tests.localcluster.api import Api
+from tests.support.objects import pod
 
 PODS = "/api/v1/namespaces/default/pods"
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -75,7 +71,7 @@ def test_a_version_from_the_future_is_504_with_its_cause(api: Api) -> None:
         ("fieldSelector=metadata.name%3Da", ["a"]),
     ],
 )
-def test_selectors(api: Api, pod: Callable[..., Json], query: str, expected: list[str]) -> None:
+def test_selectors(api: Api, query: str, expected: list[str]) -> None:
     for name, app, node in [("a", "x", ""), ("b", "y", "n1")]:
         body = pod(name, **({"nodeName": node} if node else {}))
         body["metadata"]["labels"] = {"app": app}
@@ -142,7 +138,7 @@ def test_metadata_alone(api: Api) -> None:
     assert (many["kind"], many["items"]) == ("PartialObjectMetadataList", [one])
 
 
-def test_a_table_of_pods(api: Api, pod: Callable[..., Json]) -> None:
+def test_a_table_of_pods(api: Api) -> None:
     api("POST", PODS, pod("a", nodeName="n1"))
     terminated = {"lastState": {"terminated": {"finishedAt": "2020-01-01T00:00:00Z"}}}
     waiting = {"state": {"waiting": {"reason": "CrashLoopBackOff"}}}

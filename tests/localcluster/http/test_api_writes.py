@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
+from tests.localcluster.api import Api
+from tests.support.objects import pod
+
+Json = dict[str, Any]
 
 PODS = "/api/v1/namespaces/default/pods"
 MAPS = "/api/v1/namespaces/default/configmaps"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 
 
-def test_a_created_pod_has_its_defaults(api: Api, pod: Callable[..., Json]) -> None:
+def test_a_created_pod_has_its_defaults(api: Api) -> None:
     answer = api("POST", PODS, pod(env=[{"a": 1}]) | {"status": {"phase": "Running"}})
     assert answer.status == 201
     created = answer.json
@@ -33,7 +33,7 @@ def test_a_created_pod_has_its_defaults(api: Api, pod: Callable[..., Json]) -> N
     assert created["metadata"]["generation"] == 1
 
 
-def test_generated_names_have_five_characters(api: Api, pod: Callable[..., Json]) -> None:
+def test_generated_names_have_five_characters(api: Api) -> None:
     body = pod()
     body["metadata"] = {"generateName": "p-"}
     name = api("POST", PODS, body).metadata["name"]
@@ -98,7 +98,7 @@ def test_a_deployment_needs_a_selector_that_matches_and_never_changes(api: Api, 
     assert answer.json["details"]["causes"][0]["field"] == "spec.selector"
 
 
-def test_a_pods_spec_is_fixed_but_for_images_and_tolerations(api: Api, pod: Callable[..., Json]) -> None:
+def test_a_pods_spec_is_fixed_but_for_images_and_tolerations(api: Api) -> None:
     api("POST", PODS, pod())
     for patch, status in [
         ({"restartPolicy": "Never"}, 422),
@@ -204,7 +204,7 @@ def test_dry_run_changes_nothing(api: Api) -> None:
 # Subresources
 
 
-def test_binding_gives_a_pod_its_node_once(api: Api, pod: Callable[..., Json]) -> None:
+def test_binding_gives_a_pod_its_node_once(api: Api) -> None:
     api("POST", PODS, pod())
     binding = {"apiVersion": "v1", "kind": "Binding", "metadata": {"name": "p"}, "target": {"name": "n1"}}
     answer = api("POST", f"{PODS}/p/binding", binding)
@@ -218,7 +218,7 @@ def test_binding_gives_a_pod_its_node_once(api: Api, pod: Callable[..., Json]) -
     )
 
 
-def test_a_status_is_written_through_its_subresource(api: Api, pod: Callable[..., Json]) -> None:
+def test_a_status_is_written_through_its_subresource(api: Api) -> None:
     api("POST", PODS, pod())
     api.merge(f"{PODS}/p", {"status": {"phase": "Failed"}})
     assert api.get(f"{PODS}/p").json["status"]["phase"] == "Pending"
@@ -247,7 +247,7 @@ def test_scale_shows_and_sets_the_replicas(api: Api, deployment: Json) -> None:
 # Deletion
 
 
-def test_deletes_answer_with_a_status_or_with_the_object(api: Api, pod: Callable[..., Json]) -> None:
+def test_deletes_answer_with_a_status_or_with_the_object(api: Api) -> None:
     uid = api("POST", MAPS, {"metadata": {"name": "c"}}).metadata["uid"]
     answer = api("DELETE", f"{MAPS}/c").json
     assert (answer["status"], answer["details"]) == ("Success", {"name": "c", "kind": "configmaps", "uid": uid})

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
+from tests.localcluster.api import Api
+from tests.support.widgets import widget
+
+Json = dict[str, Any]
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 WIDGETS = "/apis/ex.io/v1/namespaces/default/widgets"
@@ -41,9 +42,7 @@ def test_a_definition_is_established_and_served_at_once(served: Api) -> None:
     assert served.get(WIDGETS).json["kind"] == "WidgetList"
 
 
-def test_objects_are_pruned_defaulted_and_kept_apart_from_their_status(
-    served: Api, widget: Callable[..., Json]
-) -> None:
+def test_objects_are_pruned_defaulted_and_kept_apart_from_their_status(served: Api) -> None:
     answer = served("POST", WIDGETS, widget("w", extra=1) | {"status": {"x": 1}})
     assert answer.json["spec"] == {"size": 1, "mode": "a"}
     assert "status" not in answer.json
@@ -55,9 +54,7 @@ def test_objects_are_pruned_defaulted_and_kept_apart_from_their_status(
     assert served.merge(f"{WIDGETS}/w", both).json["metadata"]["generation"] == 2
 
 
-def test_strict_validation_refuses_unknown_fields_and_ignore_is_silent(
-    served: Api, widget: Callable[..., Json]
-) -> None:
+def test_strict_validation_refuses_unknown_fields_and_ignore_is_silent(served: Api) -> None:
     body = widget("w", extra=1) | {"top": 1}
     body["metadata"]["odd"] = 1
     answer = served("POST", f"{WIDGETS}?fieldValidation=Strict", body)
@@ -83,14 +80,12 @@ def test_strict_validation_refuses_unknown_fields_and_ignore_is_silent(
         ({"metadata": {"name": "W"}}, 422, 'Widget.ex.io "W" is invalid: metadata.name: Invalid value: "W"'),
     ],
 )
-def test_an_object_is_refused(
-    served: Api, widget: Callable[..., Json], change: Json, status: int, message: str
-) -> None:
+def test_an_object_is_refused(served: Api, change: Json, status: int, message: str) -> None:
     answer = served("POST", WIDGETS, widget("w") | change)
     assert (answer.status, answer.json["message"][: len(message)]) == (status, message)
 
 
-def test_a_replace_needs_the_version(served: Api, widget: Callable[..., Json]) -> None:
+def test_a_replace_needs_the_version(served: Api) -> None:
     served("POST", WIDGETS, widget("w"))
     answer = served("PUT", f"{WIDGETS}/w", widget("w"))
     assert answer.json["message"] == (
@@ -98,12 +93,12 @@ def test_a_replace_needs_the_version(served: Api, widget: Callable[..., Json]) -
     )
 
 
-def test_strategic_patches_are_for_built_in_kinds(served: Api, widget: Callable[..., Json]) -> None:
+def test_strategic_patches_are_for_built_in_kinds(served: Api) -> None:
     served("POST", WIDGETS, widget("w"))
     assert served("PATCH", f"{WIDGETS}/w", {}, content="application/strategic-merge-patch+json").status == 415
 
 
-def test_tables_have_the_definitions_columns(served: Api, widget: Callable[..., Json]) -> None:
+def test_tables_have_the_definitions_columns(served: Api) -> None:
     served("POST", WIDGETS, widget("w", size=4))
     table = served.get(WIDGETS, Accept=TABLE).json
     assert [column["name"] for column in table["columnDefinitions"]] == ["Name", "Size", "Ready", "Age"]
@@ -112,7 +107,7 @@ def test_tables_have_the_definitions_columns(served: Api, widget: Callable[..., 
     assert served.get(WIDGETS, Accept=TABLE).json["rows"][0]["cells"][2] == "True"
 
 
-def test_scale_and_selectable_fields(served: Api, widget: Callable[..., Json]) -> None:
+def test_scale_and_selectable_fields(served: Api) -> None:
     served("POST", WIDGETS, widget("w", size=4))
     served("POST", WIDGETS, widget("v", mode="b"))
     assert served.get(f"{WIDGETS}/w/scale").json["spec"] == {"replicas": 4}
@@ -121,7 +116,7 @@ def test_scale_and_selectable_fields(served: Api, widget: Callable[..., Json]) -
     assert served.get(f"{WIDGETS}?fieldSelector=spec.mode%3Db").names == ["v"]
 
 
-def test_versions_share_their_objects(api: Api, widgets: Json, widget: Callable[..., Json]) -> None:
+def test_versions_share_their_objects(api: Api, widgets: Json) -> None:
     newer = copy.deepcopy(widgets["spec"]["versions"][0]) | {"name": "v2", "storage": False}
     newer["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]["size"]["maximum"] = 99
     widgets["spec"]["versions"].append(newer)
@@ -136,9 +131,7 @@ def test_versions_share_their_objects(api: Api, widgets: Json, widget: Callable[
     assert [group["preferredVersion"]["version"] for group in api.get("/apis").json["groups"]][-1] == "v2"
 
 
-def test_a_changed_definition_counts_from_the_next_request(
-    served: Api, widgets: Json, widget: Callable[..., Json]
-) -> None:
+def test_a_changed_definition_counts_from_the_next_request(served: Api, widgets: Json) -> None:
     served("POST", WIDGETS, widget("w"))
     current = served.get(f"{DEFINITIONS}/widgets.ex.io").json
     version = copy.deepcopy(widgets["spec"]["versions"][0])
@@ -148,7 +141,7 @@ def test_a_changed_definition_counts_from_the_next_request(
     assert served.merge(f"{WIDGETS}/w", {"spec": {"added": True}}).json["spec"]["added"] is True
 
 
-def test_a_definition_takes_its_objects_with_it(served: Api, widget: Callable[..., Json]) -> None:
+def test_a_definition_takes_its_objects_with_it(served: Api) -> None:
     served("POST", WIDGETS, widget("w"))
     held = widget("held")
     held["metadata"]["finalizers"] = ["ex.io/hold"]

@@ -6,13 +6,15 @@ import socket
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
-if TYPE_CHECKING:
-    Json = dict[str, Any]
-    Api = Any
+from tests.localcluster.api import Api
+from tests.support.waiting import eventually
+from tests.support.widgets import widget
+
+Json = dict[str, Any]
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -104,9 +106,7 @@ def test_metadata_and_tables_are_watched_too(api: Api) -> None:
     assert [table["rows"][0]["cells"][0] for table in (first, second)] == ["a", "b"]
 
 
-def test_a_definition_that_goes_ends_the_watches_of_its_objects(
-    api: Api, widgets: Json, widget: Callable[..., Json]
-) -> None:
+def test_a_definition_that_goes_ends_the_watches_of_its_objects(api: Api, widgets: Json) -> None:
     api("POST", DEFINITIONS, widgets)
     api("POST", "/apis/ex.io/v1/namespaces/default/widgets", widget("w"))
     stream = api.watch("/apis/ex.io/v1/widgets?watch=1")
@@ -115,7 +115,7 @@ def test_a_definition_that_goes_ends_the_watches_of_its_objects(
     assert [(event["type"], event["object"]["metadata"]["name"]) for event in stream] == [("DELETED", "w")]
 
 
-def test_dropped_watches_are_cut(api: Api, eventually: Callable[[Callable[[], bool]], None]) -> None:
+def test_dropped_watches_are_cut(api: Api) -> None:
     streams = [api.watch(f"{MAPS}?watch=1&resourceVersion=1") for _ in range(3)]
     api.server.drop_watches()
     eventually(lambda: api.server.watchers == 0)
@@ -124,16 +124,14 @@ def test_dropped_watches_are_cut(api: Api, eventually: Callable[[Callable[[], bo
             list(stream)
 
 
-def test_a_reader_that_leaves_is_forgotten_at_once(api: Api, eventually: Callable[[Callable[[], bool]], None]) -> None:
+def test_a_reader_that_leaves_is_forgotten_at_once(api: Api) -> None:
     stream = api.watch(f"{MAPS}?watch=1&resourceVersion=1")
     assert api.server.watchers == 1
     stream.close()
     eventually(lambda: api.server.watchers == 0)
 
 
-def test_a_reader_that_stops_slows_nobody_and_is_cut_off(
-    serve: Callable[..., Api], eventually: Callable[[Callable[[], bool]], None]
-) -> None:
+def test_a_reader_that_stops_slows_nobody_and_is_cut_off(serve: Callable[..., Api]) -> None:
     api = serve(stall=1.0)
     stuck = socket.create_connection(("127.0.0.1", int(api.address.rpartition(":")[2])))
     stuck.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)

@@ -20,6 +20,8 @@ from pysedna.cli.webhook import command, handler
 from pysedna.testing import self_signed
 from qrm.qos import ENHANCEMENT_KEY
 from qrm.webhook import PATH, Rules
+from tests.localcluster.api import Api
+from tests.support.objects import pod
 
 Json = dict[str, Any]
 CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
@@ -66,7 +68,7 @@ def service(target: int | str) -> Json:
 
 
 def test_a_service_leads_to_its_target_port_on_this_machine(
-    api: Any, pair: tuple[Path, Path], server: AdmissionServer, pod: Callable[..., Json]
+    api: Api, pair: tuple[Path, Path], server: AdmissionServer
 ) -> None:
     assert api("POST", CONFIGURATIONS, configuration(pair)).status == 201
 
@@ -87,9 +89,7 @@ def test_a_service_leads_to_its_target_port_on_this_machine(
     assert said() == 'admission webhook "a.b.c" denied the request: bad name'
 
 
-def test_a_service_leads_to_a_webhook_in_a_pod_of_a_process_node(
-    api: Any, pair: tuple[Path, Path], pod: Callable[..., Json]
-) -> None:
+def test_a_service_leads_to_a_webhook_in_a_pod_of_a_process_node(api: Api, pair: tuple[Path, Path]) -> None:
     with AdmissionServer("127.0.0.2:0", Certificate(*pair), {"/maps": validate}) as server:
         api("POST", SERVICES, service(server.port))
         api("POST", CONFIGURATIONS, configuration(pair))
@@ -103,7 +103,7 @@ def test_a_service_leads_to_a_webhook_in_a_pod_of_a_process_node(
 
 
 def test_a_certificate_that_the_bundle_does_not_cover_is_refused(
-    api: Any, pair: tuple[Path, Path], server: AdmissionServer, issue: Callable[[str], tuple[Path, Path]]
+    api: Api, pair: tuple[Path, Path], server: AdmissionServer, issue: Callable[[str], tuple[Path, Path]]
 ) -> None:
     api("POST", SERVICES, service(server.port))
     api("POST", CONFIGURATIONS, configuration(issue("other")))
@@ -114,7 +114,7 @@ def test_a_certificate_that_the_bundle_does_not_cover_is_refused(
 
 @pytest.mark.parametrize(("status", "accepted"), [(201, True), (301, False), (500, False)])
 def test_only_a_successful_response_counts_as_an_answer(
-    api: Any,
+    api: Api,
     pair: tuple[Path, Path],
     server: AdmissionServer,
     monkeypatch: pytest.MonkeyPatch,
@@ -128,7 +128,7 @@ def test_only_a_successful_response_counts_as_an_answer(
     assert api("POST", MAPS, {"metadata": {"name": "a"}}).status == (201 if accepted else 500)
 
 
-def test_a_bundle_without_certificates_counts_as_a_failure(api: Any, pair: tuple[Path, Path]) -> None:
+def test_a_bundle_without_certificates_counts_as_a_failure(api: Api, pair: tuple[Path, Path]) -> None:
     client = {"url": "https://127.0.0.1:1", "caBundle": "YQ=="}
     api("POST", CONFIGURATIONS, configuration(pair, clientConfig=client))
     failed = api("POST", MAPS, {"metadata": {"name": "a"}})
@@ -136,7 +136,7 @@ def test_a_bundle_without_certificates_counts_as_a_failure(api: Any, pair: tuple
 
 
 def test_warnings_reach_the_client_once_also_with_an_error(
-    api: Any, pair: tuple[Path, Path], server: AdmissionServer
+    api: Api, pair: tuple[Path, Path], server: AdmissionServer
 ) -> None:
     api("POST", SERVICES, service(server.port))
     api("POST", CONFIGURATIONS, configuration(pair))
@@ -152,7 +152,7 @@ def test_warnings_reach_the_client_once_also_with_an_error(
 
 @pytest.mark.parametrize("metadata", [None, 5, {"labels": 5}])
 def test_a_malformed_scale_or_binding_is_refused_before_webhooks_see_it(
-    api: Any, pair: tuple[Path, Path], pod: Callable[..., Json], deployment: Json, metadata: object
+    api: Api, pair: tuple[Path, Path], deployment: Json, metadata: object
 ) -> None:
     api("POST", "/api/v1/namespaces/default/pods", pod())
     api("POST", "/apis/apps/v1/namespaces/default/deployments", deployment)
@@ -171,9 +171,7 @@ def test_a_patch_that_cannot_be_applied_is_an_internal_error(operations: list[Js
         apply_patch({"metadata": {}}, operations, dict)
 
 
-def test_the_printed_configuration_of_pysedna_webhook_can_be_tried(
-    api: Any, pod: Callable[..., Json], tmp_path: Path
-) -> None:
+def test_the_printed_configuration_of_pysedna_webhook_can_be_tried(api: Api, tmp_path: Path) -> None:
     files = self_signed(tmp_path, "pysedna-webhook.kube-system.svc")
     options = [f"--certificate={files[0]}", f"--key={files[1]}", "--print-config", "--failure-policy=Fail"]
     secret, configuration = yaml.load_all(CliRunner().invoke(command, options).output)
@@ -192,7 +190,7 @@ def test_the_printed_configuration_of_pysedna_webhook_can_be_tried(
     assert api("POST", pods, pod()).status == 201  # without a priority, a pod does not depend on the webhook
 
 
-def test_a_match_condition_cannot_use_the_authorizer(api: Any, pair: tuple[Path, Path]) -> None:
+def test_a_match_condition_cannot_use_the_authorizer(api: Api, pair: tuple[Path, Path]) -> None:
     condition = {"name": "a", "expression": "authorizer.group('').resource('pods').check('get').allowed()"}
     refused = api("POST", CONFIGURATIONS, configuration(pair, matchConditions=[condition]))
     assert refused.status == 422

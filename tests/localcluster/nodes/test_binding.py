@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from pysedna.localcluster.nodes.binding import choose
+from tests.support.objects import pod
 
 Json = dict[str, Any]
 CORDONED = "node(s) were unschedulable"
@@ -17,10 +18,6 @@ ELSEWHERE = "node(s) didn't match Pod's node affinity/selector"
 def node(name: str = "n", *, labels: Json | None = None, ready: str | None = "True", **spec: Any) -> Json:
     conditions = [{"type": "Ready", "status": ready}] if ready else []
     return {"metadata": {"name": name, "labels": labels or {}}, "spec": spec, "status": {"conditions": conditions}}
-
-
-def pod(**spec: Any) -> Json:
-    return {"metadata": {"name": "p"}, "spec": spec}
 
 
 def tolerating(**toleration: Any) -> Json:

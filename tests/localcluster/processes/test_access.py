@@ -12,9 +12,11 @@ from typing import Any
 
 import pytest
 
+from informers import Client
 from pysedna.localcluster import FolderError, LocalCluster, ProcessOptions, StartError
 from pysedna.localcluster.http.peers import encoded, owner
 from pysedna.localcluster.processes.nodes import private_folder
+from tests.localcluster.processes.pods import Pods
 
 ALLOWED = ProcessOptions(allow_root=True)
 REQUEST = """
@@ -49,7 +51,9 @@ def test_an_own_connection_belongs_to_this_user(host: str, path: str) -> None:
         assert owner(Path(path).read_text(), near, far) == os.getuid()
 
 
-def test_another_user_is_refused_on_each_connection(own_cluster: Any, ordinary_python: list[str]) -> None:
+def test_another_user_is_refused_on_each_connection(
+    own_cluster: tuple[Client, str, Path], ordinary_python: list[str]
+) -> None:
     client, *_ = own_cluster
     command = [*ordinary_python, "-c", REQUEST, f"{client.server}/api/v1/secrets", "20"]
     output = subprocess.run(command, capture_output=True, text=True, check=True, cwd="/").stdout
@@ -58,7 +62,7 @@ def test_another_user_is_refused_on_each_connection(own_cluster: Any, ordinary_p
     assert all(answer.startswith("403 ") and "not of user 65534" in answer for answer in answers)
 
 
-def test_other_users_cannot_read_the_files_of_a_cluster(own_pods: Any) -> None:
+def test_other_users_cannot_read_the_files_of_a_cluster(own_pods: Pods) -> None:
     own_pods.output("p", "echo secret")
     assert stat.S_IMODE(own_pods.folder.stat().st_mode) == 0o700
     files = [path for path in (own_pods.folder / "pods").rglob("*") if path.is_file()]

@@ -16,6 +16,7 @@ import pytest
 
 from informers import ApiError, Client
 from pysedna.localcluster import LocalCluster, ProcessOptions
+from tests.localcluster.processes.pods import Pods
 
 SERVER = "import http.server as h; h.test(h.SimpleHTTPRequestHandler, port=7363, bind='0.0.0.0')"
 
@@ -33,7 +34,7 @@ def processes(text: str) -> list[str]:
     return found
 
 
-def test_a_pod_runs_its_command_with_its_variables_and_volumes(pods: Any) -> None:
+def test_a_pod_runs_its_command_with_its_variables_and_volumes(pods: Pods) -> None:
     pods.add("ConfigMap", "settings", data={"rounds": "3"})
     pods.add("Secret", "token", data={"key": "czNjcmV0"})
     output = pods.output(
@@ -60,7 +61,7 @@ def test_a_pod_runs_its_command_with_its_variables_and_volumes(pods: Any) -> Non
     assert output == "p on edge\n3s3cret\nnew\n"
 
 
-def test_each_node_has_its_own_host_paths(pods: Any) -> None:
+def test_each_node_has_its_own_host_paths(pods: Pods) -> None:
     volume = {"volumes": [{"name": "data", "hostPath": {"path": "/data"}}]}
     container = {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
     pods.output("writer", "echo 1 >> /data/x", container=container, nodeName="cloud", **volume)
@@ -69,7 +70,7 @@ def test_each_node_has_its_own_host_paths(pods: Any) -> None:
     assert (pods.folder / "nodes/cloud/data/x").exists()
 
 
-def test_pods_reach_each_other_through_services_even_on_the_same_port(pods: Any) -> None:
+def test_pods_reach_each_other_through_services_even_on_the_same_port(pods: Pods) -> None:
     command = ["python3", "-c", SERVER]
     for name in ("a", "b"):
         pods.create(name, "", container={"command": command, "readinessProbe": {"tcpSocket": {"port": 7363}}})
@@ -81,7 +82,7 @@ def test_pods_reach_each_other_through_services_even_on_the_same_port(pods: Any)
     assert pods.output("client", "", container={"command": ["python3", "-c", fetch, address]}) == "200\n"
 
 
-def test_all_containers_and_commands_of_a_pod_reach_its_servers_at_localhost(pods: Any) -> None:
+def test_all_containers_and_commands_of_a_pod_reach_its_servers_at_localhost(pods: Pods) -> None:
     fetch = "import urllib.request as r; print(r.urlopen('http://localhost:7363').status)"
     probe = {"exec": {"command": ["python3", "-c", fetch]}, "timeoutSeconds": 30}
     server = {"name": "server", "image": "none", "command": ["python3", "-c", SERVER], "restartPolicy": "Always"}
@@ -89,13 +90,13 @@ def test_all_containers_and_commands_of_a_pod_reach_its_servers_at_localhost(pod
     assert pods.output("p", "", container=client, initContainers=[{**server, "startupProbe": probe}]) == "200\n"
 
 
-def test_a_pod_has_its_own_name_and_address(pods: Any) -> None:
+def test_a_pod_has_its_own_name_and_address(pods: Pods) -> None:
     look_up = "import socket; name = socket.gethostname(); print(name, socket.gethostbyname(name))"
     output = pods.output("p", "", container={"command": ["python3", "-c", look_up]})
     assert output == f"p {pods.phase('p', 'Succeeded')['podIP']}\n"
 
 
-def test_a_container_ends_with_everything_that_it_has_started(pods: Any) -> None:
+def test_a_container_ends_with_everything_that_it_has_started(pods: Pods) -> None:
     mark = f"{pods.namespace}.5"
     script = f"trap '' TERM; setsid sh -c 'sleep 1000; : {mark}' & echo started; while :; do sleep 0.1; done; : {mark}"
     pods.create("p", script, terminationGracePeriodSeconds=1)
@@ -105,14 +106,14 @@ def test_a_container_ends_with_everything_that_it_has_started(pods: Any) -> None
     assert processes(mark) == []
 
 
-def test_a_second_deletion_can_shorten_the_grace_period(own_pods: Any) -> None:
+def test_a_second_deletion_can_shorten_the_grace_period(own_pods: Pods) -> None:
     own_pods.create("p", "trap '' TERM; while :; do sleep 0.1; done", terminationGracePeriodSeconds=3600)
     own_pods.phase("p", "Running")
     own_pods.client.resource("v1", "Pod").delete(f"{own_pods.namespace}/p")
     own_pods.delete("p", grace_period=1)
 
 
-def test_a_container_without_a_command_says_why_it_does_not_run(pods: Any) -> None:
+def test_a_container_without_a_command_says_why_it_does_not_run(pods: Pods) -> None:
     pods.create("p", "", container={"image": "nginx", "command": None})
     status = pods.wait("p", lambda status: "CreateContainerConfigError" in str(status.get("containerStatuses")))
     waiting = status["containerStatuses"][0]["state"]["waiting"]
@@ -121,7 +122,7 @@ def test_a_container_without_a_command_says_why_it_does_not_run(pods: Any) -> No
 
 
 @pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")
-def test_kubectl_reads_logs_and_runs_commands(pods: Any) -> None:
+def test_kubectl_reads_logs_and_runs_commands(pods: Pods) -> None:
     volume = {"name": "x", "downwardAPI": {"items": [{"path": "name", "fieldRef": {"fieldPath": "metadata.name"}}]}}
     mount = {"volumeMounts": [{"name": "x", "mountPath": "/x"}]}
     pods.create("p", "cat /x/name; echo; exec sleep 1000", container=mount, volumes=[volume])
@@ -132,14 +133,14 @@ def test_kubectl_reads_logs_and_runs_commands(pods: Any) -> None:
         assert (done.returncode, done.stdout.strip()) == (0, "p"), done.stderr
 
 
-def test_an_image_has_the_command_of_the_user_also_in_init_containers(pods: Any) -> None:
+def test_an_image_has_the_command_of_the_user_also_in_init_containers(pods: Pods) -> None:
     init = {"name": "init", "image": "example.com/greeter:v1", "args": ["from", "$(HOSTNAME)"]}
     pods.create("p", "true", initContainers=[init])
     pods.phase("p", "Succeeded")
     assert pods.log("p", container="init") == "hello from p\n"
 
 
-def test_a_container_is_restarted_when_its_liveness_probe_fails(own_pods: Any) -> None:
+def test_a_container_is_restarted_when_its_liveness_probe_fails(own_pods: Pods) -> None:
     probe = {"exec": {"command": ["test", "-e", "alive"]}, "periodSeconds": 1, "failureThreshold": 1}
     script = "touch alive; sleep 1; rm alive; exec sleep 1000"
     own_pods.create("p", script, container={"livenessProbe": probe}, restartPolicy="Always")

@@ -6,7 +6,6 @@ import json
 import shutil
 import tempfile
 import threading
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -23,17 +22,11 @@ from qrm.plugin.protocol import resourceplugin_pb2 as pb
 from qrm.plugin.service import Client, service_handler
 from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
+from tests.support.waiting import eventually
 
 GIB = 2**30
 TOPOLOGY = tuple(NumaNode(id, socket=id // 2, capacity=9 * GIB, allocatable=8 * GIB) for id in range(4))
 WAIT = 30.0
-
-
-def eventually(holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + WAIT
-    while not holds():
-        assert time.monotonic() < deadline, "it did not happen"
-        time.sleep(0.01)
 
 
 class Manager:

@@ -7,13 +7,13 @@ import random
 import threading
 import time
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from informers import Object
 from pysedna.sedna.edge import Key, edge_object
 from pysedna.sedna.testing.local_controller import LocalController
+from tests.sedna.edge.running_edge import StartEdge
 
 NODES, JOBS, CHURN = 200, 1000, 60.0
 
@@ -33,7 +33,7 @@ def job(number: int, version: int) -> Object:
 @pytest.mark.slow
 @pytest.mark.own_process
 @pytest.mark.timeout(600)
-def test_200_nodes_have_1000_jobs_right_soon_after_a_minute_of_changes_and_cuts(start_edge: Any) -> None:
+def test_200_nodes_have_1000_jobs_right_soon_after_a_minute_of_changes_and_cuts(start_edge: StartEdge) -> None:
     edge, dice = start_edge(), random.Random(0)
     nodes = [LocalController(edge.url, f"edge-{number}") for number in range(NODES)]
     wanted: dict[int, tuple[str, int]] = {}

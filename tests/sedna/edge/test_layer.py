@@ -121,7 +121,7 @@ def test_without_a_ledger_nodes_are_served_only_after_learning_jobs_have_claimed
     assert accepted == [True]
 
 
-def test_a_node_counts_its_dataset_and_forgets_it_when_it_is_deleted(start_site: Any) -> None:
+def test_a_node_counts_its_dataset_and_forgets_it_when_it_is_deleted(start_site: Callable[..., Site]) -> None:
     site = start_site()
     data = dataset(site)
     with LocalController(site.url, "edge-0", samples={"/data.txt": 12}) as node:
@@ -131,7 +131,7 @@ def test_a_node_counts_its_dataset_and_forgets_it_when_it_is_deleted(start_site:
         node.wait_for_objects()
 
 
-def test_a_node_forgets_a_dataset_whose_deletion_the_watch_has_missed(start_site: Any) -> None:
+def test_a_node_forgets_a_dataset_whose_deletion_the_watch_has_missed(start_site: Callable[..., Site]) -> None:
     site = start_site()
     missed = []
     site.manager.informers.informer(API, "Dataset").add_event_handler(
@@ -149,7 +149,7 @@ def test_a_node_forgets_a_dataset_whose_deletion_the_watch_has_missed(start_site
 
 
 @pytest.mark.parametrize("error", [ServiceUnavailableError("away"), KindNotFoundError("not served")])
-def test_a_report_is_written_when_the_api_server_is_back(start_site: Any, error: Exception) -> None:
+def test_a_report_is_written_when_the_api_server_is_back(start_site: Callable[..., Site], error: Exception) -> None:
     site = start_site()
     site.client.fail_next("patch", "Dataset", error, times=3)
     dataset(site)
@@ -157,7 +157,7 @@ def test_a_report_is_written_when_the_api_server_is_back(start_site: Any, error:
         assert site.status("Dataset", "data")["numberOfSamples"] == 12
 
 
-def test_a_node_forgets_what_was_deleted_while_no_manager_ran(start_site: Any) -> None:
+def test_a_node_forgets_what_was_deleted_while_no_manager_ran(start_site: Callable[..., Site]) -> None:
     first = start_site()
     data = dataset(first)
     with LocalController(first.url, "edge-0") as node:
@@ -179,7 +179,7 @@ def with_credentials(site: Site) -> Key:
     return dataset(site, credentialName="keys")
 
 
-def test_a_node_with_a_certificate_gets_credentials(start_site: Any, tmp_path: Path) -> None:
+def test_a_node_with_a_certificate_gets_credentials(start_site: Callable[..., Site], tmp_path: Path) -> None:
     certificates = Certificates(tmp_path)
     site = start_site(ClientCertificates(), certificates.context("server", ssl.Purpose.CLIENT_AUTH))
     data = with_credentials(site)
@@ -194,7 +194,7 @@ def test_a_node_with_a_certificate_gets_credentials(start_site: Any, tmp_path: P
         assert other.refused == 403
 
 
-def test_credentials_are_not_sent_without_encryption(start_site: Any) -> None:
+def test_credentials_are_not_sent_without_encryption(start_site: Callable[..., Site]) -> None:
     site = start_site()
     with_credentials(site)
     events = site.client.resource("v1", "Event")
@@ -203,7 +203,7 @@ def test_credentials_are_not_sent_without_encryption(start_site: Any) -> None:
     assert site.layer.claims.status() == {}
 
 
-def test_metrics_tell_which_nodes_are_behind(start_site: Any) -> None:
+def test_metrics_tell_which_nodes_are_behind(start_site: Callable[..., Site]) -> None:
     site = start_site()
     key = site.create("FederatedLearningJob", "job")
     found = edge_object(site.client.stored(API, "FederatedLearningJob")[0])
@@ -213,7 +213,7 @@ def test_metrics_tell_which_nodes_are_behind(start_site: Any) -> None:
     assert b'pysedna_edge_outstanding_objects{node="edge-9"} 1.0' in text
 
 
-def test_a_service_leads_to_the_leader(start_site: Any) -> None:
+def test_a_service_leads_to_the_leader(start_site: Callable[..., Site]) -> None:
     client = start_site().client
     for address in (own_address("http://127.0.0.1:1"), "10.0.0.2"):  # the second replica has taken over
         point_service(client, ObjectKey("default", "sedna-edge"), address, 9000)
@@ -230,7 +230,7 @@ def allowed(file: str) -> set[tuple[str, str]]:
     return {(verb, resource) for rule in rules for verb in rule["verbs"] for resource in rule["resources"]}
 
 
-def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: Any) -> None:
+def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: Callable[..., Site]) -> None:
     site = start_site()
     with_credentials(site)
     data = site.create("Dataset", "more", url="/more.txt", format="txt", nodeName="edge-0")
@@ -248,7 +248,9 @@ def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: An
     assert allowed("edge.yaml") - used == {("create", "tokenreviews")}, "permissions that nothing needs"
 
 
-def test_a_node_is_listed_as_disconnected_until_it_connects_to_any_leader(start_site: Any, monkeypatch: Any) -> None:
+def test_a_node_is_listed_as_disconnected_until_it_connects_to_any_leader(
+    start_site: Callable[..., Site], monkeypatch: Any
+) -> None:
     monkeypatch.setattr(disconnections, "INTERVAL", 0.01)
     monkeypatch.setattr(disconnections, "GRACE", 0.0)
     site = start_site()

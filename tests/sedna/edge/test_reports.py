@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 from typing import Any
 from unittest.mock import Mock
 
@@ -16,6 +15,7 @@ from pysedna.sedna.edge.report_writer import ReportWriter
 from pysedna.sedna.edge.reports import apply_report, status_change
 from pysedna.sedna.edge.stages import put
 from pysedna.testing import FakeClient
+from tests.support.managers import RunningManager
 
 NOW = "2026-01-02T03:04:05Z"
 RUNNING = {"type": "Training", "status": "True", "reason": "WorkersRunning"}
@@ -127,7 +127,7 @@ def test_reports_are_not_accepted_when_too_many_objects_wait_for_theirs() -> Non
 
 
 def test_a_result_is_written_although_other_reports_about_the_job_follow() -> None:
-    client, stop = FakeClient(kinds=crds()), threading.Event()
+    client = FakeClient(kinds=crds())
     manager = Manager(client, name="m", http=None)
     reports = ReportWriter(manager)
     jobs, name = client.resource("sedna.io/v1alpha1", "LifelongLearningJob"), ObjectKey("default", "a")
@@ -135,13 +135,8 @@ def test_a_result_is_written_although_other_reports_about_the_job_follow() -> No
     jobs.patch(name, {"status": {"conditions": put([], "Train", "Running", NOW)}}, subresource="status")
     for phase, status in (("train", "completed"), ("inference", "running")):
         reports.accept(Report(Key("lifelonglearningjob", *name), {"phase": phase, "status": status}))
-    thread = threading.Thread(target=manager.run, args=(stop,), name="m")
-    thread.start()
-    try:
+    with RunningManager(manager):
         jobs.wait_until(name, lambda job: job is not None and "Completed" in str(job.to_dict()), timeout=60)
-    finally:
-        stop.set()
-        thread.join(60)
     assert len(reports) == 0
 
 

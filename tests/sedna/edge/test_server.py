@@ -18,6 +18,7 @@ from pysedna.sedna.edge.frames import MAX_FRAME, Report
 from pysedna.sedna.edge.identity import NodeTokens
 from pysedna.sedna.edge.server import FULL
 from pysedna.testing import FakeClient
+from tests.sedna.edge.running_edge import StartEdge
 
 JOB = Key("federatedlearningjob", "default", "job")
 DATA = Key("dataset", "default", "data")
@@ -36,7 +37,7 @@ def dataset(url: str) -> Object:
     return Object.from_dict({"apiVersion": "sedna.io/v1alpha1", "kind": "Dataset", "metadata": metadata, "spec": spec})
 
 
-def test_a_node_gets_what_is_claimed_and_reports_on_it(start_edge: Any) -> None:
+def test_a_node_gets_what_is_claimed_and_reports_on_it(start_edge: StartEdge) -> None:
     edge = start_edge()
     with edge.node("edge-0", samples={"/data": 7}) as node:
         edge.claims.claim(DATA, {"edge-0": [edge_dataset(dataset("/data"))]})
@@ -47,7 +48,7 @@ def test_a_node_gets_what_is_claimed_and_reports_on_it(start_edge: Any) -> None:
     assert edge.reports(1) == [Report(DATA, {"numberOfSamples": 7})]
 
 
-def test_a_node_that_restarts_gets_everything_again(start_edge: Any) -> None:
+def test_a_node_that_restarts_gets_everything_again(start_edge: StartEdge) -> None:
     edge = start_edge()
     edge.claims.claim(JOB, {"edge-0": [edge_object(job())]})
     with edge.node("edge-0") as node:
@@ -57,7 +58,7 @@ def test_a_node_that_restarts_gets_everything_again(start_edge: Any) -> None:
         node.wait_for_objects(JOB)
 
 
-def test_reports_of_a_node_without_a_connection_arrive_when_it_has_one(start_edge: Any) -> None:
+def test_reports_of_a_node_without_a_connection_arrive_when_it_has_one(start_edge: StartEdge) -> None:
     edge = start_edge()
     edge.claims.claim(JOB, {"edge-0": [edge_object(job())]})
     with edge.node("edge-0") as node:
@@ -67,7 +68,7 @@ def test_reports_of_a_node_without_a_connection_arrive_when_it_has_one(start_edg
         assert edge.reports(1) == [Report(JOB, {"round": 1})]
 
 
-def test_a_new_manager_deletes_what_was_claimed_before_and_no_longer_exists(start_edge: Any) -> None:
+def test_a_new_manager_deletes_what_was_claimed_before_and_no_longer_exists(start_edge: StartEdge) -> None:
     client = FakeClient()
     first = start_edge(client)
     first.claims.claim(JOB, {"edge-0": [edge_object(job())]})
@@ -82,7 +83,7 @@ def test_a_new_manager_deletes_what_was_claimed_before_and_no_longer_exists(star
         node.wait_for_objects()
 
 
-def test_nothing_is_sent_until_the_ledger_is_written(start_edge: Any) -> None:
+def test_nothing_is_sent_until_the_ledger_is_written(start_edge: StartEdge) -> None:
     client = FakeClient()
     edge = start_edge(client)
     client.fail_next("patch", "ConfigMap", ServiceUnavailableError("away"))
@@ -92,27 +93,27 @@ def test_nothing_is_sent_until_the_ledger_is_written(start_edge: Any) -> None:
     assert [action.verb for action in client.writes] == ["patch", "patch", "create"]
 
 
-def test_a_wait_for_a_node_ends_when_the_node_is_stopped(start_edge: Any) -> None:
+def test_a_wait_for_a_node_ends_when_the_node_is_stopped(start_edge: StartEdge) -> None:
     with ThreadPoolExecutor(1) as pool:
         with start_edge().node("edge-0") as node:
             waiting = pool.submit(node.wait, lambda: False, 100)
         assert isinstance(waiting.exception(60), TimeoutError)
 
 
-def test_a_second_client_of_the_same_name_is_refused_while_the_first_answers(start_edge: Any) -> None:
+def test_a_second_client_of_the_same_name_is_refused_while_the_first_answers(start_edge: StartEdge) -> None:
     edge = start_edge()
     with edge.node("edge-0") as first, edge.node("edge-0") as second:
         assert (first.connected, second.refused) == (True, 409)
 
 
 @pytest.mark.parametrize(("node", "token"), [("edge-0", ""), ("edge-0", "b"), ("edge-1", "a"), ("Edge 0", "a")])
-def test_a_client_without_the_token_of_its_node_is_refused(start_edge: Any, node: str, token: str) -> None:
+def test_a_client_without_the_token_of_its_node_is_refused(start_edge: StartEdge, node: str, token: str) -> None:
     edge = start_edge(identity=NodeTokens({"edge-0": "a", "edge-1": "b"}))
     with edge.node(node, token=token) as client:
         assert client.refused == 403
 
 
-def test_a_report_about_an_object_of_another_node_is_ignored(start_edge: Any) -> None:
+def test_a_report_about_an_object_of_another_node_is_ignored(start_edge: StartEdge) -> None:
     edge = start_edge()
     edge.claims.claim(JOB, {"edge-0": [edge_object(job())]})
     edge.claims.claim(DATA, {"edge-1": [edge_dataset(dataset("/data"))]})
@@ -123,7 +124,7 @@ def test_a_report_about_an_object_of_another_node_is_ignored(start_edge: Any) ->
 
 
 @pytest.mark.parametrize("frame", ["{", "x" * (MAX_FRAME + 1)], ids=["damaged", "giant"])
-def test_a_bad_frame_costs_only_its_sender_the_connection(start_edge: Any, frame: str) -> None:
+def test_a_bad_frame_costs_only_its_sender_the_connection(start_edge: StartEdge, frame: str) -> None:
     edge = start_edge()
 
     async def send() -> WSMsgType:
@@ -140,7 +141,7 @@ def test_a_bad_frame_costs_only_its_sender_the_connection(start_edge: Any, frame
 
 
 def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
-    start_edge: Any, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "pysedna.sedna.edge")
     monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", 1.0)
@@ -161,7 +162,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
 
 
 def test_a_second_client_replaces_the_first_if_that_no_longer_answers(
-    start_edge: Any, monkeypatch: pytest.MonkeyPatch
+    start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", 0.2)
     edge = start_edge()

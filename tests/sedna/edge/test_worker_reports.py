@@ -13,6 +13,7 @@ from pysedna.sedna.edge import Key, Report
 from pysedna.sedna.edge.errors import BadFrame
 from pysedna.sedna.edge.frames import worker_report
 from pysedna.sedna.edge.identity import NodeTokens
+from tests.sedna.edge.running_edge import StartEdge
 
 SERVICE: dict[str, Any] = {
     "name": "edgeworker-helmets",
@@ -65,7 +66,7 @@ def post(url: str, content: bytes) -> int:
             return error.code
 
 
-def test_a_server_for_every_client_takes_reports_of_workers(start_edge: Any) -> None:
+def test_a_server_for_every_client_takes_reports_of_workers(start_edge: StartEdge) -> None:
     edge = start_edge()
     assert [post(edge.url, body()), post(edge.url, b"{")] == [200, 400]
     assert edge.reports(1) == [Report(Key("jointinferenceservice", "ns", "helmets"), COUNTERS)]
@@ -73,5 +74,5 @@ def test_a_server_for_every_client_takes_reports_of_workers(start_edge: Any) -> 
     assert post(edge.url, body()) == 503
 
 
-def test_a_server_that_checks_its_clients_takes_none(start_edge: Any) -> None:
+def test_a_server_that_checks_its_clients_takes_none(start_edge: StartEdge) -> None:
     assert post(start_edge(identity=NodeTokens({"edge-1": "secret"})).url, body()) == 403

@@ -7,13 +7,13 @@ from typing import Any
 from pysedna.sedna.jobs import federated_learning
 from pysedna.sedna.testing import RecordingSink
 from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
 
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
 
 
-class Scene:
-    def __init__(self, make: Any, world: Any) -> None:
-        self.make, self.world = make, world
+class FederatedScene:
+    def __init__(self) -> None:
         self.cluster = world.Cluster()
         self.recorder, self.sink = FakeRecorder(), RecordingSink()
         self.manager = world.HandManager(
@@ -21,26 +21,26 @@ class Scene:
         )
 
     def references(self, *leave_out: str) -> None:
-        for manifest in (self.make.model("model"), self.make.dataset("data-0"), self.make.dataset("data-1")):
+        for manifest in (make.model("model"), make.dataset("data-0"), make.dataset("data-1")):
             if manifest["metadata"]["name"] not in leave_out:
                 self.cluster.create(manifest)
 
     def job(self, name: str = "defects", **more: Any) -> None:
-        manifest = self.make.federated_manifest(name, **more)
+        manifest = make.federated_manifest(name, **more)
         manifest["metadata"] = {"name": name, "namespace": "ns"}
         self.cluster.create(manifest)
 
     def settle(self, **more: Any) -> None:
-        self.world.settle(self.cluster, self.manager, **more)
+        world.settle(self.cluster, self.manager, **more)
 
     def pass_time(self, seconds: float) -> None:
-        self.world.pass_time(self.cluster, self.manager, seconds)
+        world.pass_time(self.cluster, self.manager, seconds)
 
     def pods(self) -> dict[str, Any]:
-        return {pod["metadata"]["name"]: pod for pod in self.cluster.all(self.world.POD)}
+        return {pod["metadata"]["name"]: pod for pod in self.cluster.all(world.POD)}
 
     def status(self, name: str = "defects") -> dict[str, Any]:
-        found = self.cluster.find(self.world.FL, name)
+        found = self.cluster.find(world.FL, name)
         assert found is not None
         return dict(found.get("status") or {})
 
@@ -52,8 +52,8 @@ class Scene:
         return next((variable.get("value") for variable in variables if variable["name"] == name), None)
 
     def edit(self, batch_size: str, name: str = "defects") -> None:
-        found = self.cluster.find(self.world.FL, name)
+        found = self.cluster.find(world.FL, name)
         assert found is not None
         for worker in found["spec"]["trainingWorkers"]:
             worker["template"]["spec"]["containers"][0]["env"][0]["value"] = batch_size
-        self.cluster.patch(self.world.FL, name, {"spec": {"trainingWorkers": found["spec"]["trainingWorkers"]}})
+        self.cluster.patch(world.FL, name, {"spec": {"trainingWorkers": found["spec"]["trainingWorkers"]}})

@@ -5,7 +5,7 @@ Time is that of the manager's clock. Everything happens in steps, so a test can 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 from types import SimpleNamespace
@@ -23,17 +23,18 @@ from pysedna.sedna.jobs.learning import edge_controller
 from pysedna.sedna.jobs.reconcile import controller
 from pysedna.sedna.testing.local_controller_state import LocalControllerState
 from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
 
 NODES = ("edge-0", "edge-1")
 URL = "/data/d.txt"
 LOOK, WORK = 10.0, 5.0  # seconds between two looks of a local controller, and for which a worker works
 
 
-class Scene:
+class LearningScene:
     """`workers_report`: whether workers report a result before they end. `trained`: overrides in a trainer's result."""
 
-    def __init__(self, make: Any, world: Any, patch: Any, kind: str = "IncrementalLearningJob") -> None:
-        self.make, self.world, self.kind = make, world, ("sedna.io/v1alpha1", kind)
+    def __init__(self, patch: Any, kind: str = "IncrementalLearningJob") -> None:
+        self.kind = ("sedna.io/v1alpha1", kind)
         self.cluster, self.recorder = world.Cluster(), FakeRecorder()
         self.nodes = {name: LocalControllerState({URL: 0}) for name in NODES}
         self.ledger: dict[str, Any] = {}
@@ -58,12 +59,12 @@ class Scene:
     def create(self, name: str = "a", **spec: Any) -> None:
         metadata = {"name": name, "namespace": "ns"}
         body = {"apiVersion": self.kind[0], "kind": self.kind[1], "metadata": metadata}
-        self.cluster.create({**body, "spec": {**self.make.spec_of(self.kind[1]), **spec}})
+        self.cluster.create({**body, "spec": {**make.spec_of(self.kind[1]), **spec}})
 
     def references(self) -> None:
-        self.cluster.create(self.make.model("little", "/models/initial.pb"))
-        self.cluster.create(self.make.model("model", "/models/deployed.pb"))
-        self.cluster.create(self.make.dataset("samples", URL, format="txt"))
+        self.cluster.create(make.model("little", "/models/initial.pb"))
+        self.cluster.create(make.model("model", "/models/deployed.pb"))
+        self.cluster.create(make.dataset("samples", URL, format="txt"))
 
     def samples(self, number: int) -> None:
         """More samples arrive at the Dataset."""
@@ -76,8 +77,8 @@ class Scene:
         self.manager.restart()
         jobs = [job["metadata"]["name"] for job in self.cluster.all(self.kind)]
         existing = [Key(self.kind[1].lower(), "ns", name) for name in jobs]
-        models = [Key("model", "ns", model["metadata"]["name"]) for model in self.cluster.all(self.world.MODEL)]
-        data = [Key("dataset", "ns", dataset["metadata"]["name"]) for dataset in self.cluster.all(self.world.DATASET)]
+        models = [Key("model", "ns", model["metadata"]["name"]) for model in self.cluster.all(world.MODEL)]
+        data = [Key("dataset", "ns", dataset["metadata"]["name"]) for dataset in self.cluster.all(world.DATASET)]
         self.claims.restore(self.ledger, [*existing, *models, *data])
         self.connect()
 
@@ -118,7 +119,7 @@ class Scene:
         return int(data_of(newest(self.conditions(name), "Train", "Waiting")).get("round", 0))
 
     def pods(self) -> dict[str, Any]:
-        return {pod["metadata"]["name"]: pod for pod in self.cluster.all(self.world.POD)}
+        return {pod["metadata"]["name"]: pod for pod in self.cluster.all(world.POD)}
 
     def environment(self, pod: str) -> dict[str, str]:
         variables = self.pods()[pod]["spec"]["containers"][0]["env"]
@@ -229,4 +230,7 @@ class Scene:
             self.report(pod["spec"]["nodeName"], job, **content)
         ended = {"terminated": {"exitCode": 0, "finishedAt": rfc3339(1e9 + self.now)}}
         status = {"phase": "Succeeded", "containerStatuses": [{"name": "worker", "state": ended}]}
-        self.cluster.patch(self.world.POD, name, {"status": status}, subresource="status")
+        self.cluster.patch(world.POD, name, {"status": status}, subresource="status")
+
+
+NewScene = Callable[..., LearningScene]

@@ -10,6 +10,7 @@ import pytest
 from pysedna.sedna.jobs import reid
 from pysedna.sedna.jobs.reconcile import controller
 from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
 
 REID = ("sedna.io/v1alpha1", "ReidJob")
 LONG_AGO = "2020-01-01T00:00:00Z"
@@ -18,22 +19,21 @@ LONG_AGO = "2020-01-01T00:00:00Z"
 class Scene:
     """One ReidJob, moved step by step."""
 
-    def __init__(self, make: Any, world: Any) -> None:
-        self.make, self.world = make, world
+    def __init__(self) -> None:
         self.cluster, self.recorder = world.Cluster(), FakeRecorder()
         self.manager = world.HandManager(self.cluster, [reid.setup], recorder=self.recorder)
 
     def job(self, **limits: Any) -> None:
-        spec = {"template": self.make.template(), **limits}
+        spec = {"template": make.template(), **limits}
         metadata = {"name": "reid", "namespace": "ns"}
         self.cluster.create({"apiVersion": REID[0], "kind": REID[1], "metadata": metadata, "spec": spec})
         self.settle()
 
     def settle(self, seconds: float = 30.0) -> None:
-        self.world.pass_time(self.cluster, self.manager, seconds)
+        world.pass_time(self.cluster, self.manager, seconds)
 
     def pods(self) -> dict[str, str]:
-        return {pod["metadata"]["name"]: pod["status"]["phase"] for pod in self.cluster.all(self.world.POD)}
+        return {pod["metadata"]["name"]: pod["status"]["phase"] for pod in self.cluster.all(world.POD)}
 
     def end(self, pod: str, phase: str) -> None:
         self.cluster.set_phase(pod, phase)
@@ -47,8 +47,8 @@ class Scene:
 
 
 @pytest.fixture
-def scene(make: Any, world: Any, monkeypatch: pytest.MonkeyPatch) -> Scene:
-    scene = Scene(make, world)
+def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
+    scene = Scene()
     monkeypatch.setattr(controller, "time", SimpleNamespace(time=lambda: 2e9 + scene.manager.clock.now()))
     return scene
 
@@ -69,11 +69,11 @@ def test_a_change_of_parallelism_replaces_no_worker(scene: Scene) -> None:
     assert (scene.pods(), scene.status["phase"], scene.status["reason"]) == ({}, "Pending", "Suspended")
     scene.cluster.patch(REID, "reid", {"spec": {"parallelism": 1}})
     scene.settle()
-    first = scene.cluster.find(scene.world.POD, "reid-reid-0")
+    first = scene.cluster.find(world.POD, "reid-reid-0")
     scene.cluster.patch(REID, "reid", {"spec": {"parallelism": 2}})
     scene.settle()
     assert list(scene.pods()) == ["reid-reid-0", "reid-reid-1"]
-    assert scene.cluster.find(scene.world.POD, "reid-reid-0") == first
+    assert scene.cluster.find(world.POD, "reid-reid-0") == first
 
 
 def test_a_worker_is_tried_again_until_pods_have_failed_more_often_than_the_limit_allows(scene: Scene) -> None:
@@ -81,7 +81,7 @@ def test_a_worker_is_tried_again_until_pods_have_failed_more_often_than_the_limi
     scene.end("reid-reid-0", "Failed")
     assert scene.pods() == {"reid-reid-0": "Failed", "reid-reid-0-1": "Running"}
     assert (scene.status["phase"], scene.status["failed"]) == ("Running", 1)
-    scene.cluster.delete(scene.world.POD, "reid-reid-0-1")
+    scene.cluster.delete(world.POD, "reid-reid-0-1")
     scene.manager.restart()
     scene.settle()
     assert scene.pods() == {"reid-reid-0": "Failed", "reid-reid-0-1": "Running"}, "a deleted pod is not a failed one"
@@ -90,7 +90,7 @@ def test_a_worker_is_tried_again_until_pods_have_failed_more_often_than_the_limi
     assert list(scene.pods()) == ["reid-reid-0", "reid-reid-0-1", "reid-reid-0-2"], "they are kept for their logs"
     status = scene.status
     assert (status["phase"], status["failed"], status["reason"]) == ("Failed", 3, "BackoffLimitExceeded")
-    scene.cluster.delete(scene.world.POD, "reid-reid-0")
+    scene.cluster.delete(world.POD, "reid-reid-0")
     scene.settle()
     assert scene.status == status
 
@@ -98,9 +98,7 @@ def test_a_worker_is_tried_again_until_pods_have_failed_more_often_than_the_limi
 def test_restarts_of_containers_count_as_retries(scene: Scene) -> None:
     scene.job(backoffLimit=2)
     containers = [{"name": "worker", "restartCount": 3, "state": {"running": {}}}]
-    scene.cluster.patch(
-        scene.world.POD, "reid-reid-0", {"status": {"containerStatuses": containers}}, subresource="status"
-    )
+    scene.cluster.patch(world.POD, "reid-reid-0", {"status": {"containerStatuses": containers}}, subresource="status")
     scene.settle()
     assert (scene.status["phase"], scene.status["reason"], scene.pods()) == ("Failed", "BackoffLimitExceeded", {})
 
@@ -111,7 +109,7 @@ def test_the_next_attempt_waits_ten_seconds_and_then_twice_as_long(scene: Scene,
     container = {"name": "worker", "state": {"terminated": {"exitCode": 1, "finishedAt": node_time}}}
     status = {"phase": "Failed", "containerStatuses": [container] if node_time else []}
     for name, delay, successor in (("reid-reid-0", 10, "reid-reid-0-1"), ("reid-reid-0-1", 20, "reid-reid-0-2")):
-        scene.cluster.patch(scene.world.POD, name, {"status": status}, subresource="status")
+        scene.cluster.patch(world.POD, name, {"status": status}, subresource="status")
         scene.settle(delay - 2)
         assert successor not in scene.pods()
         scene.settle(4)

@@ -16,6 +16,8 @@ from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import add_job_controller
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import Cluster
+from tests.sedna.jobs import make
+from tests.support.managers import RunningManager
 
 SEDNA = "sedna.io/v1alpha1"
 FL, JI = (SEDNA, "FederatedLearningJob"), (SEDNA, "JointInferenceService")
@@ -41,13 +43,8 @@ def client(cluster: Cluster, namespace: str) -> Iterator[Client]:
     for kind in JOB_KINDS.values():
         add_job_controller(manager, kind, options=None, sink=None)
     setup_nodes(manager, NODES)
-    stop = threading.Event()
-    thread = threading.Thread(target=manager.run, args=(stop,), name="gm")
-    thread.start()
-    yield cluster.client
-    stop.set()
-    thread.join(30)
-    assert not thread.is_alive()
+    with RunningManager(manager):
+        yield cluster.client
 
 
 @pytest.fixture
@@ -60,7 +57,7 @@ def create(client: Client, namespace: str) -> Callable[..., Object]:
 
 
 @pytest.fixture
-def jobs(client: Client, create: Callable[..., Object], make: Any) -> Callable[..., list[Object]]:
+def jobs(client: Client, create: Callable[..., Object]) -> Callable[..., list[Object]]:
     """jobs(name, ...) gives a job and a service of each name, all of whose workers run."""
 
     def made(*names: str) -> list[Object]:
@@ -80,7 +77,7 @@ def jobs(client: Client, create: Callable[..., Object], make: Any) -> Callable[.
 
 
 @pytest.fixture
-def other_jobs(client: Client, create: Callable[..., Object], make: Any) -> Callable[..., list[Object]]:
+def other_jobs(client: Client, create: Callable[..., Object]) -> Callable[..., list[Object]]:
     """other_jobs(name, ...) gives a job of each other kind and name, all of whose workers run."""
     active = {"ObjectSearchService": 4, "ObjectTrackingService": 3, "FeatureExtractionService": 1}
 
@@ -111,10 +108,7 @@ def children(client: Client, namespace: str, owner: str) -> list[Object]:
 
 
 def test_a_job_takes_its_children_along_or_leaves_them_as_it_is_told(
-    client: Client,
-    namespace: str,
-    jobs: Callable[..., list[Object]],
-    other_jobs: Callable[..., list[Object]],
+    client: Client, namespace: str, jobs: Callable[..., list[Object]], other_jobs: Callable[..., list[Object]]
 ) -> None:
     names = ("background", "foreground", "orphan")
     made = [*jobs(*names), *other_jobs(*names)]
@@ -284,7 +278,7 @@ def together(pods: Resource, namespace: str, since: str, worker: Callable[[Objec
 
 
 def test_two_edge_workers_of_a_service_never_run_at_once_whatever_is_edited_deleted_or_rolled_back(
-    client: Client, namespace: str, create: Callable[..., Object], make: Any, key: Callable[[str], ObjectKey]
+    client: Client, namespace: str, create: Callable[..., Object], key: Callable[[str], ObjectKey]
 ) -> None:
     services, deployments, pods = client.resource(JI), client.resource(DEPLOYMENT), client.resource("v1", "Pod")
     since = pods.list(namespace=namespace).resource_version
@@ -332,7 +326,7 @@ def test_two_edge_workers_of_a_service_never_run_at_once_whatever_is_edited_dele
 
 
 def test_trainers_of_a_deleted_job_never_meet_the_aggregator_of_the_next_one_of_its_name(
-    client: Client, namespace: str, create: Callable[..., Object], make: Any, key: Callable[[str], ObjectKey]
+    client: Client, namespace: str, create: Callable[..., Object], key: Callable[[str], ObjectKey]
 ) -> None:
     jobs, pods = client.resource(FL), client.resource("v1", "Pod")
     create(make.model("model"))

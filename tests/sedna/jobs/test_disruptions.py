@@ -8,12 +8,14 @@ import pytest
 
 from informers import Object
 from pysedna.sedna.jobs.children.pod_state import pod_problem
+from tests.sedna.jobs import world
+from tests.sedna.jobs.federated_scene import FederatedScene
 
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
 
 
 @pytest.fixture
-def running(federated_scene: Any) -> Any:
+def running(federated_scene: FederatedScene) -> Any:
     federated_scene.references()
     federated_scene.job()
     federated_scene.settle()
@@ -25,7 +27,7 @@ def disruption(reason: str, status: str = "True") -> dict[str, Any]:
 
 
 def report(running: Any, **status: Any) -> None:
-    running.cluster.patch(running.world.POD, NAMES[0], {"status": status}, subresource="status")
+    running.cluster.patch(world.POD, NAMES[0], {"status": status}, subresource="status")
     running.settle()
 
 

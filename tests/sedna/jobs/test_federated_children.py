@@ -13,28 +13,29 @@ from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING
+from tests.sedna.jobs import make
 
 OPTIONS = JobOptions(local_controller_server="http://lc:9100")
 PREFIX = "federatedlearningjob.sedna.io/"
 
 
-def references(make: Any, **more: Any) -> Any:
+def references(**more: Any) -> Any:
     return make.found(make.model("model"), make.dataset("data-0"), make.dataset("data-1", url="/other/d.csv"), **more)
 
 
-def wanted(make: Any, manifest: Any = None, found: Any = None) -> Any:
-    job, found = make.federated_job(manifest), found or references(make)
+def wanted(manifest: Any = None, found: Any = None) -> Any:
+    job, found = make.federated_job(manifest), found or references()
     assert make.problem(FEDERATED_LEARNING, job, found) is None
     return make.children(FEDERATED_LEARNING, job, found, OPTIONS)
 
 
-def problem(make: Any, manifest: Any = None, found: Any = None) -> Problem:
-    result = make.problem(FEDERATED_LEARNING, make.federated_job(manifest), found or references(make))
+def problem(manifest: Any = None, found: Any = None) -> Problem:
+    result = make.problem(FEDERATED_LEARNING, make.federated_job(manifest), found or references())
     assert isinstance(result, Problem), result
     return result
 
 
-def job_hash(make: Any, manifest: Any = None) -> str:
+def job_hash(manifest: Any = None) -> str:
     (digest,) = {workload.spec_hash for workload in make.workloads(FEDERATED_LEARNING, make.federated_job(manifest))}
     return str(digest)
 
@@ -44,8 +45,8 @@ def environment(pod: Any) -> dict[str, Any]:
     return {variable["name"]: variable.get("value", variable.get("valueFrom")) for variable in container["env"]}
 
 
-def test_a_job_is_an_aggregator_a_service_and_a_pod_for_each_trainer(make: Any) -> None:
-    children = wanted(make)
+def test_a_job_is_an_aggregator_a_service_and_a_pod_for_each_trainer() -> None:
+    children = wanted()
     assert list(children[POD]) == ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
     assert list(children[SERVICE]) == ["defects-aggregation"]
     for child in [*children[POD].values(), *children[SERVICE].values()]:
@@ -62,20 +63,20 @@ def test_a_job_is_an_aggregator_a_service_and_a_pod_for_each_trainer(make: Any) 
         ]
 
 
-def test_pods_carry_upstreams_labels_and_what_they_were_made_of(make: Any) -> None:
-    pod = wanted(make)[POD]["defects-train-1"]
+def test_pods_carry_upstreams_labels_and_what_they_were_made_of() -> None:
+    pod = wanted()[POD]["defects-train-1"]
     assert pod["metadata"]["labels"] == {
         PREFIX + "name": "defects",
         PREFIX + "uid": make.UID,
         PREFIX + "worker-type": "train",
         PREFIX + "worker-index": "1",
-        PREFIX + "spec-hash": job_hash(make),
+        PREFIX + "spec-hash": job_hash(),
     }
     assert pod["metadata"]["annotations"] == {"sedna.io/job-generation": "1"}
 
 
-def test_the_aggregators_environment_is_the_contract(make: Any) -> None:
-    assert list(environment(wanted(make)[POD]["defects-aggregation-0"]).items()) == [
+def test_the_aggregators_environment_is_the_contract() -> None:
+    assert list(environment(wanted()[POD]["defects-aggregation-0"]).items()) == [
         ("NAMESPACE", "ns"),
         ("JOB_NAME", "defects"),
         ("PARTICIPANTS_COUNT", "2"),
@@ -88,8 +89,8 @@ def test_the_aggregators_environment_is_the_contract(make: Any) -> None:
     ]
 
 
-def test_a_trainers_environment_is_the_contract_after_the_users_own(make: Any) -> None:
-    assert list(environment(wanted(make)[POD]["defects-train-1"]).items()) == [
+def test_a_trainers_environment_is_the_contract_after_the_users_own() -> None:
+    assert list(environment(wanted()[POD]["defects-train-1"]).items()) == [
         ("batch_size", "32"),
         ("NAMESPACE", "ns"),
         ("JOB_NAME", "defects"),
@@ -107,14 +108,14 @@ def test_a_trainers_environment_is_the_contract_after_the_users_own(make: Any) -
     ]
 
 
-def test_the_aggregators_host_is_a_function_of_the_jobs_own_name(make: Any) -> None:
+def test_the_aggregators_host_is_a_function_of_the_jobs_own_name() -> None:
     for name in ("one", "two"):
-        pods = wanted(make, make.federated_manifest(name))[POD]
+        pods = wanted(make.federated_manifest(name))[POD]
         assert environment(pods[f"{name}-train-0"])["AGG_IP"] == f"{name}-aggregation.ns"
 
 
-def test_trainers_use_the_host_network_and_still_find_the_aggregator_by_name(make: Any) -> None:
-    pods = wanted(make)[POD]
+def test_trainers_use_the_host_network_and_still_find_the_aggregator_by_name() -> None:
+    pods = wanted()[POD]
     trainer, aggregator = pods["defects-train-0"]["spec"], pods["defects-aggregation-0"]["spec"]
     assert (trainer["hostNetwork"], trainer["dnsPolicy"], trainer["restartPolicy"], trainer["nodeName"]) == (
         True,
@@ -125,16 +126,16 @@ def test_trainers_use_the_host_network_and_still_find_the_aggregator_by_name(mak
     assert (aggregator.get("hostNetwork"), aggregator["restartPolicy"]) == (None, "OnFailure")
 
 
-def test_what_a_template_says_about_restarts_and_names_is_kept(make: Any) -> None:
+def test_what_a_template_says_about_restarts_and_names_is_kept() -> None:
     manifest = make.federated_manifest()
     spec = manifest["spec"]["trainingWorkers"][0]["template"]["spec"]
     spec.update(restartPolicy="Never", dnsPolicy="Default", tolerations=[{"operator": "Exists"}])
-    pod = wanted(make, manifest)[POD]["defects-train-0"]["spec"]
+    pod = wanted(manifest)[POD]["defects-train-0"]["spec"]
     assert (pod["restartPolicy"], pod["dnsPolicy"]) == ("Never", "Default")
     assert pod["tolerations"] == [{"operator": "Exists"}]
 
 
-def test_labels_annotations_and_finalizers_of_a_template_reach_the_pod_and_ours_win(make: Any) -> None:
+def test_labels_annotations_and_finalizers_of_a_template_reach_the_pod_and_ours_win() -> None:
     manifest = make.federated_manifest()
     manifest["spec"]["trainingWorkers"][0]["template"]["metadata"] = {
         "name": "ignored",
@@ -142,7 +143,7 @@ def test_labels_annotations_and_finalizers_of_a_template_reach_the_pod_and_ours_
         "annotations": {"note": "keep", "sedna.io/job-generation": "99"},
         "finalizers": ["example.com/hold"],
     }
-    metadata = wanted(make, manifest)[POD]["defects-train-0"]["metadata"]
+    metadata = wanted(manifest)[POD]["defects-train-0"]["metadata"]
     assert metadata["name"] == "defects-train-0"
     assert metadata["labels"]["team"] == "vision"
     assert metadata["labels"][PREFIX + "name"] == "defects"
@@ -150,20 +151,20 @@ def test_labels_annotations_and_finalizers_of_a_template_reach_the_pod_and_ours_
     assert metadata["finalizers"] == ["example.com/hold"]
 
 
-def test_each_container_gets_the_environment_and_a_mount_of_the_user_stands(make: Any) -> None:
+def test_each_container_gets_the_environment_and_a_mount_of_the_user_stands() -> None:
     manifest = make.federated_manifest()
     manifest["spec"]["aggregationWorker"]["template"]["spec"]["containers"] = [
         make.container("one", volumeMounts=[{"name": "mine", "mountPath": "/home/data/models/"}]),
         make.container("two"),
     ]
-    one, two = wanted(make, manifest)[POD]["defects-aggregation-0"]["spec"]["containers"]
+    one, two = wanted(manifest)[POD]["defects-aggregation-0"]["spec"]["containers"]
     assert [variable["name"] for variable in one["env"]] == [variable["name"] for variable in two["env"]]
     assert [mount["name"] for mount in one["volumeMounts"]] == ["mine"]
     assert [mount["mountPath"] for mount in two["volumeMounts"]] == ["/home/data/models"]
 
 
-def test_the_service_leads_to_the_aggregator_under_the_port_that_edgemesh_understands(make: Any) -> None:
-    service = wanted(make)[SERVICE]["defects-aggregation"]
+def test_the_service_leads_to_the_aggregator_under_the_port_that_edgemesh_understands() -> None:
+    service = wanted()[SERVICE]["defects-aggregation"]
     labels = {PREFIX + "name": "defects", PREFIX + "uid": make.UID, PREFIX + "worker-type": "aggregation"}
     assert service["metadata"]["labels"] == labels
     assert service["spec"] == {
@@ -173,9 +174,7 @@ def test_the_service_leads_to_the_aggregator_under_the_port_that_edgemesh_unders
     }
 
 
-def test_an_s3_transmitter_gives_its_path_and_keys_to_all_workers_and_a_pretrained_model_is_downloaded(
-    make: Any,
-) -> None:
+def test_an_s3_transmitter_gives_its_path_and_keys_to_all_workers_and_a_pretrained_model_is_downloaded() -> None:
     manifest = make.federated_manifest()
     manifest["spec"]["transmitter"] = {"ws": {}, "s3": {"aggDataPath": "s3://sedna/agg", "credentialName": "keys"}}
     manifest["spec"]["pretrainedModel"] = {"name": "start"}
@@ -186,7 +185,7 @@ def test_an_s3_transmitter_gives_its_path_and_keys_to_all_workers_and_a_pretrain
         make.dataset("data-1"),
         make.secret("keys", **{"s3-endpoint": "store"}),
     )
-    pods = wanted(make, manifest, found)[POD]
+    pods = wanted(manifest, found)[POD]
     for pod in pods.values():
         values = environment(pod)
         assert (values["TRANSMITTER"], values["AGG_DATA_PATH"]) == ("s3", "s3://sedna/agg")
@@ -195,19 +194,19 @@ def test_an_s3_transmitter_gives_its_path_and_keys_to_all_workers_and_a_pretrain
         assert pod["spec"]["initContainers"][0]["args"] == ["https://host/start.pb", "/downloads/host/"]
 
 
-def test_the_same_job_gives_the_same_pods_each_time(make: Any) -> None:
-    assert wanted(make) == wanted(make)
+def test_the_same_job_gives_the_same_pods_each_time() -> None:
+    assert wanted() == wanted()
 
 
-def test_an_edit_of_a_model_or_dataset_reaches_new_pods_but_rolls_none(make: Any) -> None:
-    before, moved = wanted(make), wanted(make, found=references_moved(make))
+def test_an_edit_of_a_model_or_dataset_reaches_new_pods_but_rolls_none() -> None:
+    before, moved = wanted(), wanted(found=references_moved())
     label = PREFIX + "spec-hash"
     hashes = [children[POD]["defects-train-0"]["metadata"]["labels"][label] for children in (before, moved)]
     assert hashes[0] == hashes[1]
     assert environment(moved[POD]["defects-train-0"])["MODEL_URL"] == "/elsewhere/m.pb".replace("/e", "/home/data/e")
 
 
-def references_moved(make: Any) -> Any:
+def references_moved() -> Any:
     return make.found(make.model("model", url="/elsewhere/m.pb"), make.dataset("data-0"), make.dataset("data-1"))
 
 
@@ -224,10 +223,10 @@ def references_moved(make: Any) -> Any:
         lambda spec: spec.update(transmitter={"s3": {"aggDataPath": "s3://x/y"}}),
     ],
 )
-def test_every_part_of_the_spec_rolls_the_job(make: Any, edit: Any) -> None:
+def test_every_part_of_the_spec_rolls_the_job(edit: Any) -> None:
     manifest = make.federated_manifest()
     edit(manifest["spec"])
-    assert job_hash(make, manifest) != job_hash(make)
+    assert job_hash(manifest) != job_hash()
 
 
 @pytest.mark.parametrize(
@@ -244,67 +243,67 @@ def test_every_part_of_the_spec_rolls_the_job(make: Any, edit: Any) -> None:
         lambda job: job.update(spec=dict(reversed(job["spec"].items()))),
     ],
 )
-def test_what_shapes_no_worker_rolls_nothing(make: Any, edit: Any) -> None:
+def test_what_shapes_no_worker_rolls_nothing(edit: Any) -> None:
     manifest = make.federated_manifest()
     edit(manifest)
-    assert job_hash(make, manifest) == job_hash(make)
+    assert job_hash(manifest) == job_hash()
 
 
-def test_a_missing_model_or_dataset_is_a_problem_and_no_worker_without_its_url(make: Any) -> None:
-    said = problem(make, found=make.found(make.dataset("data-0")))
+def test_a_missing_model_or_dataset_is_a_problem_and_no_worker_without_its_url() -> None:
+    said = problem(found=make.found(make.dataset("data-0")))
     assert said.reason == "ModelNotFound"
     assert 'Model "model" not found' in said.message
     assert 'Dataset "data-1" not found' in said.message
     assert "data-0" not in said.message
 
 
-def test_a_missing_secret_is_a_problem_only_where_keys_are_of_use(make: Any) -> None:
+def test_a_missing_secret_is_a_problem_only_where_keys_are_of_use() -> None:
     datasets = [make.dataset("data-0"), make.dataset("data-1", credentialName="unused")]
-    said = problem(make, found=make.found(make.model("model", url="s3://b/m", credentialName="keys"), *datasets))
+    said = problem(found=make.found(make.model("model", url="s3://b/m", credentialName="keys"), *datasets))
     assert (said.reason, 'Secret "keys"' in said.message) == ("SecretNotFound", True)
-    assert wanted(make, found=make.found(make.model("model"), *datasets))
+    assert wanted(found=make.found(make.model("model"), *datasets))
 
 
-def test_a_job_without_trainers_says_so(make: Any) -> None:
-    said = problem(make, make.federated_manifest(trainers=0))
+def test_a_job_without_trainers_says_so() -> None:
+    said = problem(make.federated_manifest(trainers=0))
     assert (said.reason, said.message) == (
         "NoTrainingWorkers",
         "spec.trainingWorkers is empty: add at least one training worker",
     )
 
 
-def test_a_name_that_is_too_long_for_the_children_says_how_long_it_may_be(make: Any) -> None:
-    assert "no more than 51 characters" in problem(make, make.federated_manifest("a" * 52)).message
+def test_a_name_that_is_too_long_for_the_children_says_how_long_it_may_be() -> None:
+    assert "no more than 51 characters" in problem(make.federated_manifest("a" * 52)).message
 
 
-def test_trainers_that_want_one_port_of_one_node_are_told_apart(make: Any) -> None:
+def test_trainers_that_want_one_port_of_one_node_are_told_apart() -> None:
     manifest = make.federated_manifest()
     for worker in manifest["spec"]["trainingWorkers"]:
         worker["template"]["spec"].update(nodeName="edge", containers=[make.container(ports=[{"containerPort": 8080}])])
-    said = problem(make, manifest)
+    said = problem(manifest)
     assert said.reason == "PortClash"
     assert "defects-train-0 and defects-train-1 both need TCP port 8080 of node edge" in said.message
     manifest["spec"]["trainingWorkers"][1]["template"]["spec"]["nodeName"] = "other"
-    assert wanted(make, manifest)
+    assert wanted(manifest)
 
 
-def test_a_completion_policy_that_does_not_exist_is_a_problem(make: Any) -> None:
+def test_a_completion_policy_that_does_not_exist_is_a_problem() -> None:
     manifest = make.federated_manifest()
     manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": "Whenever"}
-    assert problem(make, manifest).reason == "InvalidSpec"
+    assert problem(manifest).reason == "InvalidSpec"
 
 
-def test_a_worker_that_must_succeed_is_not_restarted_for_ever(make: Any) -> None:
+def test_a_worker_that_must_succeed_is_not_restarted_for_ever() -> None:
     manifest = make.federated_manifest()
     manifest["spec"]["aggregationWorker"]["template"]["spec"]["restartPolicy"] = "Always"
-    said = problem(make, manifest)
+    said = problem(manifest)
     assert said.reason == "InvalidSpec"
     assert "restartPolicy of defects-aggregation-0: must be OnFailure or Never" in said.message
     manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": "TrainingWorkers"}
-    assert wanted(make, manifest)
+    assert wanted(manifest)
 
 
-def test_a_spec_that_its_type_refuses_is_a_problem_with_the_path(make: Any) -> None:
+def test_a_spec_that_its_type_refuses_is_a_problem_with_the_path() -> None:
     manifest = make.federated_manifest()
     del manifest["spec"]["trainingWorkers"][1]["dataset"]
     said = read_job(Object.from_dict(manifest), FederatedLearningJobSpec)

@@ -15,12 +15,13 @@ from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING, workers
 from pysedna.sedna.jobs.reconcile import conditions as c
 from pysedna.sedna.jobs.reconcile import job_status
 from pysedna.sedna.jobs.reconcile.observed import Observed
+from tests.sedna.jobs import make
 
 NOW = "2026-01-02T03:04:05Z"
 GONE = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 
 
-def pods(make: Any, *phases: str | None, **metadata: Any) -> list[Any]:
+def pods(*phases: str | None, **metadata: Any) -> list[Any]:
     """The pods of a job of two trainers in these phases; None for one that is missing."""
     found = make.found(make.model("model"), make.dataset("data-0"), make.dataset("data-1"))
     manifests = make.children(FEDERATED_LEARNING, make.federated_job(), found)[POD].values()
@@ -65,8 +66,8 @@ def condition(change: Any, type: str) -> dict[str, Any]:
         (("Succeeded", "Succeeded", None), "Pending", 0, 2),
     ],
 )
-def test_counts_and_phase_of_a_job_on_its_way(make: Any, phases: Any, phase: str, active: int, succeeded: int) -> None:
-    change = status(make.federated_job(), pods(make, *phases), problem=None, now=NOW)
+def test_counts_and_phase_of_a_job_on_its_way(phases: Any, phase: str, active: int, succeeded: int) -> None:
+    change = status(make.federated_job(), pods(*phases), problem=None, now=NOW)
     assert {**change.fields, "reason": None, "message": None} == {
         "reason": None,
         "message": None,
@@ -80,8 +81,8 @@ def test_counts_and_phase_of_a_job_on_its_way(make: Any, phases: Any, phase: str
     assert not FEDERATED_LEARNING.lifecycle.is_finished(change.conditions)
 
 
-def test_a_job_has_succeeded_when_every_worker_has(make: Any) -> None:
-    change = status(make.federated_job(), pods(make, *["Succeeded"] * 3), problem=None, now=NOW)
+def test_a_job_has_succeeded_when_every_worker_has() -> None:
+    change = status(make.federated_job(), pods(*["Succeeded"] * 3), problem=None, now=NOW)
     assert (change.fields["phase"], change.fields["succeeded"], change.fields["completionTime"]) == (
         "Succeeded",
         3,
@@ -91,19 +92,19 @@ def test_a_job_has_succeeded_when_every_worker_has(make: Any) -> None:
     assert [(note.type, note.reason) for note in change.events] == [("Normal", "Completed")]
 
 
-def test_the_trainers_decide_if_the_job_says_so(make: Any) -> None:
+def test_the_trainers_decide_if_the_job_says_so() -> None:
     manifest = make.federated_manifest()
     manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": "TrainingWorkers"}
-    there = pods(make, "Running", "Succeeded", "Succeeded")
+    there = pods("Running", "Succeeded", "Succeeded")
     assert not finishes(make.federated_job(), there)
     change = status(make.federated_job(manifest), there, problem=None, now=NOW)
     assert (change.fields["phase"], change.fields["active"]) == ("Succeeded", 1)
 
 
-def test_a_failed_worker_fails_the_job_and_says_which_and_why(make: Any) -> None:
-    there = pods(make, "Running", "Running", None)
+def test_a_failed_worker_fails_the_job_and_says_which_and_why() -> None:
+    there = pods("Running", "Running", None)
     ended = {"name": "worker", "state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}
-    lost = pods(make, None, None, "Failed")[0].to_dict()
+    lost = pods(None, None, "Failed")[0].to_dict()
     lost["status"].update(reason="Evicted", message="out of memory", containerStatuses=[ended])
     change = status(make.federated_job(), [*there, make.live(lost)], problem=None, now=NOW)
     assert (change.fields["phase"], change.fields["failed"], change.fields["active"]) == ("Failed", 1, 2)
@@ -117,34 +118,34 @@ def test_a_failed_worker_fails_the_job_and_says_which_and_why(make: Any) -> None
 
 
 @pytest.mark.parametrize("phase", ["Failed", "Succeeded"])
-def test_a_pod_that_is_being_deleted_decides_nothing_whatever_its_phase(make: Any, phase: str) -> None:
-    assert not finishes(make.federated_job(), pods(make, phase, phase, phase, **GONE))
+def test_a_pod_that_is_being_deleted_decides_nothing_whatever_its_phase(phase: str) -> None:
+    assert not finishes(make.federated_job(), pods(phase, phase, phase, **GONE))
 
 
-def test_pods_of_an_older_spec_decide_nothing(make: Any) -> None:
+def test_pods_of_an_older_spec_decide_nothing() -> None:
     manifest = make.federated_manifest(generation=2)
     manifest["spec"]["trainingWorkers"][0]["dataset"]["name"] = "data-1"
-    assert not finishes(make.federated_job(manifest), pods(make, "Failed", "Succeeded", "Succeeded"))
+    assert not finishes(make.federated_job(manifest), pods("Failed", "Succeeded", "Succeeded"))
 
 
-def finished(make: Any, *, generation: int = 1) -> Any:
+def finished(*, generation: int = 1) -> Any:
     manifest = make.federated_manifest()
-    change = status(make.federated_job(), pods(make, *["Succeeded"] * 3), problem=None, now=NOW)
+    change = status(make.federated_job(), pods(*["Succeeded"] * 3), problem=None, now=NOW)
     manifest["status"] = {**change.fields, "conditions": list(change.conditions)}
     manifest["metadata"]["generation"] = generation
     return make.federated_job(manifest)
 
 
-def test_what_has_ended_stays_as_told_when_its_pods_go_away(make: Any) -> None:
-    job = finished(make)
+def test_what_has_ended_stays_as_told_when_its_pods_go_away() -> None:
+    job = finished()
     change = status(job, [], problem=None, now="later")
     assert change.fields == {"active": 0, "observedGeneration": 1}
     assert list(change.conditions) == list(job.conditions)
     assert not change.events
 
 
-def test_an_edit_of_a_finished_job_is_answered_by_a_condition_and_once_by_an_event(make: Any) -> None:
-    job = finished(make, generation=2)
+def test_an_edit_of_a_finished_job_is_answered_by_a_condition_and_once_by_an_event() -> None:
+    job = finished(generation=2)
     change = status(job, [], problem=None, now=NOW)
     said = condition(change, "SpecChanged")
     assert (said["status"], said["reason"]) == ("True", "JobFinished")
@@ -155,7 +156,7 @@ def test_an_edit_of_a_finished_job_is_answered_by_a_condition_and_once_by_an_eve
     assert (list(again.conditions), again.events) == (list(change.conditions), [])
 
 
-def test_a_problem_is_a_condition_and_an_event_once_and_goes_when_it_is_solved(make: Any) -> None:
+def test_a_problem_is_a_condition_and_an_event_once_and_goes_when_it_is_solved() -> None:
     problem = Problem("ModelNotFound", "Model model does not exist")
     job = make.federated_job()
     first = status(job, [], problem=problem, now=NOW)
@@ -172,19 +173,19 @@ def test_a_problem_is_a_condition_and_an_event_once_and_goes_when_it_is_solved(m
     job = job.with_status({**first.fields, "conditions": first.conditions})
     again = status(job, [], problem=problem, now="later")
     assert (list(again.conditions), again.events) == (list(first.conditions), [])
-    solved = status(job, pods(make, *["Running"] * 3), problem=None, now="later")
+    solved = status(job, pods(*["Running"] * 3), problem=None, now="later")
     assert condition(solved, "Pending")["status"] == "False"
 
 
-def test_training_says_what_is_waited_for_and_what_is_wrong(make: Any) -> None:
+def test_training_says_what_is_waited_for_and_what_is_wrong() -> None:
     job = make.federated_job()
-    starting = status(job, pods(make, "Running", "Pending", None), problem=None, now=NOW)
+    starting = status(job, pods("Running", "Pending", None), problem=None, now=NOW)
     assert (condition(starting, "Training")["status"], condition(starting, "Training")["message"]) == (
         "False",
         "waiting for defects-train-0, defects-train-1; "
         "node edge-0 has not accepted pod defects-train-0: check that the node exists and is ready",
     )
-    crashing = pods(make, "Running", "Running", "Running")
+    crashing = pods("Running", "Running", "Running")
     obj = crashing[2].to_dict()
     obj["status"]["containerStatuses"] = [
         {
@@ -202,34 +203,34 @@ def test_training_says_what_is_waited_for_and_what_is_wrong(make: Any) -> None:
     assert condition(well, "Training")["status"] == "True"
 
 
-def test_a_round_that_the_edge_has_reported_is_not_overwritten(make: Any) -> None:
+def test_a_round_that_the_edge_has_reported_is_not_overwritten() -> None:
     reported = [
         {"type": "Training", "status": "True", "reason": "DoTraining", "message": "Round 1"},
         {"type": "Training", "status": "True", "reason": "DoTraining", "message": "Round 2"},
         {"type": "Custom", "status": "True"},
     ]
     job = make.federated_job().with_status({"conditions": reported})
-    change = status(job, pods(make, *["Running"] * 3), problem=None, now=NOW)
+    change = status(job, pods(*["Running"] * 3), problem=None, now=NOW)
     assert list(change.conditions) == reported
 
 
-def test_reported_rounds_outlive_a_worker_that_starts_again_and_the_end(make: Any) -> None:
+def test_reported_rounds_outlive_a_worker_that_starts_again_and_the_end() -> None:
     rounds = [
         {"type": "Training", "status": "True", "reason": "DoTraining", "message": f"Round {number}"}
         for number in (1, 2)
     ]
     job = make.federated_job().with_status({"conditions": rounds})
-    waiting = status(job, pods(make, "Running", "Running", "Pending"), problem=None, now=NOW)
+    waiting = status(job, pods("Running", "Running", "Pending"), problem=None, now=NOW)
     assert list(waiting.conditions)[:2] == rounds
     assert condition(waiting, "Training")["reason"] == "WorkersStarting"
     job = job.with_status({"conditions": waiting.conditions})
-    assert status(job, pods(make, "Running", "Running", "Pending"), problem=None, now="later").conditions == (
+    assert status(job, pods("Running", "Running", "Pending"), problem=None, now="later").conditions == (
         waiting.conditions
     )
-    again = status(job, pods(make, *["Running"] * 3), problem=None, now=NOW)
+    again = status(job, pods(*["Running"] * 3), problem=None, now=NOW)
     assert [condition["reason"] for condition in again.conditions] == ["DoTraining", "DoTraining", "WorkersRunning"]
     job = job.with_status({"conditions": again.conditions})
-    ended = status(job, pods(make, *["Succeeded"] * 3), problem=None, now=NOW)
+    ended = status(job, pods(*["Succeeded"] * 3), problem=None, now=NOW)
     assert list(ended.conditions)[:2] == rounds
     assert condition(ended, "Training")["status"] == "False"
     assert condition(ended, "Complete")["status"] == "True"

@@ -10,44 +10,45 @@ from informers import ObjectKey
 from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs import federated_learning
 from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.federated_scene import FederatedScene
 
 JOB = Key("federatedlearningjob", "ns", "defects")
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
-Scene = Any  # the class in `federated_scene.py`
 
 
 @pytest.fixture
-def scene(federated_scene: Scene) -> Scene:
+def scene(federated_scene: FederatedScene) -> FederatedScene:
     federated_scene.references()
     return federated_scene
 
 
 @pytest.fixture
-def running(scene: Scene) -> Scene:
+def running(scene: FederatedScene) -> FederatedScene:
     scene.job()
     scene.settle()
     assert sorted(scene.pods()) == NAMES
     return scene
 
 
-def finish(scene: Scene) -> None:
+def finish(scene: FederatedScene) -> None:
     for name in NAMES:
         scene.cluster.set_phase(name, "Succeeded")
     scene.settle()
     assert scene.status()["phase"] == "Succeeded"
 
 
-def test_a_job_gets_all_its_workers_and_its_status_says_so(running: Scene) -> None:
+def test_a_job_gets_all_its_workers_and_its_status_says_so(running: FederatedScene) -> None:
     status = running.status()
     assert (status["phase"], status["active"], status["succeeded"], status["failed"]) == ("Running", 3, 0, 0)
     assert status["observedGeneration"] == 1
     assert running.condition("Training")["status"] == "True"
-    assert running.cluster.find(running.world.SERVICE, "defects-aggregation") is not None
+    assert running.cluster.find(world.SERVICE, "defects-aggregation") is not None
 
 
-def test_a_deleted_worker_is_created_again_with_the_index_node_and_name_of_the_old_one(running: Scene) -> None:
+def test_a_deleted_worker_is_created_again_with_the_index_node_and_name_of_the_old_one(running: FederatedScene) -> None:
     old = running.pods()["defects-train-1"]
-    running.cluster.delete(running.world.POD, "defects-train-1")
+    running.cluster.delete(world.POD, "defects-train-1")
     running.settle()
     new = running.pods()["defects-train-1"]
     assert sorted(running.pods()) == NAMES
@@ -55,36 +56,38 @@ def test_a_deleted_worker_is_created_again_with_the_index_node_and_name_of_the_o
     assert new["spec"] == old["spec"]
 
 
-def test_a_worker_deleted_twice_in_a_row_still_comes_back_once(running: Scene) -> None:
+def test_a_worker_deleted_twice_in_a_row_still_comes_back_once(running: FederatedScene) -> None:
     for _ in range(2):
-        running.cluster.delete(running.world.POD, "defects-train-1", grace=0)
+        running.cluster.delete(world.POD, "defects-train-1", grace=0)
         running.manager.pull_all()
         running.manager.drain()
     running.settle()
     assert sorted(running.pods()) == NAMES
 
 
-def test_deleting_an_unknown_pod_is_no_error(running: Scene) -> None:
+def test_deleting_an_unknown_pod_is_no_error(running: FederatedScene) -> None:
     metadata = {"name": "x", "namespace": "ns"}
-    running.cluster.create({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": running.world.POD_SPEC})
+    running.cluster.create({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": world.POD_SPEC})
     running.settle()
     writes = len(running.manager.client.writes)
-    running.cluster.delete(running.world.POD, "x", grace=0)
+    running.cluster.delete(world.POD, "x", grace=0)
     running.settle()
     assert running.manager.errors == []
     assert len(running.manager.client.writes) == writes
 
 
-def test_a_worker_that_is_gone_when_it_shall_be_deleted_is_no_error(running: Scene) -> None:
+def test_a_worker_that_is_gone_when_it_shall_be_deleted_is_no_error(running: FederatedScene) -> None:
     running.edit("16")
     running.manager.pull_all()
-    running.cluster.delete(running.world.POD, "defects-train-0", grace=0)
+    running.cluster.delete(world.POD, "defects-train-0", grace=0)
     running.settle()
     assert running.manager.errors == []
     assert sorted(running.pods()) == NAMES
 
 
-def test_an_updated_job_gets_workers_with_the_new_parameters_and_the_old_ones_are_gone_first(running: Scene) -> None:
+def test_an_updated_job_gets_workers_with_the_new_parameters_and_the_old_ones_are_gone_first(
+    running: FederatedScene,
+) -> None:
     running.edit("16")
     running.manager.pull_all()
     running.manager.drain()
@@ -99,7 +102,7 @@ def test_an_updated_job_gets_workers_with_the_new_parameters_and_the_old_ones_ar
     assert {running.environment(f"defects-train-{index}", "batch_size") for index in (0, 1)} == {"16"}
 
 
-def test_a_change_made_while_no_manager_runs_is_applied(running: Scene) -> None:
+def test_a_change_made_while_no_manager_runs_is_applied(running: FederatedScene) -> None:
     running.manager.kill()
     running.edit("16")
     running.manager.restart()
@@ -108,18 +111,18 @@ def test_a_change_made_while_no_manager_runs_is_applied(running: Scene) -> None:
     assert sorted(running.pods()) == NAMES
 
 
-def test_changes_of_labels_status_models_and_datasets_replace_nothing(running: Scene) -> None:
+def test_changes_of_labels_status_models_and_datasets_replace_nothing(running: FederatedScene) -> None:
     before = {name: pod["metadata"]["uid"] for name, pod in running.pods().items()}
-    running.cluster.patch(running.world.FL, "defects", {"metadata": {"labels": {"a": "b"}}})
-    running.cluster.patch(running.world.FL, "defects", {"status": {"active": 99}}, subresource="status")
-    running.cluster.patch(running.world.MODEL, "model", {"spec": {"url": "/elsewhere/m.pb"}})
-    running.cluster.patch(running.world.DATASET, "data-0", {"spec": {"url": "/elsewhere/d.csv"}})
+    running.cluster.patch(world.FL, "defects", {"metadata": {"labels": {"a": "b"}}})
+    running.cluster.patch(world.FL, "defects", {"status": {"active": 99}}, subresource="status")
+    running.cluster.patch(world.MODEL, "model", {"spec": {"url": "/elsewhere/m.pb"}})
+    running.cluster.patch(world.DATASET, "data-0", {"spec": {"url": "/elsewhere/d.csv"}})
     running.settle()
     assert {name: pod["metadata"]["uid"] for name, pod in running.pods().items()} == before
     assert running.status()["active"] == 3
 
 
-def test_an_edit_of_one_job_touches_no_pod_of_another(running: Scene) -> None:
+def test_an_edit_of_one_job_touches_no_pod_of_another(running: FederatedScene) -> None:
     running.job("other")
     running.settle()
     others = {name: pod for name, pod in running.pods().items() if name.startswith("other")}
@@ -130,16 +133,16 @@ def test_an_edit_of_one_job_touches_no_pod_of_another(running: Scene) -> None:
     assert running.environment("other-train-0", "AGG_IP") == "other-aggregation.ns"
 
 
-def test_a_finished_job_is_not_run_again_when_its_pods_go_away(running: Scene) -> None:
+def test_a_finished_job_is_not_run_again_when_its_pods_go_away(running: FederatedScene) -> None:
     finish(running)
     for name in NAMES:
-        running.cluster.delete(running.world.POD, name)
+        running.cluster.delete(world.POD, name)
     running.settle()
     assert running.pods() == {}
     assert (running.status()["phase"], running.status()["succeeded"]) == ("Succeeded", 3)
 
 
-def test_an_edit_of_a_finished_job_after_a_restart_is_answered_by_a_condition(running: Scene) -> None:
+def test_an_edit_of_a_finished_job_after_a_restart_is_answered_by_a_condition(running: FederatedScene) -> None:
     finish(running)
     running.manager.restart()
     running.edit("16")
@@ -150,7 +153,7 @@ def test_an_edit_of_a_finished_job_after_a_restart_is_answered_by_a_condition(ru
     assert running.manager.errors == []
 
 
-def test_a_failed_worker_ends_the_job_and_the_other_workers_are_stopped(running: Scene) -> None:
+def test_a_failed_worker_ends_the_job_and_the_other_workers_are_stopped(running: FederatedScene) -> None:
     running.cluster.set_phase("defects-train-0", "Failed")
     running.settle()
     assert running.status()["phase"] == "Failed"
@@ -158,8 +161,8 @@ def test_a_failed_worker_ends_the_job_and_the_other_workers_are_stopped(running:
     assert "defects-train-0" in running.condition("Failed")["message"]
 
 
-def test_a_worker_that_the_kubelet_calls_failed_while_it_is_being_deleted_comes_back(running: Scene) -> None:
-    running.cluster.delete(running.world.POD, "defects-train-0")
+def test_a_worker_that_the_kubelet_calls_failed_while_it_is_being_deleted_comes_back(running: FederatedScene) -> None:
+    running.cluster.delete(world.POD, "defects-train-0")
     running.cluster.set_phase("defects-train-0", "Failed")
     running.settle()
     assert running.status()["phase"] == "Running"
@@ -167,32 +170,34 @@ def test_a_worker_that_the_kubelet_calls_failed_while_it_is_being_deleted_comes_
 
 
 @pytest.mark.parametrize("propagation", ["Background", "Foreground"])
-def test_nothing_is_created_for_a_job_that_is_being_deleted_or_gone(running: Scene, propagation: str) -> None:
-    running.cluster.delete(running.world.FL, "defects", propagation=propagation)
-    running.cluster.delete(running.world.POD, "defects-train-0")
+def test_nothing_is_created_for_a_job_that_is_being_deleted_or_gone(running: FederatedScene, propagation: str) -> None:
+    running.cluster.delete(world.FL, "defects", propagation=propagation)
+    running.cluster.delete(world.POD, "defects-train-0")
     running.cluster.stop_pod("defects-train-0")
     running.manager.pull_all()
     running.manager.drain()
     assert "defects-train-0" not in running.pods()
     running.settle()
     assert running.pods() == {}
-    assert running.cluster.find(running.world.FL, "defects") is None
-    assert running.cluster.find(running.world.SERVICE, "defects-aggregation") is None
+    assert running.cluster.find(world.FL, "defects") is None
+    assert running.cluster.find(world.SERVICE, "defects-aggregation") is None
 
 
 def test_nothing_is_created_for_a_job_that_was_deleted_a_moment_ago_although_the_cache_still_has_it(
-    running: Scene,
+    running: FederatedScene,
 ) -> None:
-    running.cluster.delete(running.world.POD, "defects-train-0", grace=0)
-    running.cluster.delete(running.world.FL, "defects", propagation="Foreground")
-    running.manager.pull(running.world.POD)
+    running.cluster.delete(world.POD, "defects-train-0", grace=0)
+    running.cluster.delete(world.FL, "defects", propagation="Foreground")
+    running.manager.pull(world.POD)
     running.manager.drain()
     assert "defects-train-0" not in running.pods()
 
 
-def test_a_job_made_again_under_its_name_starts_no_worker_while_one_of_the_old_job_may_run(running: Scene) -> None:
+def test_a_job_made_again_under_its_name_starts_no_worker_while_one_of_the_old_job_may_run(
+    running: FederatedScene,
+) -> None:
     old = {pod["metadata"]["uid"] for pod in running.pods().values()}
-    running.cluster.delete(running.world.FL, "defects")
+    running.cluster.delete(world.FL, "defects")
     running.job(trainers=1)
     running.cluster.collect()
     for name in NAMES[:2]:  # all names that the new job wants
@@ -208,10 +213,10 @@ def test_a_job_made_again_under_its_name_starts_no_worker_while_one_of_the_old_j
     assert not old & {pod["metadata"]["uid"] for pod in running.pods().values()}
 
 
-def test_a_job_whose_predecessor_left_its_pods_behind_says_which_to_delete(running: Scene) -> None:
+def test_a_job_whose_predecessor_left_its_pods_behind_says_which_to_delete(running: FederatedScene) -> None:
     for name in NAMES:  # what --cascade=orphan does
-        running.cluster.patch(running.world.POD, name, {"metadata": {"ownerReferences": None}})
-    running.cluster.delete(running.world.FL, "defects")
+        running.cluster.patch(world.POD, name, {"metadata": {"ownerReferences": None}})
+    running.cluster.delete(world.FL, "defects")
     running.job()
     running.settle()
     assert "kubectl delete pod defects-train-1" in running.condition("Pending")["message"]
@@ -219,21 +224,21 @@ def test_a_job_whose_predecessor_left_its_pods_behind_says_which_to_delete(runni
     running.settle()
     assert "Pod defects-train-1 already exists" in running.condition("Pending")["message"], "it has the name"
     for name in NAMES:
-        running.cluster.delete(running.world.POD, name)
+        running.cluster.delete(world.POD, name)
     running.settle()
     assert running.status()["phase"] == "Running"
 
 
-def test_a_worker_that_a_late_cache_does_not_show_yet_is_waited_for_too(running: Scene) -> None:
-    late = running.world.HandManager(running.cluster, [federated_learning.setup], recorder=FakeRecorder())
+def test_a_worker_that_a_late_cache_does_not_show_yet_is_waited_for_too(running: FederatedScene) -> None:
+    late = world.HandManager(running.cluster, [federated_learning.setup], recorder=FakeRecorder())
     running.edit("16")
     running.settle()
-    running.cluster.delete(running.world.FL, "defects")
-    running.cluster.delete(running.world.POD, NAMES[0], grace=0)
+    running.cluster.delete(world.FL, "defects")
+    running.cluster.delete(world.POD, NAMES[0], grace=0)
     running.job()
-    late.pull(running.world.FL)
+    late.pull(world.FL)
     for name in NAMES:
-        late.informers.all[running.world.POD, False].indexer.delete(late_pod(late, name))
+        late.informers.all[world.POD, False].indexer.delete(late_pod(late, name))
     late.drain()
     assert NAMES[0] not in running.pods()
 
@@ -242,7 +247,7 @@ def late_pod(manager: Any, name: str) -> Any:
     return manager.informers.all[("v1", "Pod"), False].indexer.get(ObjectKey("ns", name))
 
 
-def test_a_worker_on_a_node_that_does_not_exist_keeps_the_job_pending_and_is_named(scene: Scene) -> None:
+def test_a_worker_on_a_node_that_does_not_exist_keeps_the_job_pending_and_is_named(scene: FederatedScene) -> None:
     scene.job()
     scene.settle(kubelets=False)
     for name in NAMES[:2]:
@@ -255,27 +260,27 @@ def test_a_worker_on_a_node_that_does_not_exist_keeps_the_job_pending_and_is_nam
     )
     collected = {"type": "DisruptionTarget", "status": "True", "reason": "DeletionByPodGC"}
     status = {"phase": "Failed", "conditions": [collected]}
-    scene.cluster.patch(scene.world.POD, NAMES[2], {"status": status}, subresource="status")
+    scene.cluster.patch(world.POD, NAMES[2], {"status": status}, subresource="status")
     scene.settle(kubelets=False)
     assert scene.status()["phase"] == "Pending", "the garbage collector of pods calls it failed and deletes it"
-    scene.cluster.delete(scene.world.POD, NAMES[2], grace=0)
+    scene.cluster.delete(world.POD, NAMES[2], grace=0)
     scene.settle()
     assert scene.status()["phase"] == "Running"
 
 
-def test_a_job_says_which_old_pod_it_waits_for(running: Scene) -> None:
-    running.cluster.delete(running.world.POD, "defects-train-1")
+def test_a_job_says_which_old_pod_it_waits_for(running: FederatedScene) -> None:
+    running.cluster.delete(world.POD, "defects-train-1")
     running.settle(kubelets=False)
     assert running.status()["phase"] == "Pending"
     assert "pod defects-train-1 is stopping on node edge-1" in running.condition("Training")["message"]
 
 
-def test_conditions_that_others_add_meanwhile_are_never_lost(running: Scene) -> None:
+def test_conditions_that_others_add_meanwhile_are_never_lost(running: FederatedScene) -> None:
     running.cluster.set_phase("defects-train-0", "Pending")
     running.manager.pull_all()
     running.manager.begin()
     conditions = [*running.status()["conditions"], {"type": "Custom", "status": "True"}]
-    running.cluster.patch(running.world.FL, "defects", {"status": {"conditions": conditions}}, subresource="status")
+    running.cluster.patch(world.FL, "defects", {"status": {"conditions": conditions}}, subresource="status")
     while running.manager.step():
         pass
     assert running.condition("Custom")["status"] == "True"
@@ -284,23 +289,23 @@ def test_conditions_that_others_add_meanwhile_are_never_lost(running: Scene) -> 
     assert running.manager.errors == []
 
 
-def test_a_settled_job_is_left_in_peace(running: Scene) -> None:
+def test_a_settled_job_is_left_in_peace(running: FederatedScene) -> None:
     writes = len(running.manager.client.writes)
     running.manager.restart()
     running.settle()
     assert len(running.manager.client.writes) == writes
 
 
-def test_the_nodes_of_the_trainers_have_the_job_until_it_is_gone(running: Scene) -> None:
+def test_the_nodes_of_the_trainers_have_the_job_until_it_is_gone(running: FederatedScene) -> None:
     assert list(running.sink.claims[JOB]) == ["edge-0", "edge-1"]
-    found = running.cluster.find(running.world.FL, "defects")
+    found = running.cluster.find(world.FL, "defects")
     assert found is not None
     workers = found["spec"]["trainingWorkers"]
     workers[1]["template"]["spec"]["nodeName"] = "edge-9"
-    running.cluster.patch(running.world.FL, "defects", {"spec": {"trainingWorkers": workers}})
+    running.cluster.patch(world.FL, "defects", {"spec": {"trainingWorkers": workers}})
     running.settle()
     assert list(running.sink.claims[JOB]) == ["edge-0", "edge-9"]
-    running.cluster.delete(running.world.FL, "defects", propagation="Foreground")
+    running.cluster.delete(world.FL, "defects", propagation="Foreground")
     running.manager.pull_all()
     running.manager.drain()
     assert list(running.sink.claims) == [JOB], "the workers still stop"
@@ -308,8 +313,8 @@ def test_the_nodes_of_the_trainers_have_the_job_until_it_is_gone(running: Scene)
     assert running.sink.claims == {}
 
 
-def test_a_trainer_placed_by_the_scheduler_is_claimed_where_it_was_bound(scene: Scene) -> None:
-    manifest = scene.make.federated_manifest(trainers=1)
+def test_a_trainer_placed_by_the_scheduler_is_claimed_where_it_was_bound(scene: FederatedScene) -> None:
+    manifest = make.federated_manifest(trainers=1)
     manifest["metadata"] = {"name": "defects", "namespace": "ns"}
     del manifest["spec"]["trainingWorkers"][0]["template"]["spec"]["nodeName"]
     scene.cluster.create(manifest)
@@ -321,34 +326,34 @@ def test_a_trainer_placed_by_the_scheduler_is_claimed_where_it_was_bound(scene: 
 
 
 def test_a_manager_that_still_sees_the_old_pods_does_not_delete_the_new_ones_under_their_names(
-    running: Scene,
+    running: FederatedScene,
 ) -> None:
-    late = running.world.HandManager(running.cluster, [federated_learning.setup], recorder=FakeRecorder())
+    late = world.HandManager(running.cluster, [federated_learning.setup], recorder=FakeRecorder())
     running.edit("16")
     running.settle()
     new = running.pods()
-    late.pull(running.world.FL)
+    late.pull(world.FL)
     late.drain()
     assert running.pods() == new
     assert ("delete", "Pod", "defects-train-0") in late.client.writes, "it tried, and the uid kept it from harm"
 
 
-def test_a_manager_that_still_sees_the_old_job_leaves_the_new_pods_alone(running: Scene) -> None:
-    late = running.world.HandManager(running.cluster, [federated_learning.setup], recorder=FakeRecorder())
+def test_a_manager_that_still_sees_the_old_job_leaves_the_new_pods_alone(running: FederatedScene) -> None:
+    late = world.HandManager(running.cluster, [federated_learning.setup], recorder=FakeRecorder())
     running.edit("16")
     running.settle()
     new = running.pods()
-    late.pull(running.world.POD)
+    late.pull(world.POD)
     late.drain()
     assert running.pods() == new
     assert late.client.writes == []
-    running.cluster.delete(running.world.POD, "defects-train-0", grace=0)
-    late.pull(running.world.POD)
+    running.cluster.delete(world.POD, "defects-train-0", grace=0)
+    late.pull(world.POD)
     late.drain()
     assert "defects-train-0" not in running.pods(), "nothing of the old spec comes back"
 
 
-def test_a_reconcile_of_this_harness_stops_before_each_of_its_api_calls(scene: Scene) -> None:
+def test_a_reconcile_of_this_harness_stops_before_each_of_its_api_calls(scene: FederatedScene) -> None:
     scene.job()
     scene.manager.pull_all()
     calls = 0
@@ -360,7 +365,7 @@ def test_a_reconcile_of_this_harness_stops_before_each_of_its_api_calls(scene: S
     assert calls == 7, "the job and its pods read again, a Service, three pods, the status"
 
 
-def test_a_spec_that_is_changed_and_changed_back_waits_for_the_old_workers_too(running: Scene) -> None:
+def test_a_spec_that_is_changed_and_changed_back_waits_for_the_old_workers_too(running: FederatedScene) -> None:
     running.edit("16")
     running.manager.pull_all()
     running.manager.drain()

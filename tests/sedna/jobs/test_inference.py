@@ -15,6 +15,7 @@ from pysedna.sedna.jobs.reconcile import conditions as c
 from pysedna.sedna.jobs.reconcile.diff import Create, Delete, Replace, diff, names_taken
 from pysedna.sedna.jobs.reconcile.observed import Observed
 from pysedna.sedna.jobs.reconcile.service_status import status
+from tests.sedna.jobs import make
 
 NOW = "2026-01-02T03:04:05Z"
 PREFIX = "jointinferenceservice.sedna.io/"
@@ -26,12 +27,12 @@ AVAILABLE = {
 }
 
 
-def wanted(make: Any, manifest: Any = None, found: Any = None, options: JobOptions | None = None) -> Any:
+def wanted(manifest: Any = None, found: Any = None, options: JobOptions | None = None) -> Any:
     everything = found or make.found(make.model("little", url="/small/m.pb"), make.model("big", url="s3://b/m.pb"))
     return make.children(JOINT_INFERENCE, make.inference_service(manifest), everything, options)
 
 
-def hashes(make: Any, manifest: Any = None) -> dict[str, str]:
+def hashes(manifest: Any = None) -> dict[str, str]:
     workloads = make.workloads(JOINT_INFERENCE, make.inference_service(manifest))
     return {workload.worker.type: workload.spec_hash for workload in workloads}
 
@@ -41,7 +42,7 @@ def environment(deployment: Any) -> dict[str, Any]:
     return {variable["name"]: variable.get("value", variable.get("valueFrom")) for variable in container["env"]}
 
 
-def everything(make: Any, children: Children, *, status: Any = None, **metadata: Any) -> list[Any]:
+def everything(children: Children, *, status: Any = None, **metadata: Any) -> list[Any]:
     deployments = [make.live(m, status=status, generation=1, **metadata) for m in children[DEPLOYMENT].values()]
     return [*deployments, *(make.live(manifest) for manifest in children[SERVICE].values())]
 
@@ -56,8 +57,8 @@ def names(actions: list[Any]) -> list[tuple[str, str]]:
 # What it wants
 
 
-def test_a_service_is_two_deployments_and_a_service_in_front_of_the_cloud_worker(make: Any) -> None:
-    children = wanted(make)
+def test_a_service_is_two_deployments_and_a_service_in_front_of_the_cloud_worker() -> None:
+    children = wanted()
     assert list(children[DEPLOYMENT]) == ["helmets-deployment-cloud", "helmets-deployment-edge"]
     assert list(children[SERVICE]) == ["helmets-cloud"]
     assert children[SERVICE]["helmets-cloud"]["spec"]["ports"][0]["port"] == 5000
@@ -69,14 +70,14 @@ def test_a_service_is_two_deployments_and_a_service_in_front_of_the_cloud_worker
         "app.sedna.io": "helmets-Cloud-svc",
     }
     assert cloud["spec"]["selector"]["matchLabels"] == selector
-    digest = hashes(make)["cloud"]
+    digest = hashes()["cloud"]
     assert cloud["metadata"]["labels"] == {**selector, PREFIX + "spec-hash": digest}
     assert cloud["spec"]["template"]["metadata"]["labels"] == cloud["metadata"]["labels"]
     assert "replicas" not in cloud["spec"]
 
 
-def test_the_environments_are_the_contract(make: Any) -> None:
-    children = wanted(make, options=JobOptions(local_controller_server="http://lc:1"))
+def test_the_environments_are_the_contract() -> None:
+    children = wanted(options=JobOptions(local_controller_server="http://lc:1"))
     assert list(environment(children[DEPLOYMENT]["helmets-deployment-cloud"]).items()) == [
         ("NAMESPACE", "ns"),
         ("JOB_NAME", "helmets"),
@@ -103,20 +104,20 @@ def test_the_environments_are_the_contract(make: Any) -> None:
     ]
 
 
-def test_a_worker_with_a_port_of_its_node_stops_before_the_next_one_starts(make: Any) -> None:
+def test_a_worker_with_a_port_of_its_node_stops_before_the_next_one_starts() -> None:
     manifest = make.inference_manifest()
     port = {"containerPort": 5000, "hostPort": 5000}
     manifest["spec"]["cloudWorker"]["template"]["spec"]["containers"][0]["ports"] = [port]
-    cloud = wanted(make, manifest)[DEPLOYMENT]["helmets-deployment-cloud"]["spec"]
+    cloud = wanted(manifest)[DEPLOYMENT]["helmets-deployment-cloud"]["spec"]
     assert cloud["strategy"] == {"type": "Recreate"}
 
 
-def test_two_edge_workers_never_run_at_once_nor_do_two_on_the_host_network(make: Any) -> None:
+def test_two_edge_workers_never_run_at_once_nor_do_two_on_the_host_network() -> None:
     manifest = make.inference_manifest()
-    strategies = [d["spec"]["strategy"]["type"] for d in wanted(make, manifest)[DEPLOYMENT].values()]
+    strategies = [d["spec"]["strategy"]["type"] for d in wanted(manifest)[DEPLOYMENT].values()]
     assert strategies == ["RollingUpdate", "Recreate"]
     manifest["spec"]["cloudWorker"]["template"]["spec"]["hostNetwork"] = True
-    cloud = wanted(make, manifest)[DEPLOYMENT]["helmets-deployment-cloud"]["spec"]
+    cloud = wanted(manifest)[DEPLOYMENT]["helmets-deployment-cloud"]["spec"]
     assert cloud["strategy"] == {"type": "Recreate"}
     assert cloud["template"]["spec"]["dnsPolicy"] == "ClusterFirstWithHostNet"
 
@@ -131,14 +132,14 @@ def test_two_edge_workers_never_run_at_once_nor_do_two_on_the_host_network(make:
         (lambda s: s["cloudWorker"].update(hpa={"maxReplicas": 3}), set()),
     ],
 )
-def test_a_worker_rolls_for_its_own_part_of_the_spec_only(make: Any, edit: Any, rolls: set[str]) -> None:
+def test_a_worker_rolls_for_its_own_part_of_the_spec_only(edit: Any, rolls: set[str]) -> None:
     manifest = make.inference_manifest()
     edit(manifest["spec"])
-    before, after = hashes(make), hashes(make, manifest)
+    before, after = hashes(), hashes(manifest)
     assert {kind for kind in ("cloud", "edge") if before[kind] != after[kind]} == rolls
 
 
-def test_a_missing_model_holds_back_its_own_worker_only(make: Any) -> None:
+def test_a_missing_model_holds_back_its_own_worker_only() -> None:
     job, found = make.inference_service(), make.found(make.model("big"))
     children, problems = manifests(job, make.workloads(JOINT_INFERENCE, job), found)
     assert list(children[DEPLOYMENT]) == ["helmets-deployment-cloud"]
@@ -153,19 +154,19 @@ def test_a_missing_model_holds_back_its_own_worker_only(make: Any) -> None:
         (lambda m: m["spec"]["edgeWorker"].update(hpa={"minReplicas": 3, "maxReplicas": 2}), "InvalidSpec"),
     ],
 )
-def test_a_service_that_cannot_work_wants_nothing_and_says_why(make: Any, edit: Any, reason: str) -> None:
+def test_a_service_that_cannot_work_wants_nothing_and_says_why(edit: Any, reason: str) -> None:
     manifest = make.inference_manifest()
     edit(manifest)
     problem = make.problem(JOINT_INFERENCE, make.inference_service(manifest), make.found())
     assert problem.reason == reason
 
 
-def test_the_port_of_the_cloud_worker_may_not_be_taken_by_the_edge_worker_on_its_node(make: Any) -> None:
+def test_the_port_of_the_cloud_worker_may_not_be_taken_by_the_edge_worker_on_its_node() -> None:
     manifest = make.inference_manifest()
     for part in ("cloudWorker", "edgeWorker"):
         manifest["spec"][part]["template"]["spec"].update(nodeName="one", hostNetwork=True)
     container = manifest["spec"]["edgeWorker"]["template"]["spec"]["containers"][0]
-    assert wanted(make, manifest)
+    assert wanted(manifest)
     container["ports"] = [{"containerPort": 5000}]
     problem = make.problem(JOINT_INFERENCE, make.inference_service(manifest), make.found())
     assert "cloud and helmets-deployment-edge both need TCP port 5000 of node one" in problem.message
@@ -174,28 +175,28 @@ def test_the_port_of_the_cloud_worker_may_not_be_taken_by_the_edge_worker_on_its
 # What it does
 
 
-def test_everything_is_created_when_nothing_is_there_and_nothing_when_all_is(make: Any) -> None:
-    service, children = make.inference_service(), wanted(make)
+def test_everything_is_created_when_nothing_is_there_and_nothing_when_all_is() -> None:
+    service, children = make.inference_service(), wanted()
     assert names(diff(children, make.observed(), service)) == [
         ("Create", "helmets-cloud"),
         ("Create", "helmets-deployment-cloud"),
         ("Create", "helmets-deployment-edge"),
     ]
-    assert diff(children, make.observed(*everything(make, children)), service) == []
+    assert diff(children, make.observed(*everything(children)), service) == []
 
 
-def test_a_change_of_the_spec_is_applied_whenever_it_is_seen_and_keeps_what_others_set(make: Any) -> None:
+def test_a_change_of_the_spec_is_applied_whenever_it_is_seen_and_keeps_what_others_set() -> None:
     manifest = make.inference_manifest(generation=2)
     manifest["spec"]["edgeWorker"]["hardExampleMining"]["parameters"][0]["value"] = "0.5"
     service = make.inference_service(manifest)
-    old = wanted(make)
-    live = everything(make, old)
+    old = wanted()
+    live = everything(old)
     edge = live[1].to_dict()
     edge["metadata"]["labels"]["kept"] = "yes"
     edge["metadata"]["annotations"]["deployment.kubernetes.io/revision"] = "3"
     edge["spec"].update(replicas=4, progressDeadlineSeconds=600)
     edge["status"] = AVAILABLE
-    actions = diff(wanted(make, manifest), make.observed(live[0], make.live(edge, version=9), live[2]), service)
+    actions = diff(wanted(manifest), make.observed(live[0], make.live(edge, version=9), live[2]), service)
     assert names(actions) == [("Replace", "helmets-deployment-edge")]
     (action,) = actions
     assert isinstance(action, Replace)
@@ -211,13 +212,13 @@ def test_a_change_of_the_spec_is_applied_whenever_it_is_seen_and_keeps_what_othe
     assert "status" not in written
 
 
-def test_a_spec_that_is_changed_back_gets_an_edge_template_that_its_deployment_never_had(make: Any) -> None:
+def test_a_spec_that_is_changed_back_gets_an_edge_template_that_its_deployment_never_had() -> None:
     """Recreate does not wait for old pods of the ReplicaSet that it scales up again."""
     manifest = make.inference_manifest(generation=2)
     for worker in ("edgeWorker", "cloudWorker"):
         manifest["spec"][worker]["model"]["name"] = "little" if worker == "cloudWorker" else "big"
-    first, second = wanted(make), wanted(make, manifest)
-    cloud, edge, service = everything(make, second)
+    first, second = wanted(), wanted(manifest)
+    cloud, edge, service = everything(second)
     edge = make.live(edge.to_dict(), generation=7)
     actions = diff(first, make.observed(cloud, edge, service), make.inference_service(generation=3))
     templates = {a.manifest["metadata"]["name"]: a.manifest["spec"]["template"] for a in actions}  # type: ignore[union-attr]
@@ -227,36 +228,36 @@ def test_a_spec_that_is_changed_back_gets_an_edge_template_that_its_deployment_n
     assert changed == first[DEPLOYMENT]["helmets-deployment-edge"]["spec"]["template"]["metadata"]
 
 
-def test_a_deployment_on_its_way_out_and_one_of_a_later_generation_are_left_alone(make: Any) -> None:
+def test_a_deployment_on_its_way_out_and_one_of_a_later_generation_are_left_alone() -> None:
     manifest = make.inference_manifest(generation=2)
     manifest["spec"]["edgeWorker"]["model"]["name"] = "big"
-    newer, older = wanted(make, manifest), wanted(make)
-    live = everything(make, newer)
+    newer, older = wanted(manifest), wanted()
+    live = everything(newer)
     assert diff(older, make.observed(*live), make.inference_service()) == []
-    leaving = everything(make, older, deletionTimestamp="2026-01-01T00:00:00Z")
+    leaving = everything(older, deletionTimestamp="2026-01-01T00:00:00Z")
     assert diff(newer, make.observed(*leaving), make.inference_service(manifest)) == []
 
 
-def test_nothing_is_created_while_the_service_is_being_deleted(make: Any) -> None:
+def test_nothing_is_created_while_the_service_is_being_deleted() -> None:
     manifest = make.inference_manifest()
     manifest["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    assert diff(wanted(make, manifest), make.observed(), make.inference_service(manifest)) == []
+    assert diff(wanted(manifest), make.observed(), make.inference_service(manifest)) == []
 
 
-def test_somebody_elses_deployment_under_our_name_is_told_and_left_alone(make: Any) -> None:
-    children = wanted(make)
+def test_somebody_elses_deployment_under_our_name_is_told_and_left_alone() -> None:
+    children = wanted()
     foreign = make.live(children[DEPLOYMENT]["helmets-deployment-edge"], ownerReferences=[])
-    live = [child for child in everything(make, children) if child.name != foreign.name]
+    live = [child for child in everything(children) if child.name != foreign.name]
     seen = make.observed(*live, taken={(DEPLOYMENT, foreign.name): foreign})
     assert diff(children, seen, make.inference_service()) == []
     assert [problem.reason for problem in names_taken(children, seen, make.inference_service())] == ["NameTaken"]
 
 
-def test_limits_make_change_and_unmake_an_autoscaler(make: Any) -> None:
+def test_limits_make_change_and_unmake_an_autoscaler() -> None:
     manifest = make.inference_manifest()
     manifest["spec"]["cloudWorker"]["hpa"] = {"maxReplicas": 3, "metrics": [{"type": "Resource"}]}
-    service, children = make.inference_service(manifest), wanted(make, manifest)
-    others = everything(make, children)
+    service, children = make.inference_service(manifest), wanted(manifest)
+    others = everything(children)
     (create,) = diff(children, make.observed(*others), service)
     assert isinstance(create, Create)
     assert create.kind == AUTOSCALER
@@ -269,17 +270,17 @@ def test_limits_make_change_and_unmake_an_autoscaler(make: Any) -> None:
     live = make.live(create.manifest, version=4)
     assert diff(children, make.observed(*others, live), service) == []
     manifest["spec"]["cloudWorker"]["hpa"]["maxReplicas"] = 5
-    (replace,) = diff(wanted(make, manifest), make.observed(*others, live), make.inference_service(manifest))
+    (replace,) = diff(wanted(manifest), make.observed(*others, live), make.inference_service(manifest))
     assert isinstance(replace, Replace)
     assert (replace.manifest["metadata"]["resourceVersion"], replace.manifest["spec"]["maxReplicas"]) == ("4", 5)
-    (delete,) = diff(wanted(make), make.observed(*others, live), make.inference_service())
+    (delete,) = diff(wanted(), make.observed(*others, live), make.inference_service())
     assert delete == Delete(AUTOSCALER, live.key, live.uid, "the spec no longer has limits for this worker")
 
 
 # What its status says
 
 
-def state(make: Any, *deployments: Any, pods: Any = (), problem: Any = None, job: Any = None) -> Any:
+def state(*deployments: Any, pods: Any = (), problem: Any = None, job: Any = None) -> Any:
     job = job or make.inference_service()
     observed = Observed({DEPLOYMENT: {deployment.name: deployment for deployment in deployments}}, pods=pods)
     return status(job, make.workloads(JOINT_INFERENCE, job), observed, problem=problem, now=NOW)
@@ -290,8 +291,8 @@ def said(change: Any, type: str) -> tuple[Any, ...]:
     return found.get("status"), found.get("reason"), found.get("message")
 
 
-def test_a_service_runs_when_both_deployments_are_available(make: Any) -> None:
-    change = state(make, *everything(make, wanted(make), status=AVAILABLE)[:2])
+def test_a_service_runs_when_both_deployments_are_available() -> None:
+    change = state(*everything(wanted(), status=AVAILABLE)[:2])
     why = {"reason": None, "message": None}
     assert change.fields == {"active": 2, "failed": 0, "observedGeneration": 1, "startTime": NOW, **why}
     assert said(change, "Running") == ("True", "WorkersAvailable", "all workers are available")
@@ -309,11 +310,11 @@ def test_a_service_runs_when_both_deployments_are_available(make: Any) -> None:
         {**AVAILABLE, "conditions": list(reversed(AVAILABLE["conditions"]))},  # type: ignore[call-overload]
     ],
 )
-def test_a_deployment_that_is_not_ready_yet_is_no_failure(make: Any, unready: Any) -> None:
-    cloud, edge, _ = everything(make, wanted(make), status=AVAILABLE)
+def test_a_deployment_that_is_not_ready_yet_is_no_failure(unready: Any) -> None:
+    cloud, edge, _ = everything(wanted(), status=AVAILABLE)
     late = edge.to_dict()
     late["status"] = unready
-    change = state(make, cloud, make.live(late))
+    change = state(cloud, make.live(late))
     assert change.fields["failed"] == 0
     assert said(change, "Failed")[0] is None
     ready = unready is not None and unready.get("availableReplicas") == unready.get("updatedReplicas") == 1
@@ -323,14 +324,14 @@ def test_a_deployment_that_is_not_ready_yet_is_no_failure(make: Any, unready: An
         assert said(change, "Running") == ("False", "WorkersUnavailable", "workers not available: edge")
 
 
-def test_a_deployment_of_the_old_spec_is_not_active(make: Any) -> None:
+def test_a_deployment_of_the_old_spec_is_not_active() -> None:
     manifest = make.inference_manifest(generation=2)
     manifest["spec"]["edgeWorker"]["model"]["name"] = "big"
-    live = everything(make, wanted(make), status=AVAILABLE)[:2]
-    assert state(make, *live, job=make.inference_service(manifest)).fields["active"] == 1
+    live = everything(wanted(), status=AVAILABLE)[:2]
+    assert state(*live, job=make.inference_service(manifest)).fields["active"] == 1
 
 
-def crashing_pod(make: Any, children: Children, kind: str, **more: Any) -> Any:
+def crashing_pod(children: Children, kind: str, **more: Any) -> Any:
     template = children[DEPLOYMENT][f"helmets-deployment-{kind}"]["spec"]["template"]
     status = {
         "phase": "Running",
@@ -347,45 +348,45 @@ def crashing_pod(make: Any, children: Children, kind: str, **more: Any) -> Any:
     return make.live(pod, status=status, **more)
 
 
-def test_a_crash_looping_edge_worker_shows_and_is_forgotten_when_it_is_well(make: Any) -> None:
-    children = wanted(make)
-    cloud, edge, _ = everything(make, children, status=AVAILABLE)
+def test_a_crash_looping_edge_worker_shows_and_is_forgotten_when_it_is_well() -> None:
+    children = wanted()
+    cloud, edge, _ = everything(children, status=AVAILABLE)
     stuck = edge.to_dict()
     stuck["status"] = {**AVAILABLE, "availableReplicas": 0}
-    change = state(make, cloud, make.live(stuck), pods=[crashing_pod(make, children, "edge")])
+    change = state(cloud, make.live(stuck), pods=[crashing_pod(children, "edge")])
     message = "edge worker: pod edge-pod: container worker is in CrashLoopBackOff: exited with code 1"
     assert (change.fields["active"], change.fields["failed"]) == (1, 1)
     assert said(change, "Failed") == ("True", "CrashLoopBackOff", message)
     assert [(note.type, note.reason, note.message) for note in change.events] == [("Warning", "workerFailed", message)]
     job = make.inference_service().with_status({**change.fields, "conditions": change.conditions})
-    assert state(make, cloud, make.live(stuck), pods=[crashing_pod(make, children, "edge")], job=job).events == []
-    well = state(make, cloud, edge, job=job)
+    assert state(cloud, make.live(stuck), pods=[crashing_pod(children, "edge")], job=job).events == []
+    well = state(cloud, edge, job=job)
     assert said(well, "Failed")[0] == "False"
     assert said(well, "Running")[0] == "True"
     assert "startTime" not in well.fields
 
 
-def test_pods_that_are_leaving_or_of_an_old_spec_do_not_count(make: Any) -> None:
-    children = wanted(make)
-    live = everything(make, children, status=AVAILABLE)[:2]
+def test_pods_that_are_leaving_or_of_an_old_spec_do_not_count() -> None:
+    children = wanted()
+    live = everything(children, status=AVAILABLE)[:2]
     pods = [
-        crashing_pod(make, children, "edge", deletionTimestamp="2026-01-01T00:00:00Z"),
-        crashing_pod(make, children, "edge", labels={PREFIX + "spec-hash": "old"}),
+        crashing_pod(children, "edge", deletionTimestamp="2026-01-01T00:00:00Z"),
+        crashing_pod(children, "edge", labels={PREFIX + "spec-hash": "old"}),
     ]
-    assert state(make, *live, pods=pods).fields["failed"] == 0
+    assert state(*live, pods=pods).fields["failed"] == 0
 
 
-def test_a_service_names_the_old_pod_and_the_node_that_its_worker_waits_for(make: Any) -> None:
-    children = wanted(make)
-    cloud, edge, _ = everything(make, children, status=AVAILABLE)
+def test_a_service_names_the_old_pod_and_the_node_that_its_worker_waits_for() -> None:
+    children = wanted()
+    cloud, edge, _ = everything(children, status=AVAILABLE)
     stuck = make.live({**edge.to_dict(), "status": {**AVAILABLE, "availableReplicas": 0}})
     template = children[DEPLOYMENT][edge.name]["spec"]["template"]
     pod = {"apiVersion": "v1", "kind": "Pod", **template, "metadata": {**template["metadata"], "name": "pod"}}
     stopping = make.live(pod, status={"phase": "Running"}, deletionTimestamp="2026-01-01T00:00:00Z")
-    message = said(state(make, cloud, stuck, pods=[stopping]), "Running")[2]
+    message = said(state(cloud, stuck, pods=[stopping]), "Running")[2]
     assert message.startswith("workers not available: edge; pod pod is stopping on node edge-0 (if that node is lost")
     waiting = make.live(pod, status={"phase": "Pending"})
-    message = said(state(make, cloud, stuck, pods=[waiting]), "Running")[2]
+    message = said(state(cloud, stuck, pods=[waiting]), "Running")[2]
     assert message.endswith("; node edge-0 has not accepted pod pod: check that the node exists and is ready")
 
 
@@ -394,28 +395,28 @@ def test_a_service_names_the_old_pod_and_the_node_that_its_worker_waits_for(make
     [("Progressing", "False", "ProgressDeadlineExceeded"), ("ReplicaFailure", "True", "FailedCreate")],
 )
 def test_a_rollout_that_is_stuck_is_a_failure_with_the_deployments_own_words(
-    make: Any, type: str, value: str, reason: str
+    type: str, value: str, reason: str
 ) -> None:
-    cloud, edge, _ = everything(make, wanted(make), status=AVAILABLE)
+    cloud, edge, _ = everything(wanted(), status=AVAILABLE)
     stuck = edge.to_dict()
     stuck["status"] = {
         "observedGeneration": 1,
         "conditions": [{"type": type, "status": value, "reason": reason, "message": "too long"}],
     }
-    change = state(make, cloud, make.live(stuck))
+    change = state(cloud, make.live(stuck))
     assert said(change, "Failed")[1] == reason
     assert "too long" in said(change, "Failed")[2]
 
 
-def test_metrics_and_conditions_of_others_are_not_touched(make: Any) -> None:
+def test_metrics_and_conditions_of_others_are_not_touched() -> None:
     others = [{"type": "Custom", "status": "True"}]
     job = make.inference_service().with_status({"metrics": [{"key": "a", "value": "1"}], "conditions": others})
-    change = state(make, *everything(make, wanted(make), status=AVAILABLE)[:2], job=job)
+    change = state(*everything(wanted(), status=AVAILABLE)[:2], job=job)
     assert "metrics" not in change.fields
     assert others[0] in change.conditions
 
 
-def test_services_are_kept_right_too(make: Any) -> None:
-    children = wanted(make)
-    live = everything(make, children)[:2]
+def test_services_are_kept_right_too() -> None:
+    children = wanted()
+    live = everything(children)[:2]
     assert names(diff(children, make.observed(*live), make.inference_service())) == [("Create", "helmets-cloud")]

@@ -12,29 +12,29 @@ from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs import joint_inference
 from pysedna.sedna.testing import RecordingSink
 from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
 
 CLOUD, EDGE = "helmets-deployment-cloud", "helmets-deployment-edge"
 SERVICE = Key("jointinferenceservice", "ns", "helmets")
 
 
 class Scene:
-    def __init__(self, make: Any, world: Any) -> None:
-        self.make, self.world = make, world
+    def __init__(self) -> None:
         self.cluster = world.Cluster()
         self.recorder, self.sink = FakeRecorder(), RecordingSink()
         self.manager = world.HandManager(self.cluster, [joint_inference.setup], recorder=self.recorder, sink=self.sink)
 
     def service(self, **spec: Any) -> None:
-        manifest = self.make.inference_manifest()
+        manifest = make.inference_manifest()
         manifest["metadata"] = {"name": "helmets", "namespace": "ns"}
         manifest["spec"].update(spec)
         self.cluster.create(manifest)
 
     def settle(self) -> None:
-        self.world.settle(self.cluster, self.manager)
+        world.settle(self.cluster, self.manager)
 
     def pass_time(self, seconds: float) -> None:
-        self.world.pass_time(self.cluster, self.manager, seconds)
+        world.pass_time(self.cluster, self.manager, seconds)
 
     def work(self) -> None:
         """The manager alone; nothing else in the cluster moves."""
@@ -42,10 +42,10 @@ class Scene:
         self.manager.drain()
 
     def deployments(self) -> dict[str, Any]:
-        return {found["metadata"]["name"]: found for found in self.cluster.all(self.world.DEPLOYMENT)}
+        return {found["metadata"]["name"]: found for found in self.cluster.all(world.DEPLOYMENT)}
 
     def status(self) -> dict[str, Any]:
-        found = self.cluster.find(self.world.JI, "helmets")
+        found = self.cluster.find(world.JI, "helmets")
         assert found is not None
         return dict(found.get("status") or {})
 
@@ -60,13 +60,13 @@ class Scene:
     def edit(self, value: str) -> None:
         parameters = [{"key": "threshold_img", "value": value}]
         self.cluster.patch(
-            self.world.JI, "helmets", {"spec": {"edgeWorker": {"hardExampleMining": {"parameters": parameters}}}}
+            world.JI, "helmets", {"spec": {"edgeWorker": {"hardExampleMining": {"parameters": parameters}}}}
         )
 
 
 @pytest.fixture
-def scene(make: Any, world: Any) -> Scene:
-    scene = Scene(make, world)
+def scene() -> Scene:
+    scene = Scene()
     for name in ("little", "big"):
         scene.cluster.create(make.model(name))
     return scene
@@ -83,7 +83,7 @@ def running(scene: Scene) -> Scene:
 def test_a_service_gets_its_workers_and_its_status_says_so(running: Scene) -> None:
     assert (running.status()["active"], running.status()["failed"]) == (2, 0)
     assert running.condition("Running")["status"] == "True"
-    assert running.cluster.find(running.world.SERVICE, "helmets-cloud") is not None
+    assert running.cluster.find(world.SERVICE, "helmets-cloud") is not None
 
 
 def test_a_service_whose_deployments_have_no_status_yet_has_not_failed(scene: Scene) -> None:
@@ -126,7 +126,7 @@ def test_a_change_that_the_server_could_not_take_is_tried_again(running: Scene) 
 @pytest.mark.parametrize("name", [CLOUD, EDGE])
 def test_a_deleted_deployment_comes_back(running: Scene, name: str) -> None:
     old = running.deployments()[name]["metadata"]["uid"]
-    running.cluster.delete(running.world.DEPLOYMENT, name, propagation="Foreground")
+    running.cluster.delete(world.DEPLOYMENT, name, propagation="Foreground")
     running.work()
     assert running.deployments()[name]["metadata"]["uid"] == old, "it is waited for"
     running.settle()
@@ -136,7 +136,7 @@ def test_a_deleted_deployment_comes_back(running: Scene, name: str) -> None:
 
 def test_a_new_edge_worker_waits_until_the_pod_of_a_deleted_deployment_has_stopped(running: Scene) -> None:
     for name in (CLOUD, EDGE):
-        running.cluster.delete(running.world.DEPLOYMENT, name)
+        running.cluster.delete(world.DEPLOYMENT, name)
     running.work()
     assert list(running.deployments()) == [CLOUD], "before the garbage collector has seen it"
     assert "kubectl delete replicaset helmets-deployment-edge" in running.condition("Pending")["message"]
@@ -154,7 +154,7 @@ def test_a_new_edge_worker_waits_until_the_pod_of_a_deleted_deployment_has_stopp
 def test_a_service_made_again_under_its_name_starts_its_edge_worker_when_the_old_one_has_stopped(
     running: Scene,
 ) -> None:
-    running.cluster.delete(running.world.JI, "helmets")
+    running.cluster.delete(world.JI, "helmets")
     running.service()
     for _ in range(3):  # the Deployments go, then their pods begin to stop
         running.cluster.collect()
@@ -169,7 +169,7 @@ def test_a_deployment_that_was_rolled_back_by_hand_gets_the_spec_of_its_service_
     old = running.deployments()[EDGE]["spec"]["template"]
     running.edit("0.5")
     running.settle()
-    running.cluster.patch(running.world.DEPLOYMENT, EDGE, {"spec": {"template": old}})
+    running.cluster.patch(world.DEPLOYMENT, EDGE, {"spec": {"template": old}})
     assert running.parameters() == [{"key": "threshold_img", "value": "0.9"}]
     running.settle()
     assert running.parameters() == [{"key": "threshold_img", "value": "0.5"}]
@@ -179,13 +179,13 @@ def test_a_deployment_that_was_rolled_back_by_hand_gets_the_spec_of_its_service_
 def test_a_restart_by_hand_stays(running: Scene) -> None:
     restarted = {"kubectl.kubernetes.io/restartedAt": "2026-01-01T00:00:00Z"}
     template = {"metadata": {"annotations": restarted}}
-    running.cluster.patch(running.world.DEPLOYMENT, EDGE, {"spec": {"template": template}})
+    running.cluster.patch(world.DEPLOYMENT, EDGE, {"spec": {"template": template}})
     running.settle()
     assert running.deployments()[EDGE]["spec"]["template"]["metadata"]["annotations"] == restarted
 
 
 def test_a_worker_that_is_scaled_to_0_is_not_available_and_the_service_says_why(running: Scene) -> None:
-    running.cluster.patch(running.world.DEPLOYMENT, EDGE, {"spec": {"replicas": 0}})
+    running.cluster.patch(world.DEPLOYMENT, EDGE, {"spec": {"replicas": 0}})
     running.settle()
     assert running.status()["active"] == 1
     assert (running.condition("Running")["status"], running.condition("Running")["message"]) == (
@@ -200,7 +200,7 @@ def test_somebody_elses_deployment_is_nothing_to_us_whatever_its_name(running: S
     running.cluster.create({"apiVersion": "apps/v1", "kind": "Deployment", **foreign})
     running.settle()
     writes = len(running.manager.client.writes)
-    running.cluster.delete(running.world.DEPLOYMENT, name)
+    running.cluster.delete(world.DEPLOYMENT, name)
     running.settle()
     assert name not in running.deployments()
     assert len(running.manager.client.writes) == writes
@@ -208,18 +208,18 @@ def test_somebody_elses_deployment_is_nothing_to_us_whatever_its_name(running: S
 
 @pytest.mark.parametrize("propagation", ["Background", "Foreground"])
 def test_nothing_comes_back_while_the_service_is_being_deleted(running: Scene, propagation: str) -> None:
-    running.cluster.delete(running.world.JI, "helmets", propagation=propagation)
-    running.cluster.delete(running.world.DEPLOYMENT, EDGE)
+    running.cluster.delete(world.JI, "helmets", propagation=propagation)
+    running.cluster.delete(world.DEPLOYMENT, EDGE)
     running.work()
     assert EDGE not in running.deployments()
     running.settle()
     assert running.deployments() == {}
-    assert running.cluster.find(running.world.SERVICE, "helmets-cloud") is None
-    assert running.cluster.all(running.world.POD) == []
+    assert running.cluster.find(world.SERVICE, "helmets-cloud") is None
+    assert running.cluster.all(world.POD) == []
 
 
-def test_a_service_whose_model_comes_late_gets_well(make: Any, world: Any) -> None:
-    scene = Scene(make, world)
+def test_a_service_whose_model_comes_late_gets_well() -> None:
+    scene = Scene()
     scene.cluster.create(make.model("big"))
     scene.service()
     scene.settle()
@@ -234,7 +234,7 @@ def test_a_service_whose_model_comes_late_gets_well(make: Any, world: Any) -> No
 
 
 def test_a_model_that_goes_away_matters_only_when_a_worker_must_be_made(running: Scene) -> None:
-    running.cluster.delete(running.world.MODEL, "little")
+    running.cluster.delete(world.MODEL, "little")
     running.settle()
     assert running.condition("Pending") == {}
     running.edit("0.5")
@@ -247,33 +247,31 @@ def test_a_model_that_goes_away_matters_only_when_a_worker_must_be_made(running:
 def test_a_crash_looping_edge_worker_shows_in_the_status_through_its_pod(running: Scene) -> None:
     (pod,) = (
         found["metadata"]["name"]
-        for found in running.cluster.all(running.world.POD)
+        for found in running.cluster.all(world.POD)
         if found["metadata"]["name"].startswith(EDGE)
     )
     crash = {"name": "worker", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}
-    running.cluster.patch(running.world.POD, pod, {"status": {"containerStatuses": [crash]}}, subresource="status")
+    running.cluster.patch(world.POD, pod, {"status": {"containerStatuses": [crash]}}, subresource="status")
     running.settle()
     assert running.status()["failed"] == 1
     assert running.condition("Failed")["reason"] == "CrashLoopBackOff"
     well = {"name": "worker", "state": {"running": {}}}
-    running.cluster.patch(running.world.POD, pod, {"status": {"containerStatuses": [well]}}, subresource="status")
+    running.cluster.patch(world.POD, pod, {"status": {"containerStatuses": [well]}}, subresource="status")
     running.settle()
     assert running.status()["failed"] == 0
     assert running.condition("Failed")["status"] == "False"
 
 
 def test_two_managers_say_the_same_in_whatever_order_they_came_to_know_the_pods(running: Scene) -> None:
-    template = next(
-        found for found in running.cluster.all(running.world.POD) if found["metadata"]["name"].startswith(CLOUD)
-    )
+    template = next(found for found in running.cluster.all(world.POD) if found["metadata"]["name"].startswith(CLOUD))
     owner = template["metadata"]["ownerReferences"]
     crash = {"name": "worker", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}
     for name in ("z", "m", "a"):
         metadata = {"name": name, "namespace": "ns", "labels": template["metadata"]["labels"], "ownerReferences": owner}
         running.cluster.create({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template["spec"]})
-        running.cluster.patch(running.world.POD, name, {"status": {"containerStatuses": [crash]}}, subresource="status")
+        running.cluster.patch(world.POD, name, {"status": {"containerStatuses": [crash]}}, subresource="status")
         running.work()
-    other = running.world.HandManager(running.cluster, [joint_inference.setup], recorder=running.recorder)
+    other = world.HandManager(running.cluster, [joint_inference.setup], recorder=running.recorder)
     for manager in (running.manager, other) * 3:
         manager.pull_all()
         manager.drain()
@@ -287,16 +285,16 @@ def test_two_managers_say_the_same_in_whatever_order_they_came_to_know_the_pods(
 
 def test_an_edge_worker_deleted_by_hand_is_the_deployments_matter(running: Scene) -> None:
     writes = [write for write in running.manager.client.writes if write[1] != "JointInferenceService"]
-    for pod in running.cluster.all(running.world.POD):
-        running.cluster.delete(running.world.POD, pod["metadata"]["name"], grace=0)
+    for pod in running.cluster.all(world.POD):
+        running.cluster.delete(world.POD, pod["metadata"]["name"], grace=0)
     running.settle()
-    assert len(running.cluster.all(running.world.POD)) == 2
+    assert len(running.cluster.all(world.POD)) == 2
     assert [write for write in running.manager.client.writes if write[1] != "JointInferenceService"] == writes
 
 
 def test_an_edge_worker_waits_for_an_old_pod_that_has_lost_its_owner(running: Scene) -> None:
     """`kubectl delete --cascade=orphan` of the ReplicaSet leaves such a pod."""
-    world, cluster = running.world, running.cluster
+    cluster = running.cluster
     (old,) = [pod["metadata"]["name"] for pod in cluster.all(world.POD) if "edge" in pod["metadata"]["name"]]
     cluster.patch(world.POD, old, {"metadata": {"ownerReferences": None}})
     cluster.delete(world.DEPLOYMENT, EDGE)
@@ -309,7 +307,7 @@ def test_an_edge_worker_waits_for_an_old_pod_that_has_lost_its_owner(running: Sc
 
 
 def test_an_edge_worker_waits_for_an_old_pod_that_the_cache_receives_during_the_run(scene: Scene) -> None:
-    world, manager = scene.world, scene.manager
+    manager = scene.manager
     former = world.HandManager(scene.cluster, [joint_inference.setup], recorder=FakeRecorder())
     scene.service()
     world.settle(scene.cluster, former)
@@ -352,7 +350,7 @@ def test_a_child_that_is_refused_is_told_and_written_within_a_minute_after_the_p
         return ForbiddenError(f"denied by policy (request {len(attempts)})")
 
     scene.manager.fault = refuse
-    cloud = scene.make.inference_manifest()["spec"]["cloudWorker"]
+    cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
     scene.pass_time(1)
     scene.edit("0.1")
@@ -369,47 +367,47 @@ def test_a_child_that_is_refused_is_told_and_written_within_a_minute_after_the_p
 
 
 def test_limits_on_a_cluster_without_autoscaling_are_told(scene: Scene) -> None:
-    scene.manager.unserved.add(scene.world.AUTOSCALER)
-    cloud = scene.make.inference_manifest()["spec"]["cloudWorker"]
+    scene.manager.unserved.add(world.AUTOSCALER)
+    cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
     scene.settle()
     assert scene.condition("Pending")["reason"] == "AutoscalingUnavailable"
     assert scene.condition("Running")["status"] == "True"
     assert scene.manager.errors == []
-    scene.cluster.patch(scene.world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": None}}})
+    scene.cluster.patch(world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": None}}})
     scene.settle()
     assert scene.condition("Pending")["status"] == "False"
 
 
 def test_limits_on_a_cluster_with_autoscaling_make_change_and_unmake_an_autoscaler(scene: Scene) -> None:
-    kind, name = scene.world.AUTOSCALER, f"hpa-{CLOUD}"
-    cloud = scene.make.inference_manifest()["spec"]["cloudWorker"]
+    kind, name = world.AUTOSCALER, f"hpa-{CLOUD}"
+    cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
     scene.settle()
     made = scene.cluster.find(kind, name)
     assert made is not None
     assert made["spec"]["scaleTargetRef"]["name"] == CLOUD
     before = scene.deployments()[CLOUD]
-    scene.cluster.patch(scene.world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": {"maxReplicas": 5}}}})
+    scene.cluster.patch(world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": {"maxReplicas": 5}}}})
     scene.settle()
     changed = scene.cluster.find(kind, name)
     assert changed is not None
     assert changed["spec"]["maxReplicas"] == 5
-    scene.cluster.patch(scene.world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": None}}})
+    scene.cluster.patch(world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": None}}})
     scene.settle()
     assert scene.cluster.find(kind, name) is None
     assert scene.deployments()[CLOUD] == before, "limits roll no worker"
 
 
 def test_an_autoscaler_stays_when_the_model_of_a_running_worker_is_deleted(scene: Scene) -> None:
-    cloud = scene.make.inference_manifest()["spec"]["cloudWorker"]
+    cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
     scene.settle()
-    before = scene.cluster.find(scene.world.AUTOSCALER, f"hpa-{CLOUD}")
-    scene.cluster.delete(scene.world.MODEL, "big")
+    before = scene.cluster.find(world.AUTOSCALER, f"hpa-{CLOUD}")
+    scene.cluster.delete(world.MODEL, "big")
     scene.settle()
     assert before is not None
-    assert scene.cluster.find(scene.world.AUTOSCALER, f"hpa-{CLOUD}") == before
+    assert scene.cluster.find(world.AUTOSCALER, f"hpa-{CLOUD}") == before
 
 
 def test_the_edge_hears_a_change_as_an_insert(running: Scene) -> None:
@@ -419,7 +417,7 @@ def test_the_edge_hears_a_change_as_an_insert(running: Scene) -> None:
     ((same_node, (after,)),) = running.sink.claims[SERVICE].items()
     assert (node, same_node) == ("edge-0", "edge-0")
     assert (before.content != after.content, before.identity == after.identity) == (True, True)
-    running.cluster.delete(running.world.JI, "helmets")
+    running.cluster.delete(world.JI, "helmets")
     running.settle()
     assert running.sink.claims == {}
 

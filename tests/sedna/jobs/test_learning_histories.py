@@ -16,6 +16,8 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from pysedna.sedna.edge.stages import base_models, put
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.learning_scene import LearningScene, NewScene
 
 DEVICES = "device_soc_versions"
 TRAINED = [{}, {"format": "onnx"}, {"url": 7}, {DEVICES: ["b"]}, {DEVICES: "a"}, {"metrics": [1]}, {"classes": 3}]
@@ -66,7 +68,7 @@ def upstream_conditions(length: int, trained: dict[str, Any] | None) -> list[Any
 class History:
     """Plays events, and watches the job meanwhile."""
 
-    def __init__(self, scene: Any, conditions: list[Any]) -> None:
+    def __init__(self, scene: LearningScene, conditions: list[Any]) -> None:
         self.scene = scene
         scene.references()
         scene.samples(10)
@@ -124,20 +126,20 @@ class History:
     def edit(self, name: str, value: Any) -> None:
         """A user changes the job or a Model."""
         scene = self.scene
-        if name == "model edit" and scene.cluster.find(scene.world.MODEL, value[0]):
-            scene.cluster.patch(scene.world.MODEL, value[0], {"spec": value[1]})
+        if name == "model edit" and scene.cluster.find(world.MODEL, value[0]):
+            scene.cluster.patch(world.MODEL, value[0], {"spec": value[1]})
         elif name == "edit":
             scene.cluster.patch(scene.kind, "a", {"spec": {"dataset": {"trainProb": value / 10}}})
-        elif name == "model" and scene.cluster.find(scene.world.MODEL, "little"):
-            scene.cluster.delete(scene.world.MODEL, "little")
+        elif name == "model" and scene.cluster.find(world.MODEL, "little"):
+            scene.cluster.delete(world.MODEL, "little")
         elif name == "model":
-            scene.cluster.create(scene.make.model("little", "/models/initial.pb"))
+            scene.cluster.create(make.model("little", "/models/initial.pb"))
 
     def hit(self, type: str, deleted: bool) -> None:
         """The pod of a worker is deleted, or fails."""
         name = f"a-{type}-0"
         if name in self.scene.pods() and deleted:
-            self.scene.cluster.delete(self.scene.world.POD, name)
+            self.scene.cluster.delete(world.POD, name)
         elif name in self.scene.pods():
             self.scene.cluster.set_phase(name, "Failed")
 
@@ -147,7 +149,7 @@ class History:
         self.act("trained", {})
         for name in ("little", "model"):
             self.edit("model edit", (name, {"format": "pb"}))
-        if self.scene.cluster.find(self.scene.world.MODEL, "little") is None:
+        if self.scene.cluster.find(world.MODEL, "little") is None:
             self.act("model", None)
         for _ in range(2):
             before, end = self.scene.rounds(), self.scene.now + 1500.0
@@ -159,7 +161,7 @@ class History:
 
 
 @pytest.mark.parametrize("kind", ["IncrementalLearningJob", "LifelongLearningJob"])
-def test_a_job_always_goes_on_from_round_to_round(learning_scene: Any, kind: str) -> None:
+def test_a_job_always_goes_on_from_round_to_round(learning_scene: NewScene, kind: str) -> None:
     @settings(
         max_examples=int(os.environ.get("JOBS_EXAMPLES", "2")),
         deadline=None,

@@ -16,6 +16,8 @@ from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.learning.workers import input_at
 from pysedna.sedna.jobs.lifelong_learning import LIFELONG_LEARNING
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.learning_scene import LearningScene, NewScene
 
 SAMPLES = "SEDNA_SAMPLES"  # names a folder with the samples that Sedna publishes
 KINDS = ["IncrementalLearningJob", "LifelongLearningJob"]
@@ -71,7 +73,7 @@ ENVIRONMENTS = {
 }
 
 
-def running(scene: Any, **spec: Any) -> Any:
+def running(scene: LearningScene, **spec: Any) -> Any:
     """The scene with a job that has enough samples for a round."""
     scene.references()
     scene.samples(10)
@@ -80,7 +82,7 @@ def running(scene: Any, **spec: Any) -> Any:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_environments_are_the_contract(learning_scene: Any, kind: str) -> None:
+def test_environments_are_the_contract(learning_scene: NewScene, kind: str) -> None:
     scene = running(learning_scene(kind))
     seen: dict[str, dict[str, str]] = {}
 
@@ -92,29 +94,29 @@ def test_environments_are_the_contract(learning_scene: Any, kind: str) -> None:
     assert seen == {name: {**COMMON, **own} for name, own in ENVIRONMENTS[kind].items()}
 
 
-def test_a_better_model_is_deployed_by_a_new_inference_pod(learning_scene: Any) -> None:
+def test_a_better_model_is_deployed_by_a_new_inference_pod(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: "a-inference-0" in scene.pods())
     first = scene.pods()["a-inference-0"]["metadata"]["uid"]
     scene.until(lambda: scene.rounds() == 1)
     scene.pass_time(5)
     assert scene.pods()["a-inference-0"]["metadata"]["uid"] != first
-    model = scene.cluster.find(scene.world.MODEL, "model")
+    model = scene.cluster.find(world.MODEL, "model")
     assert model["status"]["metrics"] == [{"key": "precision", "value": "[0.9]"}]
 
 
-def test_a_model_that_was_created_again_does_not_get_the_metrics_of_the_old_one(learning_scene: Any) -> None:
+def test_a_model_that_was_created_again_does_not_get_the_metrics_of_the_old_one(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.rounds() == 1)
-    scene.cluster.delete(scene.world.MODEL, "model")
+    scene.cluster.delete(world.MODEL, "model")
     scene.pass_time(2)
     scene.cluster.time += scene.now
-    scene.cluster.create(scene.make.model("model", "/models/deployed.pb"))
+    scene.cluster.create(make.model("model", "/models/deployed.pb"))
     scene.pass_time(5)
-    assert "metrics" not in scene.cluster.find(scene.world.MODEL, "model").get("status", {})
+    assert "metrics" not in scene.cluster.find(world.MODEL, "model").get("status", {})
 
 
-def test_a_worse_model_is_not_deployed(learning_scene: Any) -> None:
+def test_a_worse_model_is_not_deployed(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.metrics = {"precision": [0.4]}
     scene.until(lambda: "a-inference-0" in scene.pods())
@@ -124,7 +126,7 @@ def test_a_worse_model_is_not_deployed(learning_scene: Any) -> None:
     assert scene.pods()["a-inference-0"]["metadata"]["uid"] == first
 
 
-def test_with_hot_updates_the_inference_worker_loads_the_new_model_while_it_runs(learning_scene: Any) -> None:
+def test_with_hot_updates_the_inference_worker_loads_the_new_model_while_it_runs(learning_scene: NewScene) -> None:
     spec = learning_scene().make.spec_of("IncrementalLearningJob")["deploySpec"]
     spec["template"]["spec"]["nodeName"] = "edge-1"
     scene = running(learning_scene(), deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
@@ -143,9 +145,9 @@ def test_with_hot_updates_the_inference_worker_loads_the_new_model_while_it_runs
 
 
 @pytest.mark.parametrize("event", ["an edit", "a broken connection"])
-def test_the_folder_for_hot_updates_stays_while_the_inference_worker_runs(learning_scene: Any, event: str) -> None:
+def test_the_folder_for_hot_updates_stays_while_the_inference_worker_runs(learning_scene: NewScene, event: str) -> None:
     scene = learning_scene()
-    spec = scene.make.spec_of("IncrementalLearningJob")["deploySpec"]
+    spec = make.spec_of("IncrementalLearningJob")["deploySpec"]
     running(scene, deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
     scene.until(lambda: scene.state() == "Deploy/Running")
     scene.pass_time(5)
@@ -160,7 +162,7 @@ def test_the_folder_for_hot_updates_stays_while_the_inference_worker_runs(learni
     assert scene.nodes["edge-0"].removed_files == {"/var/lib/sedna/model-hot-update/-/-"}
 
 
-def test_workers_run_on_other_nodes_than_the_dataset(learning_scene: Any) -> None:
+def test_workers_run_on_other_nodes_than_the_dataset(learning_scene: NewScene) -> None:
     spec = learning_scene().make.spec_of("IncrementalLearningJob")
     for part in ("trainSpec", "evalSpec"):
         spec[part]["template"]["spec"]["nodeName"] = "edge-1"
@@ -170,7 +172,7 @@ def test_workers_run_on_other_nodes_than_the_dataset(learning_scene: Any) -> Non
     assert scene.nodes["edge-1"].objects == {}, "it relayed the reports, and was told to forget the job"
 
 
-def test_the_evaluation_has_its_samples_after_the_node_was_restarted(learning_scene: Any) -> None:
+def test_the_evaluation_has_its_samples_after_the_node_was_restarted(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Train/Running")
     scene.cut("edge-0", restart=True)
@@ -178,7 +180,7 @@ def test_the_evaluation_has_its_samples_after_the_node_was_restarted(learning_sc
 
 
 @pytest.mark.parametrize("at", ["Train/Waiting", "Train/Running", "Eval/Waiting", "Eval/Running", "Deploy/Waiting"])
-def test_another_manager_continues_the_round(learning_scene: Any, at: str) -> None:
+def test_another_manager_continues_the_round(learning_scene: NewScene, at: str) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == at)
     pods = {name: pod["metadata"]["uid"] for name, pod in scene.pods().items()}
@@ -189,29 +191,29 @@ def test_another_manager_continues_the_round(learning_scene: Any, at: str) -> No
     assert trainer == pods.get("a-train-0", trainer), "nothing is trained twice"
 
 
-def test_a_worker_that_is_deleted_comes_back(learning_scene: Any) -> None:
+def test_a_worker_that_is_deleted_comes_back(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Train/Running")
     for name in ("a-train-0", "a-inference-0"):
-        scene.cluster.delete(scene.world.POD, name, grace=0)
+        scene.cluster.delete(world.POD, name, grace=0)
     scene.pass_time(2)
     assert {"a-train-0", "a-inference-0"} <= scene.pods().keys()
 
 
-def test_the_inference_worker_does_not_need_the_dataset(learning_scene: Any) -> None:
+def test_the_inference_worker_does_not_need_the_dataset(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Train/Running")
-    scene.cluster.delete(scene.world.DATASET, "samples")
+    scene.cluster.delete(world.DATASET, "samples")
     for name in ("a-train-0", "a-inference-0"):
-        scene.cluster.delete(scene.world.POD, name, grace=0)
+        scene.cluster.delete(world.POD, name, grace=0)
     scene.pass_time(2)
     assert scene.reason() == "DatasetNotFound"
     assert scene.pods().keys() == {"a-inference-0"}
-    scene.cluster.create(scene.make.dataset("samples", "/data/d.txt", format="txt"))
+    scene.cluster.create(make.dataset("samples", "/data/d.txt", format="txt"))
     scene.until(lambda: scene.rounds() == 1)
 
 
-def test_an_inference_pod_that_was_evicted_is_replaced(learning_scene: Any) -> None:
+def test_an_inference_pod_that_was_evicted_is_replaced(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.pass_time(2)
     evicted = scene.pods()["a-inference-0"]["metadata"]["uid"]
@@ -220,7 +222,7 @@ def test_an_inference_pod_that_was_evicted_is_replaced(learning_scene: Any) -> N
     assert scene.pods()["a-inference-0"]["metadata"]["uid"] != evicted
 
 
-def test_a_failed_worker_starts_the_round_again_after_a_pause(learning_scene: Any) -> None:
+def test_a_failed_worker_starts_the_round_again_after_a_pause(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Train/Running")
     scene.cluster.set_phase("a-train-0", "Failed")
@@ -229,7 +231,7 @@ def test_a_failed_worker_starts_the_round_again_after_a_pause(learning_scene: An
     scene.until(lambda: scene.rounds() == 1, 120)
 
 
-def test_an_edit_starts_the_round_again(learning_scene: Any) -> None:
+def test_an_edit_starts_the_round_again(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Eval/Running")
     scene.cluster.patch(scene.kind, "a", {"spec": {"dataset": {"trainProb": 0.7}}})
@@ -237,26 +239,26 @@ def test_an_edit_starts_the_round_again(learning_scene: Any) -> None:
     scene.until(lambda: scene.rounds() == 1)
 
 
-def test_all_samples_are_new_when_the_dataset_moves_to_another_node(learning_scene: Any) -> None:
+def test_all_samples_are_new_when_the_dataset_moves_to_another_node(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.nodes["edge-1"].samples["/data/d.txt"] = 8
     scene.until(lambda: scene.rounds() == 1)
-    scene.cluster.patch(scene.world.DATASET, "samples", {"spec": {"nodeName": "edge-1"}})
+    scene.cluster.patch(world.DATASET, "samples", {"spec": {"nodeName": "edge-1"}})
     scene.until(lambda: scene.rounds() == 2, 200)
 
 
-def test_a_new_template_replaces_only_its_own_worker(learning_scene: Any) -> None:
+def test_a_new_template_replaces_only_its_own_worker(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Train/Running")
     before = {name: pod["metadata"]["uid"] for name, pod in scene.pods().items()}
-    template = scene.make.template(node="edge-0")
+    template = make.template(node="edge-0")
     scene.cluster.patch(scene.kind, "a", {"spec": {"deploySpec": {"template": template}}})
     scene.pass_time(2)
     after = {name: pod["metadata"]["uid"] for name, pod in scene.pods().items()}
     assert {name for name in before if before[name] != after[name]} == {"a-inference-0"}
 
 
-def test_two_jobs_do_not_disturb_each_other_and_a_deleted_one_leaves_nothing(learning_scene: Any) -> None:
+def test_two_jobs_do_not_disturb_each_other_and_a_deleted_one_leaves_nothing(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.create("b")
     scene.until(lambda: scene.rounds("a") == scene.rounds("b") == 1)
@@ -268,9 +270,9 @@ def test_two_jobs_do_not_disturb_each_other_and_a_deleted_one_leaves_nothing(lea
 
 
 @pytest.mark.parametrize("hot", [False, True])
-def test_the_local_controller_gets_urls_at_which_it_can_replace_the_models(learning_scene: Any, hot: bool) -> None:
+def test_the_local_controller_gets_urls_at_which_it_can_replace_the_models(learning_scene: NewScene, hot: bool) -> None:
     scene = learning_scene()
-    deploy = scene.make.spec_of("IncrementalLearningJob")["deploySpec"]
+    deploy = make.spec_of("IncrementalLearningJob")["deploySpec"]
     running(scene, deploySpec={**deploy, "model": {"name": "model", "hotUpdateEnabled": hot}})
     scene.pass_time(5)
     scene.create("b", initialModel={"name": "model"}, deploySpec={**deploy, "model": {"name": "little"}})
@@ -296,10 +298,10 @@ def test_the_local_controller_gets_urls_at_which_it_can_replace_the_models(learn
     ],
 )
 def test_what_a_local_controller_cannot_handle_is_refused(
-    learning_scene: Any, kind: str, spec: dict[str, Any], reason: str, said: str
+    learning_scene: NewScene, kind: str, spec: dict[str, Any], reason: str, said: str
 ) -> None:
     scene = learning_scene(kind)
-    scene.cluster.create(scene.make.dataset("table", "/data/table.csv"))
+    scene.cluster.create(make.dataset("table", "/data/table.csv"))
     running(scene, **spec)
     scene.pass_time(2)
     assert scene.reason() == reason
@@ -307,9 +309,9 @@ def test_what_a_local_controller_cannot_handle_is_refused(
     assert scene.nodes["edge-0"].objects == {}
 
 
-def test_a_job_with_credentials_says_if_its_node_cannot_get_it(learning_scene: Any) -> None:
+def test_a_job_with_credentials_says_if_its_node_cannot_get_it(learning_scene: NewScene) -> None:
     scene = learning_scene()
-    secret = scene.make.secret("keys", **{"s3-endpoint": "store"})
+    secret = make.secret("keys", **{"s3-endpoint": "store"})
     scene.cluster.create({**secret, "data": {"ACCESS_KEY_ID": "aWQ="}})
     running(scene, outputDir="s3://store/output", credentialName="keys")
     scene.pass_time(2)
@@ -319,14 +321,14 @@ def test_a_job_with_credentials_says_if_its_node_cannot_get_it(learning_scene: A
     scene.until(lambda: scene.rounds() == 1)
 
 
-def test_trouble_of_a_pod_and_of_the_node_do_not_replace_each_other_for_ever(learning_scene: Any) -> None:
+def test_trouble_of_a_pod_and_of_the_node_do_not_replace_each_other_for_ever(learning_scene: NewScene) -> None:
     scene = learning_scene()
-    scene.cluster.create(scene.make.secret("keys", **{"s3-endpoint": "store"}))
+    scene.cluster.create(make.secret("keys", **{"s3-endpoint": "store"}))
     running(scene, outputDir="s3://store/output", credentialName="keys")
     scene.until(lambda: scene.reason() == "NotSentToNode")
     waiting = {"name": "worker", "state": {"waiting": {"reason": "ImagePullBackOff", "message": "no such image"}}}
     trouble = {"status": {"phase": "Running", "containerStatuses": [waiting]}}
-    scene.cluster.patch(scene.world.POD, "a-inference-0", trouble, subresource="status")
+    scene.cluster.patch(world.POD, "a-inference-0", trouble, subresource="status")
     reasons = []
     for _ in range(40):
         scene.step()
@@ -337,7 +339,7 @@ def test_trouble_of_a_pod_and_of_the_node_do_not_replace_each_other_for_ever(lea
 @pytest.mark.parametrize(
     ("url", "secret"), [("s3://store/output/train/1", "keys"), ("s3://store/output-models/model.pb", None)]
 )
-def test_the_secret_of_the_job_is_for_its_output_only(make: Any, url: str, secret: str | None) -> None:
+def test_the_secret_of_the_job_is_for_its_output_only(url: str, secret: str | None) -> None:
     spec = {**make.spec_of("LifelongLearningJob"), "outputDir": "s3://store/output", "credentialName": "keys"}
     manifest = {"apiVersion": "sedna.io/v1alpha1", "kind": "LifelongLearningJob", "metadata": {"name": "a"}}
     job = read_job(Object.from_dict({**manifest, "spec": spec}), LIFELONG_LEARNING.spec)
@@ -353,7 +355,7 @@ def test_the_secret_of_the_job_is_for_its_output_only(make: Any, url: str, secre
         ({"precision": "good"}, "needs a number or a list of numbers"),
     ],
 )
-def test_results_that_a_local_controller_cannot_compare_fail(learning_scene: Any, metrics: Any, said: str) -> None:
+def test_results_that_a_local_controller_cannot_compare_fail(learning_scene: NewScene, metrics: Any, said: str) -> None:
     scene = running(learning_scene())
     scene.metrics = metrics
     scene.until(lambda: scene.state() == "Eval/Failed")
@@ -361,7 +363,7 @@ def test_results_that_a_local_controller_cannot_compare_fail(learning_scene: Any
 
 
 @pytest.mark.parametrize("change", ["samples", "template"])
-def test_unfit_results_end_the_retries_until_something_changes(learning_scene: Any, change: str) -> None:
+def test_unfit_results_end_the_retries_until_something_changes(learning_scene: NewScene, change: str) -> None:
     scene = running(learning_scene())
     scene.metrics = {"recall": 0.9}
     scene.until(lambda: "waiting for new samples" in str(scene.conditions()))
@@ -377,17 +379,17 @@ def test_unfit_results_end_the_retries_until_something_changes(learning_scene: A
 
 
 @pytest.mark.parametrize("model", ["little", "model"])
-def test_a_training_without_a_model_in_a_format_that_the_job_uses_fails(learning_scene: Any, model: str) -> None:
+def test_a_training_without_a_model_in_a_format_that_the_job_uses_fails(learning_scene: NewScene, model: str) -> None:
     scene = learning_scene()
     scene.references()
-    scene.cluster.patch(scene.world.MODEL, model, {"spec": {"format": "onnx"}})
+    scene.cluster.patch(world.MODEL, model, {"spec": {"format": "onnx"}})
     scene.samples(10)
     scene.create()
     scene.until(lambda: scene.state() == "Train/Failed")
     assert f"none in onnx, the format of Model {model}" in scene.conditions()[-1]["message"]
 
 
-def test_a_node_that_does_not_answer_fails_the_stage(learning_scene: Any) -> None:
+def test_a_node_that_does_not_answer_fails_the_stage(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Eval/Waiting")
     scene.nodes["edge-0"].look = list
@@ -396,15 +398,15 @@ def test_a_node_that_does_not_answer_fails_the_stage(learning_scene: Any) -> Non
 
 
 def test_a_dataset_may_be_deleted_while_its_node_is_about_to_be_told(
-    learning_scene: Any, monkeypatch: pytest.MonkeyPatch
+    learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     scene, look_up = learning_scene(), Lister.get
 
     def look_up_and_delete(lister: Lister, key: ObjectKey) -> Object | None:
         found = look_up(lister, key)
         if found is not None and found.kind == "Dataset":
-            scene.cluster.delete(scene.world.DATASET, key.name)
-            scene.manager.pull(scene.world.DATASET)
+            scene.cluster.delete(world.DATASET, key.name)
+            scene.manager.pull(world.DATASET)
         return found
 
     monkeypatch.setattr(Lister, "get", look_up_and_delete)
@@ -413,10 +415,10 @@ def test_a_dataset_may_be_deleted_while_its_node_is_about_to_be_told(
     assert scene.manager.errors == []
 
 
-def test_a_node_has_time_to_answer_after_it_was_told_of_the_job_again(learning_scene: Any) -> None:
+def test_a_node_has_time_to_answer_after_it_was_told_of_the_job_again(learning_scene: NewScene) -> None:
     scene = learning_scene()
     keys = {"ACCESS_KEY_ID": "aWQ=", "SECRET_ACCESS_KEY": "a2V5"}
-    secret = {**scene.make.secret("keys", **{"s3-endpoint": "store"}), "data": keys}
+    secret = {**make.secret("keys", **{"s3-endpoint": "store"}), "data": keys}
     scene.cluster.create(secret)
     running(scene, outputDir="s3://store/output", credentialName="keys")
     scene.until(lambda: scene.state() == "Eval/Waiting")
@@ -441,7 +443,7 @@ def test_the_samples_of_sedna_are_accepted(tmp_path: Path) -> None:
     assert result.exit_code == 0, result.output
 
 
-def test_trainings_that_a_node_starts_while_it_is_cut_off_become_one(learning_scene: Any) -> None:
+def test_trainings_that_a_node_starts_while_it_is_cut_off_become_one(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.rounds() == 1)
     scene.pass_time(5)

@@ -6,35 +6,38 @@ from typing import Any
 
 import pytest
 
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.learning_scene import LearningScene, NewScene
+
 INCREMENTAL, LIFELONG = "IncrementalLearningJob", "LifelongLearningJob"
 BASE = {INCREMENTAL: "BASE_MODEL_URL", LIFELONG: "CLOUD_KB_INDEX"}
 FIRST_MODEL, INITIAL_MODEL = "/home/data/output/train/1/model.pb", "/home/data/models/initial.pb"
 
 
-def start(scene: Any, **spec: Any) -> Any:
+def start(scene: LearningScene, **spec: Any) -> Any:
     scene.references()
     scene.samples(10)
     scene.create(**spec)
     return scene
 
 
-def reach(scene: Any, state: str, seconds: float = 200.0) -> None:
+def reach(scene: LearningScene, state: str, seconds: float = 200.0) -> None:
     scene.until(lambda: scene.state() == state, seconds)
 
 
-def start_second_round(scene: Any) -> Any:
+def start_second_round(scene: LearningScene) -> Any:
     start(scene).until(lambda: scene.rounds() == 1)
     scene.samples(10)
     return scene
 
 
-def start_with_remote_hot_updates(scene: Any) -> Any:
-    spec = scene.make.spec_of(INCREMENTAL)["deploySpec"]
+def start_with_remote_hot_updates(scene: LearningScene) -> Any:
+    spec = make.spec_of(INCREMENTAL)["deploySpec"]
     spec["template"]["spec"]["nodeName"] = "edge-1"
     return start(scene, deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
 
 
-def next_base_model(scene: Any) -> Any:
+def next_base_model(scene: LearningScene) -> Any:
     reach(scene, "Train/Waiting")
     reach(scene, "Train/Running")
     return scene.environment("a-train-0").get(BASE[scene.kind[1]])
@@ -50,9 +53,9 @@ def next_base_model(scene: Any) -> Any:
         (LIFELONG, [{"format": "pkl"}]),
     ],
 )
-def test_an_unfit_result_does_not_replace_the_last_good_one(learning_scene: Any, kind: str, models: Any) -> None:
+def test_an_unfit_result_does_not_replace_the_last_good_one(learning_scene: NewScene, kind: str, models: Any) -> None:
     scene = start_second_round(learning_scene(kind))
-    scene.cluster.patch(scene.world.MODEL, "little", {"spec": {"device_soc_versions": ["Ascend310"]}})
+    scene.cluster.patch(world.MODEL, "little", {"spec": {"device_soc_versions": ["Ascend310"]}})
     reach(scene, "Train/Running")
     scene.report("edge-0", phase="train", status="completed", output={"models": models})
     reach(scene, "Train/Failed", 2)
@@ -69,7 +72,7 @@ def test_an_unfit_result_does_not_replace_the_last_good_one(learning_scene: Any,
     ],
 )
 def test_a_repeated_round_does_not_train_on_its_own_output(
-    learning_scene: Any, kind: str, begin: Any, expected: str | None
+    learning_scene: NewScene, kind: str, begin: Any, expected: str | None
 ) -> None:
     scene = begin(learning_scene(kind))
     reach(scene, "Eval/Running")
@@ -77,14 +80,14 @@ def test_a_repeated_round_does_not_train_on_its_own_output(
     assert next_base_model(scene) == expected
 
 
-def test_training_starts_from_the_initial_model_if_no_trained_one_has_its_format(learning_scene: Any) -> None:
+def test_training_starts_from_the_initial_model_if_no_trained_one_has_its_format(learning_scene: NewScene) -> None:
     scene = start_second_round(learning_scene())
-    scene.cluster.patch(scene.world.MODEL, "little", {"spec": {"format": "onnx"}})
+    scene.cluster.patch(world.MODEL, "little", {"spec": {"format": "onnx"}})
     assert next_base_model(scene) == INITIAL_MODEL
 
 
 @pytest.mark.parametrize("kind", BASE)
-def test_the_last_good_model_outlives_a_change_of_the_output_directory(learning_scene: Any, kind: str) -> None:
+def test_the_last_good_model_outlives_a_change_of_the_output_directory(learning_scene: NewScene, kind: str) -> None:
     scene = start_second_round(learning_scene(kind))
     scene.cluster.patch(scene.kind, "a", {"spec": {"outputDir": "/other"}})
     reach(scene, "Eval/Running")
@@ -92,7 +95,7 @@ def test_the_last_good_model_outlives_a_change_of_the_output_directory(learning_
     assert next_base_model(scene) == FIRST_MODEL
 
 
-def test_a_node_may_start_a_second_training_before_the_manager_hears_of_the_first(learning_scene: Any) -> None:
+def test_a_node_may_start_a_second_training_before_the_manager_hears_of_the_first(learning_scene: NewScene) -> None:
     scene = start(learning_scene())
     scene.pass_time(5)
     with scene.offline("edge-0"):
@@ -105,9 +108,9 @@ def test_a_node_may_start_a_second_training_before_the_manager_hears_of_the_firs
 @pytest.mark.parametrize(
     ("stage", "node"), [("Train", "edge-0"), ("Train", "edge-1"), ("Eval", "edge-0"), ("Eval", "edge-1")]
 )
-def test_a_result_counts_however_long_its_node_was_away(learning_scene: Any, stage: str, node: str) -> None:
+def test_a_result_counts_however_long_its_node_was_away(learning_scene: NewScene, stage: str, node: str) -> None:
     scene = learning_scene()
-    spec = scene.make.spec_of(INCREMENTAL)
+    spec = make.spec_of(INCREMENTAL)
     spec[f"{stage.lower()}Spec"]["template"]["spec"]["nodeName"] = node
     reach(start(scene, **spec), f"{stage}/Running")
     scene.pass_time(2)
@@ -118,7 +121,7 @@ def test_a_result_counts_however_long_its_node_was_away(learning_scene: Any, sta
 
 
 @pytest.mark.parametrize("outage", ["manager restarts", "manager is suspended", "node reconnects", "API error"])
-def test_the_minute_for_a_result_starts_again_after_an_outage(learning_scene: Any, outage: str) -> None:
+def test_the_minute_for_a_result_starts_again_after_an_outage(learning_scene: NewScene, outage: str) -> None:
     scene = start(learning_scene())
     scene.workers_report = False
     scene.until(lambda: scene.reason() == "WaitingForResult")
@@ -137,7 +140,7 @@ def test_the_minute_for_a_result_starts_again_after_an_outage(learning_scene: An
     scene.until(lambda: scene.reason() == "NoResult", 40)
 
 
-def test_a_hot_update_waits_for_the_node_of_the_inference_worker(learning_scene: Any) -> None:
+def test_a_hot_update_waits_for_the_node_of_the_inference_worker(learning_scene: NewScene) -> None:
     scene = start_with_remote_hot_updates(learning_scene())
     with scene.offline("edge-1"):
         reach(scene, "Deploy/Running")
@@ -146,7 +149,7 @@ def test_a_hot_update_waits_for_the_node_of_the_inference_worker(learning_scene:
     scene.until(lambda: scene.nodes["edge-1"].hot_updates, 30)
 
 
-def test_every_hot_update_reaches_inference_on_another_node(learning_scene: Any) -> None:
+def test_every_hot_update_reaches_inference_on_another_node(learning_scene: NewScene) -> None:
     scene = start_with_remote_hot_updates(learning_scene())
     for _ in range(3):
         reach(scene, "Deploy/Running")
@@ -157,14 +160,16 @@ def test_every_hot_update_reaches_inference_on_another_node(learning_scene: Any)
     assert scene.nodes["edge-1"].removed_files == {"/var/lib/sedna/model-hot-update/-/-"}
 
 
-def test_samples_that_arrive_while_the_trainer_cannot_start_are_kept_for_the_next_round(learning_scene: Any) -> None:
+def test_samples_that_arrive_while_the_trainer_cannot_start_are_kept_for_the_next_round(
+    learning_scene: NewScene,
+) -> None:
     scene = learning_scene()
     metadata = {"name": "a-train-0", "namespace": "ns"}
     scene.workers_report = False
-    scene.cluster.create({**scene.make.template(), "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
+    scene.cluster.create({**make.template(), "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
     start(scene).until(lambda: scene.reason() == "NameTaken")
     scene.samples(10)
     scene.pass_time(20)
-    scene.cluster.delete(scene.world.POD, "a-train-0", grace=0)
+    scene.cluster.delete(world.POD, "a-train-0", grace=0)
     scene.workers_report = True
     scene.until(lambda: scene.rounds() == 2, 200)

@@ -13,6 +13,8 @@ import pytest
 
 from pysedna.sedna.edge import Key, Report
 from pysedna.sedna.edge.stages import AT_WORK, state
+from tests.sedna.jobs import make
+from tests.sedna.jobs.learning_scene import LearningScene, NewScene
 
 RECORDING = "SEDNA_TRACE"  # names a file with the frames of such rounds, one JSON object per line
 
@@ -84,16 +86,16 @@ class Node:
         return []
 
 
-def check(scene: Any, reports: Any, frames: Any) -> None:
+def check(scene: LearningScene, reports: Any, frames: Any) -> None:
     """Play the reports, and compare the frames."""
     start, (_, counted), *more = scene.now, *reports
     data = Key("dataset", "ns", "helmets")
     node = scene.nodes["edge-0"] = Node(Report(data, counted))
     scene.workers_report = False
     for name in ("initial", "deployed"):
-        scene.cluster.create(scene.make.model(name, f"/models/{name}.pb"))
-    scene.cluster.create(scene.make.dataset("helmets", format="txt"))
-    spec = scene.make.spec_of("IncrementalLearningJob")
+        scene.cluster.create(make.model(name, f"/models/{name}.pb"))
+    scene.cluster.create(make.dataset("helmets", format="txt"))
+    spec = make.spec_of("IncrementalLearningJob")
     models = {"initialModel": {"name": "initial"}, "deploySpec": {**spec["deploySpec"], "model": {"name": "deployed"}}}
     scene.create("helmet", **models, dataset={"name": "helmets", "trainProb": 0.8})
     for time, content in more:
@@ -108,7 +110,7 @@ def check(scene: Any, reports: Any, frames: Any) -> None:
         assert time - start == pytest.approx(recorded, abs=0.3), what
 
 
-def test_the_reports_of_a_recorded_round_lead_to_the_recorded_frames(learning_scene: Any) -> None:
+def test_the_reports_of_a_recorded_round_lead_to_the_recorded_frames(learning_scene: NewScene) -> None:
     check(learning_scene(), REPORTS, FRAMES)
 
 
@@ -119,7 +121,7 @@ def _original() -> Iterator[dict[str, Any]]:
     yield from map(json.loads, Path(path).read_text().splitlines())
 
 
-def test_the_reports_of_a_whole_recording_lead_to_its_frames(learning_scene: Any) -> None:
+def test_the_reports_of_a_whole_recording_lead_to_its_frames(learning_scene: NewScene) -> None:
     original = [message for message in _original() if message["content"]]
     reports = [(message["t"], message["content"]) for message in original if message["to"] == "manager"]
     frames = [

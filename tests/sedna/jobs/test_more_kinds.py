@@ -13,6 +13,7 @@ from pysedna.sedna.jobs import dataset, feature_extraction, model, object_search
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind
 from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
 
 COMMON = {"value": "32", "NAMESPACE": "ns"}
 SERVICE = {**COMMON, "SERVICE_NAME": "a"}
@@ -73,7 +74,7 @@ CASES: list[tuple[JobKind[Any], dict[str, int], Children]] = [
 ]
 
 
-def job(make: Any, kind: JobKind[Any], **spec: Any) -> Any:
+def job(kind: JobKind[Any], **spec: Any) -> Any:
     metadata = {"name": "a", "namespace": "ns", "uid": "1", "generation": 1}
     body = {"apiVersion": kind.api_version, "kind": kind.name, "metadata": metadata}
     return read_job(Object.from_dict({**body, "spec": {**make.spec_of(kind.name), **spec}}), kind.spec)
@@ -86,9 +87,9 @@ def environment(manifest: Any) -> dict[str, str]:
 
 @pytest.mark.parametrize(("kind", "ports", "workers"), CASES, ids=[kind.name for kind, *_ in CASES])
 def test_names_ports_and_environments_are_the_contract(
-    make: Any, kind: JobKind[Any], ports: dict[str, int], workers: Children
+    kind: JobKind[Any], ports: dict[str, int], workers: Children
 ) -> None:
-    children = make.children(kind, job(make, kind), make.found(make.model("model")))
+    children = make.children(kind, job(kind), make.found(make.model("model")))
     services = children["v1", "Service"]
     assert {name: service["spec"]["ports"][0]["port"] for name, service in services.items()} == ports
     made = {**children["v1", "Pod"], **children["apps/v1", "Deployment"]}
@@ -100,9 +101,9 @@ def test_names_ports_and_environments_are_the_contract(
     [reid.REID, video_analytics.VIDEO_ANALYTICS, feature_extraction.FEATURE_EXTRACTION],
     ids=lambda kind: kind.name,
 )
-def test_workers_use_kafka_only_if_the_spec_says_so(make: Any, kind: JobKind[Any]) -> None:
+def test_workers_use_kafka_only_if_the_spec_says_so(kind: JobKind[Any]) -> None:
     for supported, expected in ((True, "true"), (False, None)):
-        children = make.children(kind, job(make, kind, kafkaSupport=supported), make.found(make.model("model")))
+        children = make.children(kind, job(kind, kafkaSupport=supported), make.found(make.model("model")))
         for manifest in (*children["v1", "Pod"].values(), *children["apps/v1", "Deployment"].values()):
             assert environment(manifest).get("KAFKA_ENABLED") == expected
 
@@ -110,25 +111,25 @@ def test_workers_use_kafka_only_if_the_spec_says_so(make: Any, kind: JobKind[Any
 class Scene:
     """A manager with the controllers of some kinds, moved step by step."""
 
-    def __init__(self, make: Any, world: Any, *setups: Any) -> None:
-        self.make, self.world, self.cluster = make, world, world.Cluster()
+    def __init__(self, *setups: Any) -> None:
+        self.cluster = world.Cluster()
         self.recorder = FakeRecorder()
         self.manager = world.HandManager(self.cluster, setups, recorder=self.recorder)
 
     def settle(self) -> None:
-        self.world.settle(self.cluster, self.manager)
+        world.settle(self.cluster, self.manager)
 
     def create(self, kind: JobKind[Any], **spec: Any) -> None:
         body = {"apiVersion": kind.api_version, "kind": kind.name, "metadata": {"name": "a", "namespace": "ns"}}
-        self.cluster.create({**body, "spec": {**self.make.spec_of(kind.name), **spec}})
+        self.cluster.create({**body, "spec": {**make.spec_of(kind.name), **spec}})
         self.settle()
 
     def deployments(self) -> dict[str, Any]:
-        return {deployment["metadata"]["name"]: deployment for deployment in self.cluster.all(self.world.DEPLOYMENT)}
+        return {deployment["metadata"]["name"]: deployment for deployment in self.cluster.all(world.DEPLOYMENT)}
 
 
-def test_the_number_of_replicas_follows_the_spec_and_restarts_nothing(make: Any, world: Any) -> None:
-    scene = Scene(make, world, feature_extraction.setup)
+def test_the_number_of_replicas_follows_the_spec_and_restarts_nothing() -> None:
+    scene = Scene(feature_extraction.setup)
     scene.cluster.create(make.model("model"))
     scene.create(feature_extraction.FEATURE_EXTRACTION)
     template = scene.deployments()["a-deployment-fe"]["spec"]["template"]
@@ -138,8 +139,8 @@ def test_the_number_of_replicas_follows_the_spec_and_restarts_nothing(make: Any,
     assert (spec["replicas"], spec["template"]) == (3, template)
 
 
-def test_a_camera_that_is_removed_takes_its_tracking_worker_along(make: Any, world: Any) -> None:
-    scene = Scene(make, world, object_search.setup)
+def test_a_camera_that_is_removed_takes_its_tracking_worker_along() -> None:
+    scene = Scene(object_search.setup)
     scene.create(object_search.OBJECT_SEARCH)
     before = scene.deployments()
     spec = make.spec_of("ObjectSearchService", workers=1)
@@ -149,8 +150,8 @@ def test_a_camera_that_is_removed_takes_its_tracking_worker_along(make: Any, wor
     assert scene.deployments()["a-trackingworker-0"] == before["a-trackingworker-0"]
 
 
-def test_models_and_datasets_say_whether_jobs_can_use_them(make: Any, world: Any) -> None:
-    scene = Scene(make, world, model.setup, dataset.setup)
+def test_models_and_datasets_say_whether_jobs_can_use_them() -> None:
+    scene = Scene(model.setup, dataset.setup)
     scene.cluster.create(make.model("good"))
     scene.cluster.create(make.model("root", "/"))
     scene.cluster.create(make.dataset("locked", "s3://store/d.csv", credentialName="keys"))
@@ -167,7 +168,7 @@ def test_models_and_datasets_say_whether_jobs_can_use_them(make: Any, world: Any
     assert ready(world.DATASET, "locked") == ("True", "Usable")
 
 
-def test_a_dataset_is_ready_when_its_node_has_counted_samples_at_its_url(make: Any, world: Any) -> None:
+def test_a_dataset_is_ready_when_its_node_has_counted_samples_at_its_url() -> None:
     cluster, told = world.Cluster(), None
     sink = SimpleNamespace(told_since=lambda node, key: told)
     manager = world.HandManager(cluster, [dataset.setup], recorder=FakeRecorder(), sink=sink)
@@ -194,24 +195,24 @@ def status_of(scene: Scene, kind: JobKind[Any]) -> dict[str, Any]:
     return dict(found["status"])
 
 
-def test_a_feature_extraction_service_runs_with_one_replica_if_it_names_no_number(make: Any, world: Any) -> None:
-    scene = Scene(make, world, feature_extraction.setup)
+def test_a_feature_extraction_service_runs_with_one_replica_if_it_names_no_number() -> None:
+    scene = Scene(feature_extraction.setup)
     scene.cluster.create(make.model("model"))
     scene.create(feature_extraction.FEATURE_EXTRACTION, replicas=None)
     status = status_of(scene, feature_extraction.FEATURE_EXTRACTION)
     assert (status["active"], status["failed"], status.get("reason")) == (1, 0, None)
 
 
-def test_a_job_with_an_empty_model_name_says_so(make: Any, world: Any) -> None:
-    scene = Scene(make, world, video_analytics.setup)
+def test_a_job_with_an_empty_model_name_says_so() -> None:
+    scene = Scene(video_analytics.setup)
     scene.create(video_analytics.VIDEO_ANALYTICS, model={"name": ""})
     status = status_of(scene, video_analytics.VIDEO_ANALYTICS)
     assert status["reason"] == "InvalidSpec"
     assert "$.spec.model.name" in status["message"]
 
 
-def test_a_search_whose_workers_were_half_created_is_completed(make: Any, world: Any) -> None:
-    scene = Scene(make, world, object_search.setup)
+def test_a_search_whose_workers_were_half_created_is_completed() -> None:
+    scene = Scene(object_search.setup)
     scene.manager.fail_next = ServiceUnavailableError("not now")
     scene.create(object_search.OBJECT_SEARCH)
     status = status_of(scene, object_search.OBJECT_SEARCH)

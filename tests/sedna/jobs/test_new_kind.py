@@ -18,6 +18,7 @@ from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind
 from pysedna.sedna.jobs.reconcile.lifecycle import KeepsRunning, Lifecycle, RunsToCompletion
 from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
 
 
 def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Worker]:
@@ -33,7 +34,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
     ],
 )
 def test_a_kind_that_lists_one_worker_gets_its_child_and_its_status(
-    make: Any, world: Any, lifecycle: Lifecycle, child: tuple[str, str, str], status: dict[str, Any]
+    lifecycle: Lifecycle, child: tuple[str, str, str], status: dict[str, Any]
 ) -> None:
     kind = JobKind(name="FederatedLearningJob", spec=FederatedLearningJobSpec, lifecycle=lifecycle, workers=workers)
 
@@ -53,9 +54,7 @@ def test_a_kind_that_lists_one_worker_gets_its_child_and_its_status(
     assert {field: stored[field] for field in status} == status
 
 
-def test_an_installed_package_adds_a_kind_of_another_api_group(
-    make: Any, world: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_an_installed_package_adds_a_kind_of_another_api_group(monkeypatch: pytest.MonkeyPatch) -> None:
     folder = Path(__file__).parents[3] / "examples" / "batch_inference"
     project = tomllib.loads((folder / "pyproject.toml").read_text())["project"]
     module, name = project["entry-points"]["pysedna.controllers"]["batchinferencejob"].split(":")

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import threading
-import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import pytest
@@ -18,6 +17,9 @@ from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import federated_learning, joint_inference
 from pysedna.sedna.testing import RecordingSink
 from pysedna.testing import Cluster
+from tests.sedna.jobs import make
+from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 FL, JI = ("sedna.io/v1alpha1", "FederatedLearningJob"), ("sedna.io/v1alpha1", "JointInferenceService")
 POD, DEPLOYMENT = ("v1", "Pod"), ("apps/v1", "Deployment")
@@ -63,17 +65,10 @@ class Watcher:
 
 @contextmanager
 def running(*managers: Manager) -> Iterator[None]:
-    stop = threading.Event()
-    threads = [threading.Thread(target=manager.run, args=(stop,), name=manager.name) for manager in managers]
-    for thread in threads:
-        thread.start()
-    try:
+    with ExitStack() as stack:
+        for manager in managers:
+            stack.enter_context(RunningManager(manager))
         yield
-    finally:
-        stop.set()
-        for thread in threads:
-            thread.join(timeout=30)
-        assert not any(thread.is_alive() for thread in threads)
 
 
 @pytest.fixture
@@ -92,19 +87,9 @@ def global_manager(client: Client, namespace: str, name: str, sink: RecordingSin
     return manager
 
 
-def until(condition: Callable[[], Any], what: str) -> Any:
-    deadline = time.monotonic() + PATIENCE
-    while time.monotonic() < deadline:
-        found = condition()
-        if found:
-            return found
-        time.sleep(0.02)
-    raise AssertionError(f"did not happen in time: {what}")
-
-
 class Story:
-    def __init__(self, client: Client, namespace: str, make: Any) -> None:
-        self.client, self.namespace, self.make = client, namespace, make
+    def __init__(self, client: Client, namespace: str) -> None:
+        self.client, self.namespace = client, namespace
 
     def key(self, name: str) -> ObjectKey:
         return ObjectKey(self.namespace, name)
@@ -140,11 +125,11 @@ class Story:
 @pytest.mark.slow
 @pytest.mark.usefixtures("nodes")
 def test_two_managers_without_election_never_make_two_workers_with_one_index_and_leave_no_surplus(
-    make: Any, cluster: Cluster, namespace: str
+    cluster: Cluster, namespace: str
 ) -> None:
     cluster.install_crds(crds())
     client, sink = cluster.client, RecordingSink()
-    story = Story(client, namespace, make)
+    story = Story(client, namespace)
     for manifest in (make.model("model"), make.model("big"), make.model("little")):
         story.create(manifest)
     story.create(make.dataset("data-0"))
@@ -152,11 +137,11 @@ def test_two_managers_without_election_never_make_two_workers_with_one_index_and
     with running(*(global_manager(client, namespace, f"gm-{number}", sink) for number in range(2))):
         story.create(make.federated_manifest())
         story.create(make.inference_manifest())
-        until(lambda: story.whole(JI, "helmets", 2), "both workers of the service run")
-        pending = until(lambda: story.status(FL, "defects").get("conditions"), "the job says what is missing")
+        eventually(lambda: story.whole(JI, "helmets", 2), "both workers of the service run")
+        pending = eventually(lambda: story.status(FL, "defects").get("conditions"), "the job says what is missing")
         assert any(condition.get("reason") == "DatasetNotFound" for condition in pending)
         story.create(make.dataset("data-1"))
-        until(lambda: story.whole(FL, "defects", 3) and len(story.running("defects")) == 3, "all workers run")
+        eventually(lambda: story.whole(FL, "defects", 3) and len(story.running("defects")) == 3, "all workers run")
         tell_deletions(client, story)
         edit_both(client, story)
         watcher.stop()
@@ -165,18 +150,20 @@ def test_two_managers_without_election_never_make_two_workers_with_one_index_and
         assert sorted(story.pods("defects")) == WORKERS
         for kind, name in ((FL, "defects"), (JI, "helmets")):
             client.resource(kind).delete(story.key(name), propagation="Foreground")
-        until(lambda: not story.pods("defects") and not story.pods("helmets"), "all children are collected")
-        until(lambda: not sink.claims, "the edge is told")
+        eventually(lambda: not story.pods("defects") and not story.pods("helmets"), "all children are collected")
+        eventually(lambda: not sink.claims, "the edge is told")
 
 
 def tell_deletions(client: Client, story: Story) -> None:
     """Workers are deleted by hand, one of them again and again, gently and by force."""
     for number in range(3):
-        old = until(lambda: story.running("defects-train-1").get("defects-train-1"), "the worker runs")
+        old = eventually(lambda: story.running("defects-train-1").get("defects-train-1"), "the worker runs")
         client.resource(POD).delete(old.key, grace_period=0 if number == 1 else None)
-        until(lambda old=old: _other(story, old), "exactly one comes back")
+        eventually(lambda old=old: _other(story, old), "exactly one comes back")
     client.resource(DEPLOYMENT).delete(story.key("helmets-deployment-edge"), propagation="Foreground")
-    until(lambda: story.whole(JI, "helmets", 2) and len(story.running("helmets")) == 2, "the edge worker comes back")
+    eventually(
+        lambda: story.whole(JI, "helmets", 2) and len(story.running("helmets")) == 2, "the edge worker comes back"
+    )
 
 
 def _other(story: Story, old: Object) -> bool:
@@ -187,7 +174,7 @@ def _other(story: Story, old: Object) -> bool:
 def edit_both(client: Client, story: Story) -> None:
     """Two edits in a row of the job and one of the service, seen by two managers at different times."""
     for size in ("16", "8"):
-        spec = story.make.federated_manifest()["spec"]
+        spec = make.federated_manifest()["spec"]
         for worker in spec["trainingWorkers"]:
             worker["template"]["spec"]["containers"][0]["env"][0]["value"] = size
         client.resource(FL).patch(story.key("defects"), {"spec": spec})
@@ -206,4 +193,4 @@ def edit_both(client: Client, story: Story) -> None:
             and story.whole(JI, "helmets", 2)
         )
 
-    until(rolled, "all workers have the new spec, and there is no surplus")
+    eventually(rolled, "all workers have the new spec, and there is no surplus")

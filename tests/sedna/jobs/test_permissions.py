@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import threading
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -19,6 +17,9 @@ from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.status.manager_view import ManagerView
 from tests.kube import all_kinds
+from tests.sedna.jobs import make
+from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 MANIFEST = Path(__file__).parents[3] / "deploy" / "rbac.yaml"
 SEDNA = "sedna.io/v1alpha1"
@@ -68,8 +69,8 @@ def allowed() -> set[Use]:
 class Story:
     """Makes the manager do everything that it ever does."""
 
-    def __init__(self, client: Client, make: Any) -> None:
-        self.client, self.make = client, make
+    def __init__(self, client: Client) -> None:
+        self.client = client
 
     def create(self, manifest: dict[str, Any]) -> None:
         namespace = {"namespace": "default"}
@@ -79,15 +80,7 @@ class Story:
         self.client.resource(manifest["apiVersion"], manifest["kind"]).create({**manifest, **named})
 
     def eventually(self, condition: Callable[[], Any], what: str) -> None:
-        deadline = time.monotonic() + PATIENCE
-        while True:
-            try:
-                if condition():
-                    return
-            except (InformersError, KeyError):  # not there yet
-                pass
-            assert time.monotonic() < deadline, f"it did not happen in time: {what}"
-            time.sleep(0.05)
+        eventually(condition, what, timeout=PATIENCE, retry_on=(InformersError, KeyError))
 
     def find(self, kind: tuple[str, str], name: str) -> dict[str, Any]:
         return self.client.resource(kind).get(ObjectKey("default", name)).to_dict()
@@ -100,17 +93,17 @@ class Story:
 
     def tell(self) -> None:
         for name in ("model", "little", "big"):
-            self.create(self.make.model(name))
+            self.create(make.model(name))
         for name in ("data-0", "data-1"):
-            self.create(self.make.dataset(name, "s3://store/d.csv", credentialName="keys"))
+            self.create(make.dataset(name, "s3://store/d.csv", credentialName="keys"))
         self.create({"apiVersion": "v1", "kind": "Pod", **self.someone("defects-train-0")})
-        self.create(self.make.federated_manifest())
-        service = self.make.inference_manifest()
+        self.create(make.federated_manifest())
+        service = make.inference_manifest()
         service["spec"]["edgeWorker"]["hpa"] = {"maxReplicas": 2}
         self.create(service)
         self.eventually(lambda: self.find(JI, "helmets")["status"]["active"] == 2, "the service runs")
         self.eventually(lambda: self.find(FL, "defects")["status"]["conditions"], "the job waits for its Secret")
-        self.create(self.make.secret("keys", **{"s3-endpoint": "store"}))
+        self.create(make.secret("keys", **{"s3-endpoint": "store"}))
         self.eventually(lambda: self.find(POD, "defects-train-1"), "the job goes on")
         self.client.resource(POD).delete(ObjectKey("default", "defects-train-0"), grace_period=0)
         self.eventually(lambda: self.find(FL, "defects")["status"]["active"] == 3, "the job runs")
@@ -131,7 +124,7 @@ class Story:
 
 
 @pytest.fixture
-def used(make: Any) -> Iterator[set[Use]]:
+def used() -> Iterator[set[Use]]:
     """What a manager with all controllers asks for while everything happens to its jobs."""
     uses: set[Use] = set()
 
@@ -140,7 +133,6 @@ def used(make: Any) -> Iterator[set[Use]]:
         if use is not None:
             uses.add(use)
 
-    stop = threading.Event()
     nodes = ["cloud", "edge-0", "edge-1"]
     with LocalCluster(nodes=nodes) as cluster, Client.from_kubeconfig(cluster.kubeconfig, on_request=note) as client:
         cluster.install_crds(crds())
@@ -153,19 +145,13 @@ def used(make: Any) -> Iterator[set[Use]]:
             setup(manager)
         view = ManagerView(manager, namespaces=(), links=None)
         manager.add(view, needs_leadership=False)
-        thread = threading.Thread(target=manager.run, args=(stop,), name="gm")
-        thread.start()
-        story = Story(cluster.client, make)
-        try:
+        with RunningManager(manager):
+            story = Story(cluster.client)
             story.eventually(lambda: ("watch", "coordination.k8s.io", "leases") in uses, "it waits for a release")
             story.patch(("coordination.k8s.io/v1", "Lease"), LEASE.name, {"spec": {"holderIdentity": ""}})
             story.tell()
             story.eventually(lambda: view.snapshot().nodes, "the status page shows the nodes")
             all_kinds.play(cluster.client, "default", PATIENCE)
-        finally:
-            stop.set()
-            thread.join(timeout=30)
-        assert not thread.is_alive()
         yield uses
 
 

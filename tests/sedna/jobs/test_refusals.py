@@ -19,15 +19,16 @@ from informers.errors import (
 )
 from pysedna.sedna.jobs.children.problems import REJECTED, Problem
 from pysedna.sedna.jobs.reconcile.executor import STATUS, FailedWrites
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.federated_scene import FederatedScene
 from workqueue.testing import FakeClock
 
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
 WEBHOOK = 'failed calling webhook "policy.example.com": connection refused'
-Scene = Any  # the class in `federated_scene.py`
 
 
 @pytest.fixture
-def scene(federated_scene: Scene) -> Scene:
+def scene(federated_scene: FederatedScene) -> FederatedScene:
     federated_scene.references()
     return federated_scene
 
@@ -35,7 +36,9 @@ def scene(federated_scene: Scene) -> Scene:
 class Refusing:
     """Fails the writes of one verb and kind, each time in slightly different words, and counts the attempts."""
 
-    def __init__(self, scene: Scene, kind: Any, error: Callable[[str], InformersError], verb: str = "create") -> None:
+    def __init__(
+        self, scene: FederatedScene, kind: Any, error: Callable[[str], InformersError], verb: str = "create"
+    ) -> None:
         self.scene, self.attempts = scene, 0
         self._numbers = count(1)
 
@@ -51,7 +54,7 @@ class Refusing:
         self.scene.manager.fault = lambda verb, kind, key: None
 
 
-def warnings(scene: Scene) -> list[str]:
+def warnings(scene: FederatedScene) -> list[str]:
     return [event.message for event in scene.recorder.events if event.type == "Warning"]
 
 
@@ -73,8 +76,8 @@ def test_a_message_with_a_very_long_word_does_not_block_the_manager() -> None:
 
 
 @pytest.mark.parametrize("error", [BadRequestError, ForbiddenError, InvalidError, InternalError, RequestTimeout])
-def test_workers_come_within_a_minute_after_a_policy_is_corrected(scene: Scene, error: Any) -> None:
-    refusing = Refusing(scene, scene.world.POD, error)
+def test_workers_come_within_a_minute_after_a_policy_is_corrected(scene: FederatedScene, error: Any) -> None:
+    refusing = Refusing(scene, world.POD, error)
     scene.job()
     scene.pass_time(600)
     assert scene.pods() == {}
@@ -86,8 +89,10 @@ def test_workers_come_within_a_minute_after_a_policy_is_corrected(scene: Scene, 
 
 
 @pytest.mark.parametrize("error", [BadRequestError, ForbiddenError, InternalError, ConflictError])
-def test_a_refusal_that_changes_its_words_is_neither_repeated_at_once_nor_told_again(scene: Scene, error: Any) -> None:
-    refusing = Refusing(scene, scene.world.POD, error)
+def test_a_refusal_that_changes_its_words_is_neither_repeated_at_once_nor_told_again(
+    scene: FederatedScene, error: Any
+) -> None:
+    refusing = Refusing(scene, world.POD, error)
     scene.job()
     scene.pass_time(600)
     assert refusing.attempts <= 3 * 16, "per pod: one attempt per minute and six quick ones"
@@ -95,20 +100,20 @@ def test_a_refusal_that_changes_its_words_is_neither_repeated_at_once_nor_told_a
     assert len([write for write in scene.manager.client.writes if write[1] == "FederatedLearningJob"]) <= 2
 
 
-def test_events_do_not_shorten_the_wait_of_a_refused_write(scene: Scene) -> None:
-    refusing = Refusing(scene, scene.world.POD, ForbiddenError)
+def test_events_do_not_shorten_the_wait_of_a_refused_write(scene: FederatedScene) -> None:
+    refusing = Refusing(scene, world.POD, ForbiddenError)
     scene.job()
     scene.pass_time(100)
     before = refusing.attempts
     for number in range(50):
-        scene.cluster.patch(scene.world.FL, "defects", {"status": {"metrics": str(number)}}, subresource="status")
-        scene.cluster.patch(scene.world.FL, "defects", {"metadata": {"labels": {"number": str(number)}}})
+        scene.cluster.patch(world.FL, "defects", {"status": {"metrics": str(number)}}, subresource="status")
+        scene.cluster.patch(world.FL, "defects", {"metadata": {"labels": {"number": str(number)}}})
         scene.pass_time(0)
     assert refusing.attempts == before
 
 
-def test_an_edited_job_is_tried_at_once(scene: Scene) -> None:
-    refusing = Refusing(scene, scene.world.POD, ForbiddenError)
+def test_an_edited_job_is_tried_at_once(scene: FederatedScene) -> None:
+    refusing = Refusing(scene, world.POD, ForbiddenError)
     scene.job()
     scene.pass_time(300)
     refusing.stop()
@@ -117,10 +122,10 @@ def test_an_edited_job_is_tried_at_once(scene: Scene) -> None:
     assert sorted(scene.pods()) == NAMES
 
 
-def test_a_running_job_that_is_edited_while_pods_are_refused_gets_its_workers_back(scene: Scene) -> None:
+def test_a_running_job_that_is_edited_while_pods_are_refused_gets_its_workers_back(scene: FederatedScene) -> None:
     scene.job()
     scene.settle()
-    refusing = Refusing(scene, scene.world.POD, ForbiddenError)
+    refusing = Refusing(scene, world.POD, ForbiddenError)
     scene.edit("16")
     scene.pass_time(300)
     assert scene.pods() == {}
@@ -129,17 +134,17 @@ def test_a_running_job_that_is_edited_while_pods_are_refused_gets_its_workers_ba
     assert [scene.environment(name, "batch_size") for name in NAMES[1:]] == ["16", "16"]
 
 
-def test_a_refused_write_keeps_no_other_worker_from_being_replaced(scene: Scene) -> None:
-    Refusing(scene, scene.world.SERVICE, ForbiddenError)
+def test_a_refused_write_keeps_no_other_worker_from_being_replaced(scene: FederatedScene) -> None:
+    Refusing(scene, world.SERVICE, ForbiddenError)
     scene.job()
     scene.pass_time(300)
-    scene.cluster.delete(scene.world.POD, "defects-train-1", grace=0)
+    scene.cluster.delete(world.POD, "defects-train-1", grace=0)
     scene.pass_time(0)
     assert sorted(scene.pods()) == NAMES
 
 
-def test_a_job_whose_workers_run_says_that_its_service_is_refused(scene: Scene) -> None:
-    refusing = Refusing(scene, scene.world.SERVICE, ForbiddenError)
+def test_a_job_whose_workers_run_says_that_its_service_is_refused(scene: FederatedScene) -> None:
+    refusing = Refusing(scene, world.SERVICE, ForbiddenError)
     scene.job()
     scene.pass_time(100)
     assert sorted(scene.pods()) == NAMES
@@ -149,8 +154,8 @@ def test_a_job_whose_workers_run_says_that_its_service_is_refused(scene: Scene) 
     assert scene.condition("Pending")["status"] == "False"
 
 
-def test_a_webhook_that_does_not_answer_is_told_in_the_words_of_the_server(scene: Scene) -> None:
-    create_pod = ("create", scene.world.POD)
+def test_a_webhook_that_does_not_answer_is_told_in_the_words_of_the_server(scene: FederatedScene) -> None:
+    create_pod = ("create", world.POD)
     scene.manager.fault = lambda verb, kind, key: InternalError(WEBHOOK) if (verb, kind) == create_pod else None
     scene.job()
     scene.pass_time(10)
@@ -160,10 +165,10 @@ def test_a_webhook_that_does_not_answer_is_told_in_the_words_of_the_server(scene
     assert [WEBHOOK in message for message in warnings(scene)] == [True]
 
 
-def test_workers_that_fail_one_after_the_other_are_told_together(scene: Scene) -> None:
+def test_workers_that_fail_one_after_the_other_are_told_together(scene: FederatedScene) -> None:
     def fail(verb: str, kind: Any, key: Any) -> InformersError | None:
         scene.manager.clock.advance(0.01)
-        return InternalError(WEBHOOK) if (verb, kind) == ("create", scene.world.POD) else None
+        return InternalError(WEBHOOK) if (verb, kind) == ("create", world.POD) else None
 
     scene.manager.fault = fail
     scene.job()
@@ -171,7 +176,7 @@ def test_workers_that_fail_one_after_the_other_are_told_together(scene: Scene) -
     assert [message.count(WEBHOOK) for message in warnings(scene)] == [3]
 
 
-def test_a_single_failure_of_the_server_is_not_told(scene: Scene) -> None:
+def test_a_single_failure_of_the_server_is_not_told(scene: FederatedScene) -> None:
     scene.job()
     scene.manager.fail_next = InternalError("etcdserver: leader changed")
     scene.pass_time(10)
@@ -180,8 +185,8 @@ def test_a_single_failure_of_the_server_is_not_told(scene: Scene) -> None:
     assert warnings(scene) == []
 
 
-def test_a_message_that_is_too_long_for_the_status_is_shortened_and_told_once(scene: Scene) -> None:
-    Refusing(scene, scene.world.POD, lambda message: InvalidError(f"{message}: {'quoted spec ' * 10_000}"))
+def test_a_message_that_is_too_long_for_the_status_is_shortened_and_told_once(scene: FederatedScene) -> None:
+    Refusing(scene, world.POD, lambda message: InvalidError(f"{message}: {'quoted spec ' * 10_000}"))
     scene.job()
     scene.pass_time(100)
     message = scene.condition("Pending")["message"]
@@ -190,9 +195,9 @@ def test_a_message_that_is_too_long_for_the_status_is_shortened_and_told_once(sc
 
 
 def test_workers_whose_labels_a_webhook_removes_are_replaced_with_backoff(
-    scene: Scene, monkeypatch: pytest.MonkeyPatch
+    scene: FederatedScene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    create = scene.world.Resource.create
+    create = world.Resource.create
 
     def create_without_hash(resource: Any, manifest: Any) -> Any:
         metadata = manifest["metadata"]
@@ -200,7 +205,7 @@ def test_workers_whose_labels_a_webhook_removes_are_replaced_with_backoff(
         return create(resource, {**manifest, "metadata": {**metadata, "labels": kept}})
 
     with monkeypatch.context() as webhook:
-        webhook.setattr(scene.world.Resource, "create", create_without_hash)
+        webhook.setattr(world.Resource, "create", create_without_hash)
         scene.job()
         scene.pass_time(600)
     assert len([write for write in scene.manager.client.writes if write[:2] == ("create", "Pod")]) <= 3 * 16
@@ -210,15 +215,15 @@ def test_workers_whose_labels_a_webhook_removes_are_replaced_with_backoff(
     assert scene.condition("Pending")["status"] == "False"
 
 
-def test_a_status_that_the_server_refuses_is_written_with_backoff(scene: Scene) -> None:
-    refusing = Refusing(scene, scene.world.FL, ForbiddenError, "patch")
+def test_a_status_that_the_server_refuses_is_written_with_backoff(scene: FederatedScene) -> None:
+    refusing = Refusing(scene, world.FL, ForbiddenError, "patch")
     scene.job()
     scene.pass_time(300)
     assert sorted(scene.pods()) == NAMES
     before = refusing.attempts
     assert before <= 30
     for number in range(50):
-        scene.cluster.patch(scene.world.POD, NAMES[0], {"metadata": {"labels": {"number": str(number)}}})
+        scene.cluster.patch(world.POD, NAMES[0], {"metadata": {"labels": {"number": str(number)}}})
         scene.pass_time(0)
     assert refusing.attempts == before
     refusing.stop()
@@ -226,11 +231,11 @@ def test_a_status_that_the_server_refuses_is_written_with_backoff(scene: Scene) 
     assert scene.status()["phase"] == "Running"
 
 
-def test_workers_that_time_out_one_after_the_other_do_not_keep_the_manager_busy(scene: Scene) -> None:
+def test_workers_that_time_out_one_after_the_other_do_not_keep_the_manager_busy(scene: FederatedScene) -> None:
     started: list[float] = []
 
     def hang(verb: str, kind: Any, key: Any) -> InformersError | None:
-        if (verb, kind) != ("create", scene.world.POD):
+        if (verb, kind) != ("create", world.POD):
             return None
         started.append(scene.manager.clock.now())
         scene.manager.clock.advance(30)
@@ -238,18 +243,18 @@ def test_workers_that_time_out_one_after_the_other_do_not_keep_the_manager_busy(
 
     scene.manager.fault = hang
     for index in range(2, 20):
-        scene.cluster.create(scene.make.dataset(f"data-{index}"))
+        scene.cluster.create(make.dataset(f"data-{index}"))
     scene.job(trainers=20)
     scene.pass_time(600)
     pauses = [later - earlier - 30 for earlier, later in pairwise(started)]
     assert pauses[:8] == [1, 2, 4, 8, 16, 32, 60, 60]
 
 
-def test_one_time_out_is_enough_to_be_told_and_the_other_workers_are_not_waited_for(scene: Scene) -> None:
+def test_one_time_out_is_enough_to_be_told_and_the_other_workers_are_not_waited_for(scene: FederatedScene) -> None:
     attempts = []
 
     def hang(verb: str, kind: Any, key: Any) -> InformersError | None:
-        if (verb, kind) != ("create", scene.world.POD):
+        if (verb, kind) != ("create", world.POD):
             return None
         attempts.append(key.name)
         scene.manager.clock.advance(30)

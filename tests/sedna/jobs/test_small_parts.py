@@ -15,6 +15,7 @@ from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.reconcile import conditions as c
 from pysedna.sedna.jobs.reconcile.status import StatusChange, patch_of, write_status
 from pysedna.testing import FakeClient, FakeRecorder
+from tests.sedna.jobs import make
 
 KEY = ObjectKey("ns", "defects")
 
@@ -154,7 +155,7 @@ def test_a_patch_holds_owned_fields_that_differ_and_the_version_of_what_was_read
 
 
 @pytest.fixture
-def client(make: Any) -> FakeClient:
+def client() -> FakeClient:
     manifest = make.federated_manifest()
     manifest["metadata"] = {"name": "defects", "namespace": "ns"}
     return FakeClient(manifest, kinds=crds())
@@ -182,7 +183,7 @@ def test_a_status_is_computed_anew_on_top_of_what_others_wrote(client: FakeClien
 
 
 @pytest.mark.parametrize("how", ["edited", "gone", "another", "leaving"])
-def test_a_status_that_is_about_an_older_job_is_dropped(client: FakeClient, make: Any, how: str) -> None:
+def test_a_status_that_is_about_an_older_job_is_dropped(client: FakeClient, how: str) -> None:
     seen = jobs(client).get(KEY)
     if how == "edited":
         jobs(client).patch(KEY, {"spec": {"trainingWorkers": []}})

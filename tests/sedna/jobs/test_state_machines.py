@@ -22,8 +22,7 @@ from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import FakeRecorder
-from tests.sedna.jobs import conftest as make
-from tests.sedna.jobs import world
+from tests.sedna.jobs import make, world
 
 JOBS = ("a", "b", "c")  # the first two are of one kind, the last is of another
 COMPLETING = [kind for kind in JOB_KINDS.values() if isinstance(kind.lifecycle, RunsToCompletion)]

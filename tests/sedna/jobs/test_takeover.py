@@ -20,6 +20,8 @@ from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.takeover import drift
 from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.learning_scene import NewScene
 
 SEDNA = "sedna.io/v1alpha1"
 FEDERATED, SEARCH = "FederatedLearningJob", "ObjectSearchService"
@@ -88,8 +90,8 @@ class Upstream:
 class Switch:
     """A job with the workers of Sedna's manager, and our manager, which has not run yet."""
 
-    def __init__(self, make: Any, world: Any, kind: str) -> None:
-        self.make, self.world, self.kind, self.cluster = make, world, kind, world.Cluster()
+    def __init__(self, kind: str) -> None:
+        self.kind, self.cluster = kind, world.Cluster()
         for manifest in (make.model("model"), make.model("little"), make.dataset("data-0"), make.dataset("data-1")):
             self.cluster.create(manifest)
         metadata = {"name": "a", "namespace": "ns"}
@@ -103,25 +105,25 @@ class Switch:
         add_job_controller(manager, JOB_KINDS[self.kind], **options)
 
     def _spec(self, value: str) -> Any:
-        return self.make.spec_of(self.kind, workers=2 if self.kind in (FEDERATED, SEARCH) else 1, value=value)
+        return make.spec_of(self.kind, workers=2 if self.kind in (FEDERATED, SEARCH) else 1, value=value)
 
     def edit(self, value: str) -> None:
         self.cluster.patch((SEDNA, self.kind), "a", {"spec": self._spec(value)})
 
     def settle(self, *, kubelets: bool = True) -> None:
-        self.world.settle(self.cluster, self.manager, kubelets=kubelets)
+        world.settle(self.cluster, self.manager, kubelets=kubelets)
         assert not self.manager.errors
 
     def pods(self) -> dict[str, str]:
-        return {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in self.cluster.all(self.world.POD)}
+        return {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in self.cluster.all(world.POD)}
 
     def status(self) -> Any:
         return self.cluster.find((SEDNA, self.kind), "a")["status"]
 
 
 @pytest.fixture
-def switch(make: Any, world: Any, kind: str) -> Switch:
-    return Switch(make, world, kind)
+def switch(kind: str) -> Switch:
+    return Switch(kind)
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -154,7 +156,7 @@ def test_workers_of_an_earlier_spec_are_replaced(switch: Switch) -> None:
 )
 def test_a_deleted_worker_comes_back_alone_and_only_after_it_has_stopped(switch: Switch, old: str, new: str) -> None:
     switch.settle()
-    switch.cluster.delete(switch.world.POD, old)
+    switch.cluster.delete(world.POD, old)
     switch.settle(kubelets=False)
     assert switch.pods() == switch.before
     switch.settle()
@@ -179,7 +181,7 @@ def test_workers_that_succeed_during_the_switch_complete_the_job(switch: Switch)
 @pytest.mark.parametrize("kind", ["ReidJob"])
 def test_restarts_under_sedna_do_not_fail_the_job(switch: Switch) -> None:
     status = {"containerStatuses": [{"name": "worker", "restartCount": 50}]}
-    switch.cluster.patch(switch.world.POD, "a-reid-zzzzz", {"status": status}, subresource="status")
+    switch.cluster.patch(world.POD, "a-reid-zzzzz", {"status": status}, subresource="status")
     switch.settle()
     assert (switch.status()["phase"], switch.pods()) == ("Running", switch.before)
 
@@ -187,7 +189,7 @@ def test_restarts_under_sedna_do_not_fail_the_job(switch: Switch) -> None:
 @pytest.mark.parametrize("kind", [FEDERATED])
 def test_a_refused_adoption_is_reported_and_costs_no_worker(switch: Switch) -> None:
     switch.manager.fault = lambda verb, kind, key: ForbiddenError("no") if (verb, kind[1]) == ("patch", "Pod") else None
-    switch.world.pass_time(switch.cluster, switch.manager, 5)
+    world.pass_time(switch.cluster, switch.manager, 5)
     assert (switch.status()["reason"], switch.pods()) == ("WorkerRejected", switch.before)
 
 
@@ -239,7 +241,7 @@ def inherit(scene: Any, second_round: list[dict[str, str]], **spec: Any) -> Upst
     scene.references()
     scene.create(**spec)
     scene.samples(40)
-    scene.cluster.patch(scene.world.DATASET, "samples", {"status": {"numberOfSamples": 40}}, subresource="status")
+    scene.cluster.patch(world.DATASET, "samples", {"status": {"numberOfSamples": 40}}, subresource="status")
     conditions = [*history(1, [*ROUND[:5], *ROUND[4:]]), *second_round]
     scene.cluster.patch(scene.kind, "a", {"status": {"conditions": conditions}}, subresource="status")
     upstream = Upstream(scene.cluster, scene.kind[1])
@@ -253,7 +255,7 @@ def inherit(scene: Any, second_round: list[dict[str, str]], **spec: Any) -> Upst
     ("kind", "state"),
     [*((INCREMENTAL, state) for state in ROUND), *((LIFELONG, ROUND[index]) for index in (0, 3, 11))],
 )
-def test_a_learning_job_goes_on_from_every_state(learning_scene: Any, kind: str, state: str) -> None:
+def test_a_learning_job_goes_on_from_every_state(learning_scene: NewScene, kind: str, state: str) -> None:
     scene = learning_scene(kind)
     upstream = inherit(scene, history(2, ROUND[: ROUND.index(state) + 1]))
     stage, type = state.lower().split("/")
@@ -282,7 +284,7 @@ def test_a_learning_job_goes_on_from_every_state(learning_scene: Any, kind: str,
     assert f"/train/{rounds}/" in environment["BASE_MODEL_URL" if kind == INCREMENTAL else "CLOUD_KB_INDEX"]
 
 
-def test_a_hot_update_reaches_the_adopted_worker_on_another_node(learning_scene: Any, make: Any) -> None:
+def test_a_hot_update_reaches_the_adopted_worker_on_another_node(learning_scene: NewScene) -> None:
     scene, deploy = learning_scene(), make.spec_of(INCREMENTAL)["deploySpec"]
     deploy["model"]["hotUpdateEnabled"] = True
     deploy["template"]["spec"]["nodeName"] = "edge-1"
@@ -293,7 +295,7 @@ def test_a_hot_update_reaches_the_adopted_worker_on_another_node(learning_scene:
     assert [name for name in scene.pods() if "inference" in name] == ["a-inference-zzzzz"]
 
 
-def test_a_lost_result_is_waited_for_and_then_the_round_is_repeated(learning_scene: Any) -> None:
+def test_a_lost_result_is_waited_for_and_then_the_round_is_repeated(learning_scene: NewScene) -> None:
     scene, conditions = learning_scene(), history(2, ROUND[:6])
     del conditions[4]["data"]
     inherit(scene, conditions)
@@ -302,7 +304,7 @@ def test_a_lost_result_is_waited_for_and_then_the_round_is_repeated(learning_sce
     assert scene.environment("a-train-0")["MODEL_URL"].endswith("/train/2")
 
 
-def test_the_user_can_state_how_many_samples_were_used(learning_scene: Any) -> None:
+def test_the_user_can_state_how_many_samples_were_used(learning_scene: NewScene) -> None:
     scene = learning_scene()
     inherit(scene, history(2, ["Train/Waiting"]))
     scene.cluster.patch(scene.kind, "a", {"metadata": {"annotations": {"sedna.io/number-of-samples": "20"}}})

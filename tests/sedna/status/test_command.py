@@ -86,7 +86,7 @@ def test_it_tells_how_to_install_the_kinds(monkeypatch: pytest.MonkeyPatch) -> N
 
 @pytest.mark.parametrize("skew", [-3600, 3600])
 @pytest.mark.parametrize("renews", [True, False])
-def test_a_manager_leads_if_it_renews_whatever_its_clock_says(clock: Any, skew: int, renews: bool) -> None:
+def test_a_manager_leads_if_it_renews_whatever_its_clock_says(clock: SimpleNamespace, skew: int, renews: bool) -> None:
     key, client = cluster_view.LEASE, FakeClient(kinds=crds())
     leases = client.resource("coordination.k8s.io/v1", "Lease")
     leases.create({"metadata": key._asdict(), "spec": {**STALE, "renewTime": ago(skew).replace("Z", ".000000Z")}})

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import json
-import threading
-import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -22,6 +20,8 @@ from pysedna.sedna.jobs import federated_learning
 from pysedna.sedna.status import manager_view, web
 from pysedna.sedna.status.manager_view import ManagerView, add_status_page
 from pysedna.testing import FakeClient
+from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 PATIENCE = 60.0
 LACKING = "Model net does not exist in default"
@@ -64,33 +64,19 @@ def cluster(monkeypatch: pytest.MonkeyPatch) -> Iterator[LocalCluster]:
 @pytest.fixture
 def state(cluster: LocalCluster) -> Iterator[Callable[[], dict[str, Any]]]:
     """state() -> what the page of a running manager reads."""
-    stop = threading.Event()
     with Client.from_kubeconfig(cluster.kubeconfig) as client:
         manager = Manager(client, name="gm")
         federated_learning.setup(manager)
         add_status_page(manager, links=lambda: {"edge": NodeStatus(True, 0)})
-        thread = threading.Thread(target=manager.run, args=(stop,), name="gm")
-        thread.start()
-        while manager.http_address is None:
-            time.sleep(0.01)
+        with RunningManager(manager):
+            eventually(lambda: manager.http_address)
 
-        def read() -> dict[str, Any]:
-            with urllib.request.urlopen(f"http://{manager.http_address}/api/state", timeout=PATIENCE) as answer:
-                state: dict[str, Any] = json.load(answer)
-                return state
+            def read() -> dict[str, Any]:
+                with urllib.request.urlopen(f"http://{manager.http_address}/api/state", timeout=PATIENCE) as answer:
+                    state: dict[str, Any] = json.load(answer)
+                    return state
 
-        yield read
-        stop.set()
-        thread.join(PATIENCE)
-        assert not thread.is_alive()
-
-
-def eventually(probe: Callable[[], Any]) -> Any:
-    deadline = time.monotonic() + PATIENCE
-    while not (found := probe()):
-        assert time.monotonic() < deadline, "it did not happen in time"
-        time.sleep(0.05)
-    return found
+            yield read
 
 
 def titles(state: dict[str, Any]) -> list[str]:
@@ -102,7 +88,9 @@ def create(cluster: LocalCluster, *manifests: dict[str, Any]) -> None:
         cluster.client.resource("sedna.io/v1alpha1", manifest["kind"]).create(manifest)
 
 
-def test_the_page_and_the_command_name_the_same_cause_until_it_is_gone(cluster: LocalCluster, state: Any) -> None:
+def test_the_page_and_the_command_name_the_same_cause_until_it_is_gone(
+    cluster: LocalCluster, state: Callable[[], dict[str, Any]]
+) -> None:
     def command(*options: str) -> tuple[int, str]:
         result = CliRunner().invoke(cli, ["status", "--kubeconfig", cluster.kubeconfig, *options])
         return result.exit_code, result.output
@@ -131,23 +119,20 @@ def test_nothing_is_watched_for_the_page_while_nobody_reads_it(
 ) -> None:
     monkeypatch.setattr(manager_view, "INTERVAL", 0.01)
     client: Any = FakeClient({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}})
-    manager, stop = Manager(client, name="gm", http=None), threading.Event()
+    manager = Manager(client, name="gm", http=None)
     view = ManagerView(manager, namespaces=(), links=None)
     manager.add(view, needs_leadership=False)
-    thread = threading.Thread(target=manager.run, args=(stop,), name="gm")
-    thread.start()
-    eventually(lambda: "gm-others-status" in living_threads())
-    quiet = set(living_threads())
-    eventually(lambda: view.snapshot().nodes)
-    assert set(living_threads()) > quiet
-    monkeypatch.setattr(manager_view, "IDLE", 0.0)
-    eventually(lambda: set(living_threads()) == quiet)
-    stop.set()
-    thread.join(PATIENCE)
+    with RunningManager(manager):
+        eventually(lambda: "gm-others-status" in living_threads())
+        quiet = set(living_threads())
+        eventually(lambda: view.snapshot().nodes)
+        assert set(living_threads()) > quiet
+        monkeypatch.setattr(manager_view, "IDLE", 0.0)
+        eventually(lambda: set(living_threads()) == quiet)
 
 
 def test_missing_kinds_and_an_outage_are_named_while_the_manager_waits(
-    cluster: LocalCluster, state: Any, monkeypatch: pytest.MonkeyPatch
+    cluster: LocalCluster, state: Callable[[], dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(manager_view, "BRIEF", 0.0)
     missing = eventually(lambda: state()["problems"])[0]

@@ -1,0 +1,80 @@
+"""Plain HTTP requests to a cluster."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from urllib.parse import urlencode
+
+import urllib3
+from kubernetes import config
+
+from pysedna.testing import Cluster
+from tests.support.http import Answer, Stream
+
+
+class Api:
+    """Plain HTTP with the credentials of the cluster's kubeconfig, so that cases see codes, headers and bytes."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        official = config.new_client_from_config(cluster.kubeconfig)
+        self.address = cluster.address
+        self.pool: urllib3.PoolManager = official.rest_client.pool_manager
+        self.credentials: dict[str, str] = {}
+        official.update_params_for_auth(self.credentials, [], ["BearerToken"], "", "GET", None)
+        self._streams: list[Stream] = []
+
+    def __call__(
+        self,
+        method: str,
+        path: str,
+        body: object = None,
+        *,
+        query: Mapping[str, object] | None = None,
+        content: str = "application/json",
+        **headers: str,
+    ) -> Answer:
+        data = body if isinstance(body, bytes | None) else json.dumps(body).encode()
+        sent = {**self.credentials, "Content-Type": content}
+        sent |= {name.replace("_", "-"): value for name, value in headers.items()}
+        return Answer(
+            self.pool.request(method, self.url(path, query), body=data, headers=sent, retries=False, timeout=60)
+        )
+
+    def url(self, path: str, query: Mapping[str, object] | None = None) -> str:
+        return self.address + path + (f"?{urlencode(query)}" if query else "")
+
+    def get(self, path: str, *, accept: str = "application/json", **query: object) -> Answer:
+        return self("GET", path, query=query, Accept=accept)
+
+    def post(self, path: str, body: object, **query: object) -> Answer:
+        return self("POST", path, body, query=query)
+
+    def put(self, path: str, body: object, **query: object) -> Answer:
+        return self("PUT", path, body, query=query)
+
+    def delete(self, path: str, body: object = None, **query: object) -> Answer:
+        return self("DELETE", path, body, query=query)
+
+    def patch(self, path: str, patch: object, *, type: str = "merge", **query: object) -> Answer:
+        content = {"json": "json-patch", "merge": "merge-patch", "strategic": "strategic-merge-patch"}[type]
+        return self("PATCH", path, patch, query=query, content=f"application/{content}+json")
+
+    def watch(self, path: str, *, accept: str = "application/json", **query: object) -> Stream:
+        response = self.pool.request(
+            "GET",
+            self.url(path, {"watch": "true", **query}),
+            headers={**self.credentials, "Accept": accept},
+            preload_content=False,
+            retries=False,
+            timeout=60,
+        )
+        assert response.status == 200, response.data
+        stream = Stream(response)
+        self._streams.append(stream)
+        return stream
+
+    def close(self) -> None:
+        for stream in self._streams:
+            stream.response.close()
+        self.pool.clear()
