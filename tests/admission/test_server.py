@@ -6,7 +6,6 @@ import json
 import shutil
 import ssl
 import threading
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
@@ -19,6 +18,7 @@ from leaderelection import Config
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
 from pysedna.controller import LeaderElection, Manager
 from pysedna.testing import FakeClient
+from tests.support.waiting import eventually
 
 PATH = "/validate"
 Issue = Callable[[str], tuple[Path, Path]]
@@ -152,10 +152,7 @@ def test_a_manager_serves_webhooks_without_being_the_leader(pair: tuple[Path, Pa
     with ThreadPoolExecutor(1) as pool:
         running = pool.submit(manager.run, stop)
         try:
-            deadline = time.monotonic() + 300
-            while not server.port:
-                assert time.monotonic() < deadline
-                time.sleep(0.01)
+            eventually(lambda: server.port)
             server.check()
             with connect(server, pair[0]) as connection:
                 assert ask(connection, review("1"))[0] == 200

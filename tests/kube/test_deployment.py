@@ -8,7 +8,6 @@ import secrets
 import shutil
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -22,12 +21,12 @@ from pysedna.testing.control_plane.credentials import for_user
 from qrm import Pod, QrmError
 from qrm.demo.sandbox import MIB, Sandbox
 from tests.support.kubectl import Kubectl
+from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")]
 
 DEPLOY = Path(__file__).parents[2] / "deploy"
 ACCOUNT = "system:serviceaccount:kube-system:pysedna-qrm"
-WAIT = 60.0
 
 
 def kubectl(plane: ControlPlane, home: Path, *arguments: str) -> str:
@@ -90,10 +89,7 @@ def test_a_kill_on_a_node_becomes_an_event_of_the_pod(deployed: ControlPlane, ku
                 next(line for line in agent.stderr if "oom-score-adj: works" in line)
                 box.grow("shop", 45, seconds=1)
                 events = client.resource("v1", "Event")
-                deadline = time.monotonic() + WAIT
-                while not (found := events.list(namespace=name, field_selector="reason=OOMKilled").items):
-                    assert time.monotonic() < deadline
-                    time.sleep(0.1)
+                found = eventually(lambda: events.list(namespace=name, field_selector="reason=OOMKilled").items)
             finally:
                 agent.terminate()
     assert [event["involvedObject"]["name"] for event in found] == ["batch"]

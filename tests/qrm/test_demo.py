@@ -5,7 +5,6 @@ from __future__ import annotations
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -16,6 +15,7 @@ from qrm.cgroups import hierarchies
 from qrm.demo import run, sandbox, view
 from qrm.demo.sandbox import MIB, Sandbox
 from qrm.oom.score_adj import ScoreAdjuster
+from tests.support.waiting import eventually
 
 
 @pytest.fixture
@@ -74,10 +74,7 @@ def test_nothing_is_left_behind(number: signal.Signals) -> None:
         demo.send_signal(number)
         demo.communicate()
     assert demo.returncode != 0
-    deadline = time.monotonic() + 30
-    while child.exists():
-        assert time.monotonic() < deadline, f"{child} still exists"
-        time.sleep(0.01)
+    eventually(lambda: not child.exists())
 
 
 def parent(pid: str) -> int:

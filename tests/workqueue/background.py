@@ -1,9 +1,11 @@
-"""Calls that block, each on its own thread."""
+"""Calls that block, each on its own thread or task."""
 
 from __future__ import annotations
 
+import asyncio
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
+from typing import Any
 
 LONG = 20.0
 
@@ -36,3 +38,13 @@ class Background:
             return value
 
         return result
+
+
+async def settle() -> None:
+    """Let every task run that can."""
+    for _ in range(10):
+        await asyncio.sleep(0)
+
+
+def start(coroutine: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
+    return asyncio.create_task(coroutine)

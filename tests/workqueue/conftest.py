@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator
 
 import pytest
@@ -22,3 +23,12 @@ def background() -> Iterator[Background]:
     for thread in helper.threads:
         thread.join(LONG)
         assert not thread.is_alive()
+
+
+@pytest.fixture
+def hectic() -> Iterator[None]:
+    """Switch threads far more often than usual."""
+    interval = sys.getswitchinterval()
+    sys.setswitchinterval(1e-5)
+    yield
+    sys.setswitchinterval(interval)

@@ -6,11 +6,8 @@ import itertools
 
 import pytest
 
+from tests.workqueue.states import state
 from workqueue.core import AGEING_INTERVAL, QueueState
-
-
-def state(max_priority_age: float | None = None) -> QueueState[str]:
-    return QueueState(max_priority_age=max_priority_age)
 
 
 def take(core: QueueState[str], now: float) -> str | None:

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from tests.workqueue.background import settle, start
 from workqueue import AsyncWorkQueue, NotProcessing, ShutDown, Timeout, WorkQueue
 from workqueue.testing import FakeClock
 
@@ -21,16 +22,6 @@ def run(main: Coroutine[Any, Any, None]) -> None:
     with asyncio.Runner(debug=True) as runner:
         runner.get_loop().slow_callback_duration = 60.0
         runner.run(main)
-
-
-async def settle() -> None:
-    """Let every task run that can."""
-    for _ in range(10):
-        await asyncio.sleep(0)
-
-
-def start(coroutine: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
-    return asyncio.create_task(coroutine)
 
 
 async def cancelled(task: asyncio.Task[Any]) -> None:

@@ -5,29 +5,17 @@ from __future__ import annotations
 import asyncio
 import gc
 import random
-import sys
 import threading
+import weakref
 from collections import Counter
-from collections.abc import Coroutine, Iterator
-from typing import Any
 
 import pytest
 
-from tests.workqueue.background import Background
+from tests.workqueue.background import Background, settle, start
 from workqueue import AsyncWorkQueue, ShutDown, Timeout
 from workqueue.testing import FakeClock
 
 LONG = 120.0
-
-
-async def settle() -> None:
-    """Let every task run that can."""
-    for _ in range(10):
-        await asyncio.sleep(0)
-
-
-def start(coroutine: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
-    return asyncio.create_task(coroutine)
 
 
 # -- cancellation
@@ -239,15 +227,6 @@ def test_a_loop_closed_with_a_task_that_waits_costs_the_others_nothing() -> None
     assert queue.statistics().processing == 2
 
 
-@pytest.fixture
-def hectic() -> Iterator[None]:
-    """Switch threads far more often than usual."""
-    interval = sys.getswitchinterval()
-    sys.setswitchinterval(1e-5)
-    yield
-    sys.setswitchinterval(interval)
-
-
 @pytest.mark.usefixtures("hectic")
 def test_stress_threads_add_while_tasks_take_time_out_and_are_cancelled() -> None:
     """The last add of each item is seen by a run that begins after it, and no item runs twice at once."""
@@ -316,3 +295,49 @@ def test_stress_threads_add_while_tasks_take_time_out_and_are_cancelled() -> Non
     seen = queue.statistics()
     assert seen.adds == seen.gets
     assert (seen.ready, seen.waiting, seen.processing, seen.pending) == (0, 0, 0, 0)
+
+
+class Collecting:
+    """Has the garbage collector run while the queue's lock is held, as any allocation may."""
+
+    def __hash__(self) -> int:
+        gc.collect()
+        return 1
+
+
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
+@pytest.mark.parametrize("method", ["get", "shut_down_with_drain"])
+def test_the_garbage_collector_may_end_a_task_of_a_closed_loop_while_the_queue_is_locked(
+    method: str, background: Background
+) -> None:
+    queue: AsyncWorkQueue[object] = AsyncWorkQueue()
+    queue.add("in process")
+    loop = asyncio.new_event_loop()
+    loop.set_exception_handler(lambda _, context: None)  # that a task was destroyed while it was pending
+
+    async def waits(tasks: list[asyncio.Task[object]]) -> None:  # a cycle, for `tasks` has this one
+        await getattr(queue, method)()
+
+    async def leave_a_task_that_waits() -> weakref.ref[asyncio.Task[object]]:
+        await queue.get()
+        tasks: list[asyncio.Task[object]] = []
+        tasks.append(asyncio.create_task(waits(tasks)))
+        await asyncio.sleep(0)
+        return weakref.ref(tasks[0])
+
+    gc.disable()
+    try:
+        left = loop.run_until_complete(leave_a_task_that_waits())
+        if method == "get":
+            queue.add("a")
+        else:
+            queue.shut_down()
+        loop.call_soon(loop.stop)
+        loop.run_forever()  # one turn: the task is told, and does not come to run
+        loop.close()
+        assert left() is not None
+        background.start(lambda: queue.cancel(Collecting()))()
+        assert left() is None
+    finally:
+        gc.enable()
+    assert len(queue) == (method == "get")

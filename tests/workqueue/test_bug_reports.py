@@ -23,7 +23,7 @@ QUEUE, CORE, LIMITERS = ("workqueue/test_queue", "workqueue/test_core", "workque
 
 ELSEWHERE = {
     "client-go#382: without a handler no resync ever fires, also not for one that comes later":
-        "informers/cache/test_informer_life.test_a_handler_may_ask_for_resync_where_the_informer_does_not_and_late",
+        "informers/cache/test_informer_lifecycle.test_a_handler_may_ask_for_resync_where_the_informer_does_not_and_late",
     "kubernetes#101928: shutdown does not wait for what is in process":
         f"{QUEUE}.test_drain_returns_true_when_everything_ready_and_in_process_is_done",
     "kubernetes#131200: is what is queued still handed out after shutdown?":

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
+from typing import Any
 
 import pytest
 
 from tests.workqueue.background import Background
-from workqueue import Clock, MonotonicClock
+from workqueue import AsyncWorkQueue, Clock, MonotonicClock, Timeout, WorkQueue
 from workqueue.clock import Deadline
 from workqueue.testing import FakeClock
 
@@ -150,3 +151,44 @@ def test_a_deadline_without_a_timeout_never_passes() -> None:
 def test_a_deadline_rejects_nan() -> None:
     with pytest.raises(ValueError, match="NaN"):
         Deadline(float("nan"))
+
+
+def test_the_fake_clock_wakes_whoever_waits_until_the_time_that_it_reads(
+    clock: FakeClock, background: Background
+) -> None:
+    queue: WorkQueue[str] = WorkQueue(clock=clock)
+    queue.add_after("a", 0.9)
+    clock.advance(0.3)
+    got = background.start(queue.get)
+    clock.wait_for_sleepers(1)
+    assert 0.3 + (0.9 - 0.3) > 0.9
+    clock.advance(0.2)
+    clock.advance(0.4)
+    assert clock.now() == 0.9
+    assert got() == "a"
+
+
+def test_the_fake_clock_wakes_whoever_waits_for_so_many_seconds_as_it_moves() -> None:
+    clock = FakeClock(1e9)
+    assert (1e9 + 0.3) - 1e9 < 0.3
+    clock.now()
+    clock.advance(0.3)
+    assert asyncio.run(clock.wait_async(asyncio.Event(), 0.3)) is False  # would block for ever otherwise
+
+
+@pytest.mark.parametrize("turns", range(4))
+def test_the_fake_clock_may_move_on_while_a_task_that_is_due_has_not_run(turns: int, clock: FakeClock) -> None:
+    async def main() -> None:
+        asyncio.get_running_loop().set_exception_handler(lambda _, context: failures.append(context))
+        task = asyncio.create_task(AsyncWorkQueue[str](clock=clock).get(1))
+        await asyncio.sleep(0)
+        clock.advance(1)
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        clock.advance(1)
+        with pytest.raises(Timeout):
+            await task
+
+    failures: list[dict[str, Any]] = []
+    asyncio.run(main())
+    assert not failures

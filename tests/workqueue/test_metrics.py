@@ -10,7 +10,7 @@ import prometheus_client
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from prometheus_client import CollectorRegistry
+from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from workqueue import WorkQueue
 from workqueue.metrics import Histogram, PrometheusMetricsProvider
@@ -121,3 +121,31 @@ def test_two_providers_live_side_by_side() -> None:
 def test_the_package_does_not_import_prometheus_client() -> None:
     code = "import sys, workqueue, workqueue.metrics; assert 'prometheus_client' not in sys.modules"
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+def test_a_scrape_may_ask_for_metrics_by_their_names() -> None:
+    provider = PrometheusMetricsProvider()
+    queue: WorkQueue[str] = WorkQueue("q", metrics=provider)
+    queue.add("a")
+    scraped = generate_latest(provider.registry.restricted_registry(["workqueue_depth"]))
+    assert b'workqueue_depth{name="q"} 1.0' in scraped
+    assert b"workqueue_adds" not in scraped
+
+
+def test_names_that_somebody_else_has_registered_are_refused() -> None:
+    registry = CollectorRegistry()
+    Gauge("workqueue_depth", "somebody else's", registry=registry)
+    with pytest.raises(ValueError, match="workqueue_depth"):
+        PrometheusMetricsProvider(registry)
+    assert [metric.name for metric in registry.collect()] == ["workqueue_depth"]
+
+
+def test_a_provider_is_unregistered_with_all_its_names() -> None:
+    provider = PrometheusMetricsProvider()
+    queue: WorkQueue[str] = WorkQueue("q", metrics=provider)
+    queue.add("a")
+    queue.done(queue.get())
+    assert len(list(provider.registry.collect())) == 7
+    provider.registry.unregister(provider)
+    assert not list(provider.registry.collect())
+    PrometheusMetricsProvider(provider.registry)

@@ -4,24 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from tests.workqueue.states import drain, state, take
 from workqueue.core import QueueState
-
-
-def state(max_priority_age: float | None = None) -> QueueState[str]:
-    return QueueState(max_priority_age=max_priority_age)
-
-
-def take(core: QueueState[str], now: float = 0.0) -> str | None:
-    entry = core.take(now)
-    return None if entry is None else entry.item
-
-
-def drain(core: QueueState[str], now: float = 0.0) -> list[str]:
-    items = []
-    while (item := take(core, now)) is not None:
-        items.append(item)
-        core.done(item, now)
-    return items
 
 
 def test_emptied_priority_classes_do_not_pile_up() -> None:

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import sys
 import threading
 import weakref
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable
 
 import pytest
 
@@ -426,15 +425,6 @@ def test_the_queue_keeps_no_item_it_has_handed_out() -> None:
     queue.done(queue.get())
     del item
     assert reference() is None
-
-
-@pytest.fixture
-def hectic() -> Iterator[None]:
-    """Switch threads far more often than usual."""
-    interval = sys.getswitchinterval()
-    sys.setswitchinterval(1e-5)
-    yield
-    sys.setswitchinterval(interval)
 
 
 @pytest.mark.usefixtures("hectic")

@@ -204,3 +204,24 @@ def test_no_failure_is_lost_between_threads() -> None:
     for thread in threads:
         thread.join()
     assert limiter.num_requeues("a") == 2000
+
+
+def test_none_is_an_item_like_any_other_to_a_limiter(clock: FakeClock) -> None:
+    limiter: ItemExponentialFailureRateLimiter[int | None] = ItemExponentialFailureRateLimiter(1, 10, clock=clock)
+    for item in (None, 1, 2, 3):
+        limiter.when(item)
+        clock.advance(21)
+    limiter.when(4)
+    assert len(limiter) == 1
+
+
+class Three:
+    def __index__(self) -> int:
+        return 3
+
+
+def test_a_limit_may_be_whatever_stands_for_an_integer(clock: FakeClock) -> None:
+    queue: WorkQueue[int] = WorkQueue(clock=clock)
+    for item in range(9):
+        queue.add(item)
+    assert queue.get_batch(Three()) == [0, 1, 2]  # type: ignore[arg-type]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -67,13 +67,3 @@ def definition(group: str) -> Json:
         "metadata": {"name": f"widgets.{group}"},
         "spec": {"group": group, "scope": "Namespaced", "names": names, "versions": [version]},
     }
-
-
-@pytest.fixture
-def widget(group: str) -> Callable[..., Json]:
-    """widget(name, **spec)"""
-
-    def make(name: str = "w", **spec: Any) -> Json:
-        return {"apiVersion": f"{group}/v1", "kind": "Widget", "metadata": {"name": name}, "spec": {"size": 1, **spec}}
-
-    return make

@@ -6,7 +6,7 @@ The tests share the clusters, so each uses its own namespace or definition.
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import closing
 from typing import Any
 
@@ -95,13 +95,3 @@ def group(cluster: Cluster, api: Api) -> Iterator[str]:
 def widgets(group: str, namespace: str) -> str:
     """The path of the case's Widgets."""
     return f"/apis/{group}/v1/namespaces/{namespace}/widgets"
-
-
-@pytest.fixture
-def widget(group: str) -> Callable[..., Json]:
-    """widget(name, **spec)"""
-
-    def make(name: str = "w", **spec: Any) -> Json:
-        return {"apiVersion": f"{group}/v1", "kind": "Widget", "metadata": {"name": name}, "spec": {"size": 1, **spec}}
-
-    return make

@@ -66,3 +66,8 @@ def widget(namespace: str) -> Callable[..., Json]:
         return {"apiVersion": api_version, "kind": "Widget", "metadata": {"name": name}, "spec": spec}
 
     return make
+
+
+@pytest.fixture
+def maps(core: str) -> str:
+    return f"{core}/configmaps"

@@ -25,11 +25,6 @@ def owners(obj: Json) -> dict[str, Any]:
     }
 
 
-@pytest.fixture
-def maps(core: str) -> str:
-    return f"{core}/configmaps"
-
-
 def config(name: str = "a", **data: str) -> Json:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data}
 

@@ -15,11 +15,6 @@ Make = Callable[..., Json]
 
 
 @pytest.fixture
-def maps(core: str) -> str:
-    return f"{core}/configmaps"
-
-
-@pytest.fixture
 def made(api: Api, maps: str) -> Json:
     found: Json = api.create(maps, {"metadata": {"name": "a", "labels": {"l": "1"}}, "data": {"b": "1"}})
     return found

@@ -28,11 +28,6 @@ def _reference(owner: Json, **more: Any) -> Json:
 
 
 @pytest.fixture
-def maps(core: str) -> str:
-    return f"{core}/configmaps"
-
-
-@pytest.fixture
 def add(api: Api, maps: str) -> Family:
     """add(name, owner, ..., finalizers=[...]) makes a ConfigMap; owners are objects or references."""
 

@@ -25,11 +25,6 @@ def _seconds_left(metadata: Json) -> float:
     return (last - first).total_seconds()
 
 
-@pytest.fixture
-def maps(core: str) -> str:
-    return f"{core}/configmaps"
-
-
 def test_a_delete_answers_with_a_status_or_for_some_kinds_with_the_object(api: Api, core: str, maps: str) -> None:
     made = api.create(maps, {"metadata": {"name": "a"}})
     answer = api.delete(f"{maps}/a")

@@ -22,7 +22,7 @@ WAIT = 20.0
 
 
 @pytest.fixture
-def subject(cluster: Cluster, namespace: str) -> Any:
+def subject(cluster: Cluster, namespace: str) -> Object:
     return cluster.client.resource("v1", "ConfigMap").create({"metadata": {"name": "one", "namespace": namespace}})
 
 
@@ -32,7 +32,7 @@ def events(cluster: Any, namespace: str) -> list[tuple[str, str, str, int]]:
 
 
 def test_events_are_written_and_the_same_one_is_counted(
-    cluster: Cluster, namespace: str, run: RunManager, subject: Any
+    cluster: Cluster, namespace: str, run: RunManager, subject: Object
 ) -> None:
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")
@@ -47,7 +47,7 @@ def test_events_are_written_and_the_same_one_is_counted(
 
 
 def test_what_was_recorded_is_written_before_the_manager_has_stopped(
-    cluster: Cluster, namespace: str, run: RunManager, subject: Any
+    cluster: Cluster, namespace: str, run: RunManager, subject: Object
 ) -> None:
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")
@@ -69,7 +69,7 @@ def test_what_was_recorded_is_written_before_the_manager_has_stopped(
 
 
 def test_the_log_tells_each_event_once_at_a_level_that_fits_its_type(
-    cluster: Cluster, namespace: str, run: RunManager, subject: Any, caplog: pytest.LogCaptureFixture
+    cluster: Cluster, namespace: str, run: RunManager, subject: Object, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG, "pysedna.controller.events.recorder")
     manager = Manager(cluster.client, name="m", http=None)
@@ -90,7 +90,7 @@ def test_the_log_tells_each_event_once_at_a_level_that_fits_its_type(
 
 
 def test_an_event_that_is_gone_is_written_afresh(
-    cluster: Cluster, namespace: str, run: RunManager, subject: Any
+    cluster: Cluster, namespace: str, run: RunManager, subject: Object
 ) -> None:
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")
@@ -103,7 +103,7 @@ def test_an_event_that_is_gone_is_written_afresh(
 
 
 def test_a_full_queue_drops_events_of_that_type_without_blocking_and_warns_once(
-    subject: Any, caplog: pytest.LogCaptureFixture
+    subject: Object, caplog: pytest.LogCaptureFixture
 ) -> None:
     registry = CollectorRegistry()
     with Client.from_url("http://127.0.0.1:9") as client:
@@ -118,7 +118,7 @@ def test_a_full_queue_drops_events_of_that_type_without_blocking_and_warns_once(
     assert "dropped an event, the queue is full: " in warnings[0]
 
 
-def test_the_flush_is_bounded_when_the_server_does_not_answer(subject: Any) -> None:
+def test_the_flush_is_bounded_when_the_server_does_not_answer(subject: Object) -> None:
     silent = socket.create_server(("127.0.0.1", 0))
     with silent, Client.from_url(f"http://127.0.0.1:{silent.getsockname()[1]}") as client:
         broadcaster = EventBroadcaster(client)
@@ -142,12 +142,12 @@ def test_a_refusal_is_told_unless_the_namespace_goes(cause: str, level: str, cap
     assert told == [level]
 
 
-def test_a_type_that_does_not_exist_is_refused(subject: Any) -> None:
+def test_a_type_that_does_not_exist_is_refused(subject: Object) -> None:
     with pytest.raises(ValueError, match="Normal or Warning, not 'Error'"):
         FakeRecorder().event(subject, "Error", "X", "y")
 
 
-def test_the_fake_keeps_what_it_is_told(subject: Any) -> None:
+def test_the_fake_keeps_what_it_is_told(subject: Object) -> None:
     recorder = FakeRecorder()
     recorder.event(subject, "Normal", "Made", "a pod")
     recorder.event(subject, "Warning", "Lost", "a pod")

@@ -20,7 +20,7 @@ from informers.testing import FakeListWatch, HistoryChecker
 from tests.informers.events import pod
 
 CORE, REFLECTOR = "test_reflector_core", "test_reflector"
-INFORMER, LIFE = "test_shared_informer", "test_informer_life"
+INFORMER, LIFE = "test_shared_informer", "test_informer_lifecycle"
 
 ELSEWHERE = {
     "kubernetes#65012, client-go#374: after a network failure a watch is dead, and nobody notices":

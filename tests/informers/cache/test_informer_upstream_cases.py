@@ -24,7 +24,7 @@ from workqueue.testing import FakeClock
 
 FIFO, INDEXER, EVENTS = "test_delta_fifo", "test_indexer", "test_process_deltas"
 PROTOCOL, RECOVERY, REFLECTOR = "test_reflector_core", "test_reflector_core_recovery", "test_reflector"
-INFORMER, LIFE, HANDLERS = "test_shared_informer", "test_informer_life", "test_handlers"
+INFORMER, LIFE, HANDLERS = "test_shared_informer", "test_informer_lifecycle", "test_handlers"
 STREAMED = "../transport/test_streamed_lists"
 
 ELSEWHERE = {
@@ -166,7 +166,7 @@ ELSEWHERE = {
     "TestRemoveWhileActive": f"{INFORMER}.test_a_handler_may_remove_itself_and_add_others",
     "TestAddWhileActive": f"{INFORMER}.test_a_late_handler_sees_everything_and_misses_nothing",
     "TestShutdown": "test_informer_http.test_stop_ends_every_thread_at_once",
-    "TestEventPanics": "test_foreign_code.test_a_handler_that_exits_or_fails_without_a_text_costs_only_that_event",
+    "TestEventPanics": "test_callback_errors.test_a_handler_that_exits_or_fails_without_a_text_costs_only_that_event",
     # wait_test.go, informers/factory, dynamicinformer, metadatainformer, fake_controller_source_test.go
     "TestWaitFor, TestSyncResult": f"{LIFE}.test_wait_for_sync_of_several_names_all_that_are_missing",
     "TestWaitFor/logging": "test_informer_status.test_several_that_are_missing_are_logged_together",

@@ -25,11 +25,6 @@ def take(stream, count: int) -> list[str]:
     return [f"{event.type} {event.object.name}@{event.object.resource_version}" for event in events]
 
 
-@pytest.fixture
-def source():
-    return FakeListWatch([pod("a"), pod("b")])
-
-
 def test_writes_count_versions_and_keep_uids(source):
     changed = source.modify(pod("a", app="x"))
     assert (changed.resource_version, changed.uid, changed.labels) == ("3", "uid-1", {"app": "x"})

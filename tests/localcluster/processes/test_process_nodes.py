@@ -6,7 +6,6 @@ import os
 import shutil
 import subprocess
 import sys
-import time
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -17,6 +16,7 @@ import pytest
 from informers import ApiError, Client
 from pysedna.localcluster import LocalCluster, ProcessOptions
 from tests.localcluster.processes.pods import Pods
+from tests.support.waiting import eventually
 
 SERVER = "import http.server as h; h.test(h.SimpleHTTPRequestHandler, port=7363, bind='0.0.0.0')"
 
@@ -165,18 +165,12 @@ def test_processes_end_with_a_killed_cluster_and_run_again_with_the_next(tmp_pat
                     pods.create({"metadata": metadata, "spec": {"containers": [container]}})
                 pod = pods.wait_until("default/p", partial(has_run, restarts), 60)
             assert len(processes(mark)) >= 2
-            deadline = time.monotonic() + 60
-            while old.exists():
-                assert time.monotonic() < deadline, "the files of a deleted pod are still there"
-                time.sleep(0.01)
+            eventually(lambda: not old.exists())
             assert pod is not None
             assert (old.parent / pod.uid / "home").exists()
             process.kill()
         old.mkdir()
-        deadline = time.monotonic() + 60
-        while processes(mark):
-            assert time.monotonic() < deadline, "a process has survived its cluster"
-            time.sleep(0.01)
+        eventually(lambda: not processes(mark))
 
 
 def has_run(restarts: int, pod: Any) -> bool:

@@ -23,6 +23,7 @@ from pysedna.sedna.edge.layer import EdgeLayer, own_address, point_service
 from pysedna.sedna.edge.server import EdgeServer
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import FakeClient
+from tests.support.managers import RunningManager
 
 API = "sedna.io/v1alpha1"
 NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
@@ -61,15 +62,11 @@ class Site:
         self.client = client
         self.manager = Manager(client, name="edge-test", http=None)
         self.layer = EdgeLayer(self.manager, "127.0.0.1:0", identity=identity, tls=tls)
-        self._stop = threading.Event()
-        self._thread = threading.Thread(target=self.manager.run, args=(self._stop,), name="edge-test")
-        self._thread.start()
+        self._running = RunningManager(self.manager)
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.layer.port(60)}"
 
     def stop(self) -> None:
-        self._stop.set()
-        self._thread.join(60)
-        assert not self._thread.is_alive()
+        assert self._running.stop() is None
 
     def create(self, kind: str, name: str, **spec: Any) -> Key:
         metadata = {"name": name, "namespace": "default"}

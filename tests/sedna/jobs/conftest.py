@@ -1,10 +1,10 @@
-"""Empty scenes for jobs."""
+"""Scenes for jobs. Unless a test file has its own, `scene` and `running` are those of a federated job."""
 
 from functools import partial
 
 import pytest
 
-from tests.sedna.jobs.federated_scene import FederatedScene
+from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 from tests.sedna.jobs.learning_scene import LearningScene, NewScene
 
 
@@ -17,3 +17,17 @@ def federated_scene() -> FederatedScene:
 def learning_scene(monkeypatch: pytest.MonkeyPatch) -> NewScene:
     """learning_scene(kind="IncrementalLearningJob") -> a new scene."""
     return partial(LearningScene, monkeypatch.setattr)
+
+
+@pytest.fixture
+def scene(federated_scene: FederatedScene) -> FederatedScene:
+    federated_scene.references()
+    return federated_scene
+
+
+@pytest.fixture
+def running(scene: FederatedScene) -> FederatedScene:
+    scene.job()
+    scene.settle()
+    assert sorted(scene.pods()) == NAMES
+    return scene

@@ -9,9 +9,7 @@ import pytest
 from informers import Object
 from pysedna.sedna.jobs.children.pod_state import pod_problem
 from tests.sedna.jobs import world
-from tests.sedna.jobs.federated_scene import FederatedScene
-
-NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
+from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 
 
 @pytest.fixture

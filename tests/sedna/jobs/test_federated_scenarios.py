@@ -11,24 +11,9 @@ from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs import federated_learning
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.federated_scene import FederatedScene
+from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 
 JOB = Key("federatedlearningjob", "ns", "defects")
-NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
-
-
-@pytest.fixture
-def scene(federated_scene: FederatedScene) -> FederatedScene:
-    federated_scene.references()
-    return federated_scene
-
-
-@pytest.fixture
-def running(scene: FederatedScene) -> FederatedScene:
-    scene.job()
-    scene.settle()
-    assert sorted(scene.pods()) == NAMES
-    return scene
 
 
 def finish(scene: FederatedScene) -> None:

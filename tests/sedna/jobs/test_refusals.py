@@ -20,17 +20,10 @@ from informers.errors import (
 from pysedna.sedna.jobs.children.problems import REJECTED, Problem
 from pysedna.sedna.jobs.reconcile.executor import STATUS, FailedWrites
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.federated_scene import FederatedScene
+from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 from workqueue.testing import FakeClock
 
-NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
 WEBHOOK = 'failed calling webhook "policy.example.com": connection refused'
-
-
-@pytest.fixture
-def scene(federated_scene: FederatedScene) -> FederatedScene:
-    federated_scene.references()
-    return federated_scene
 
 
 class Refusing:

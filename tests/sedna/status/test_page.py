@@ -9,7 +9,7 @@ import pytest
 
 from pysedna.sedna.status import web
 from pysedna.sedna.status.snapshot import Snapshot
-from tests.sedna.status import made_up
+from tests.sedna.status import snapshots
 from tests.support.browser import Browser
 
 
@@ -17,8 +17,8 @@ class Page:
     """The open page. `snapshot` is what the manager tells."""
 
     def __init__(self, browser: Browser) -> None:
-        self.browser, self.snapshot = browser, made_up.plant(10)
-        self.server = made_up.serve(lambda: self.snapshot)
+        self.browser, self.snapshot = browser, snapshots.plant(10)
+        self.server = snapshots.serve(lambda: self.snapshot)
 
     def open(self, snapshot: Snapshot, *, width: int = 1280) -> None:
         self.snapshot = snapshot
@@ -49,7 +49,7 @@ def page(browser: Browser, monkeypatch: pytest.MonkeyPatch) -> Iterator[Page]:
 
 
 def test_it_says_what_is_wrong_and_what_to_do(page: Page) -> None:
-    page.open(made_up.plant(10))
+    page.open(snapshots.plant(10))
     assert page.title() == "3 of 10 jobs need attention"
     assert page.texts("#problems h3") == [
         "Aggregator of bearing-noise-1 keeps crashing",
@@ -59,14 +59,14 @@ def test_it_says_what_is_wrong_and_what_to_do(page: Page) -> None:
     assert "Raise its memory limit" in page.texts("#problems .advice")[0]
     assert page.texts("#problems code")[1].strip() == "kubectl get model -n assembly"
     assert len(page.texts("#list .job")) == 10
-    page.snapshot = made_up.plant(10, calm=True)
+    page.snapshot = snapshots.plant(10, calm=True)
     page.refresh()
     assert page.title() == "All 10 jobs are healthy"
     assert page.texts("#problems li") == []
 
 
 def test_hundreds_of_jobs_can_be_searched_and_the_address_keeps_the_search(page: Page) -> None:
-    page.open(made_up.plant(300))
+    page.open(snapshots.plant(300))
     assert len(page.texts("#list .job")) == 300
     assert page.texts("#problems h3")[0] == "Node paint-03 is not ready"
     assert page.texts("#problems .affects")[0].endswith("and 5 more")
@@ -81,7 +81,7 @@ def test_hundreds_of_jobs_can_be_searched_and_the_address_keeps_the_search(page:
 
 
 def test_a_job_can_be_opened_and_closed_with_the_keyboard(page: Page) -> None:
-    page.open(made_up.plant(10))
+    page.open(snapshots.plant(10))
     page.browser.run("document.querySelector('#list [role=option]').focus()")
     page.browser.press("ArrowDown")
     page.browser.press("Enter")
@@ -93,23 +93,23 @@ def test_a_job_can_be_opened_and_closed_with_the_keyboard(page: Page) -> None:
 
 
 def test_an_address_with_an_unknown_job_says_so(page: Page) -> None:
-    page.open(made_up.plant(10))
+    page.open(snapshots.plant(10))
     page.browser.run("location.hash = 'job=x'")
     page.browser.run("readAddress()")
     assert "This job does not exist any more." in page.texts("#job p")
 
 
 def test_during_an_outage_it_shows_what_was_known_before(page: Page) -> None:
-    page.open(made_up.outage())
+    page.open(snapshots.outage())
     assert page.title() == "The API server does not respond"
     assert len(page.texts("#list .job")) == 10
-    page.snapshot = made_up.restarted()  # a new manager, which knows nothing
+    page.snapshot = snapshots.restarted()  # a new manager, which knows nothing
     page.refresh()
     assert len(page.texts("#list .job")) == 10
 
 
 def test_it_says_when_the_manager_does_not_respond(page: Page) -> None:
-    page.open(made_up.plant(10))
+    page.open(snapshots.plant(10))
     page.server.stop()
     page.refresh()
     assert page.title() == "The manager does not respond"
@@ -118,23 +118,23 @@ def test_it_says_when_the_manager_does_not_respond(page: Page) -> None:
 
 
 def test_text_from_the_cluster_never_becomes_markup(page: Page) -> None:
-    page.open(made_up.hostile())
+    page.open(snapshots.hostile())
     assert page.browser.run("document.querySelectorAll('img, #page script, [onload], [onerror]').length") == 0
-    assert any(made_up.HOSTILE[0] in title for title in page.texts("#problems h3"))
+    assert any(snapshots.HOSTILE[0] in title for title in page.texts("#problems h3"))
     copied = page.browser.run("[...document.querySelectorAll('[data-copy]')].map(one => one.dataset.copy)")
     assert any("""'$(touch /tmp/owned)`id`;'\\''"'""" in line for line in copied)
     assert not any(ord(letter) < 32 or letter == "\u202e" for line in copied for letter in line)
 
 
 @pytest.mark.parametrize("width", [320, 800])
-@pytest.mark.parametrize("scene", [lambda: made_up.plant(300), made_up.hostile], ids=["300", "hostile"])
+@pytest.mark.parametrize("scene", [lambda: snapshots.plant(300), snapshots.hostile], ids=["300", "hostile"])
 def test_it_fits_its_window(page: Page, scene: Callable[[], Snapshot], width: int) -> None:
     page.open(scene(), width=width)
     assert page.browser.run("document.documentElement.scrollWidth") <= width
 
 
 def test_what_has_not_changed_is_not_drawn_again(page: Page) -> None:
-    page.open(made_up.plant(10, calm=True))
+    page.open(snapshots.plant(10, calm=True))
     page.browser.run(
         "var seen = new MutationObserver(() => {}); seen.observe(document, {subtree: true, childList: true})"
     )

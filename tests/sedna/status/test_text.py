@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.snapshot import Finding, Snapshot
 from pysedna.sedna.status.text import describe, duration
-from tests.sedna.status import made_up
+from tests.sedna.status import snapshots
 
 
 def text(snapshot: Snapshot, width: int = 80) -> str:
@@ -19,7 +19,7 @@ def text(snapshot: Snapshot, width: int = 80) -> str:
 
 
 def test_it_says_what_is_wrong_and_what_to_do() -> None:
-    assert text(made_up.plant(10)).split("\n\n")[:3] == [
+    assert text(snapshots.plant(10)).split("\n\n")[:3] == [
         "3 of 10 jobs need attention.",
         "Aggregator of bearing-noise-1 keeps crashing (4 min)\n"
         "  pod bearing-noise-1-aggregator: container train keeps exiting with code 137\n"
@@ -36,18 +36,18 @@ def test_it_says_what_is_wrong_and_what_to_do() -> None:
 
 
 def test_a_healthy_cluster_takes_one_line() -> None:
-    calm = made_up.plant(10, calm=True)
+    calm = snapshots.plant(10, calm=True)
     assert text(calm) == "Nothing is wrong. 10 jobs: 9 running, 1 succeeded."
     assert text(replace(calm, jobs=())) == "Nothing is wrong. There are no jobs."
 
 
 def test_many_jobs_are_counted() -> None:
     many = Finding("id", "Broken", "", "Repair it.", ("true",), "", jobs=tuple(f"Job/ns/{n}" for n in range(12)))
-    assert "Job ns/9, 2 more" in describe(made_up.plant(300), [many], 0.0, 200)
+    assert "Job ns/9, 2 more" in describe(snapshots.plant(300), [many], 0.0, 200)
 
 
 def test_names_cannot_control_the_terminal() -> None:
-    printed = text(made_up.hostile())
+    printed = text(snapshots.hostile())
     assert "\x1b" not in printed
     assert "\u202e" not in printed
 

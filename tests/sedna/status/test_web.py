@@ -14,7 +14,7 @@ import pytest
 from pysedna.controller.manager.health import Answer
 from pysedna.sedna.status import web
 from pysedna.sedna.status.web import StatusPage
-from tests.sedna.status import made_up
+from tests.sedna.status import snapshots
 
 
 def headers(**fields: str) -> Message:
@@ -26,12 +26,12 @@ def headers(**fields: str) -> Message:
 
 def test_the_state_is_sent_again_only_if_it_has_changed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(web, "MAX_AGE", 0.0)
-    shown = [made_up.plant(10)]
+    shown = [snapshots.plant(10)]
     page = StatusPage(lambda: shown[0])
     first = page.state(headers())
     again = page.state(headers(If_None_Match=first.headers["ETag"]))
     assert (first.status, again.status, again.body) == (200, 304, b"")
-    shown[0] = made_up.outage()
+    shown[0] = snapshots.outage()
     changed = page.state(headers(If_None_Match=first.headers["ETag"]))
     assert changed.status == 200
     assert json.loads(changed.body)["problems"][0]["title"] == "The API server does not respond"
@@ -40,7 +40,7 @@ def test_the_state_is_sent_again_only_if_it_has_changed(monkeypatch: pytest.Monk
 def test_many_readers_cost_one_snapshot_and_none_costs_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(web, "MAX_AGE", 3600.0)
     made = []
-    page = StatusPage(lambda: made.append(1) or made_up.plant(10))  # type: ignore[func-returns-value]
+    page = StatusPage(lambda: made.append(1) or snapshots.plant(10))  # type: ignore[func-returns-value]
     page.page(headers())
     assert made == []
     for _ in range(5):
@@ -49,7 +49,7 @@ def test_many_readers_cost_one_snapshot_and_none_costs_nothing(monkeypatch: pyte
 
 
 def test_the_state_is_compressed_for_those_who_can_read_that() -> None:
-    page = StatusPage(lambda: made_up.plant(300))
+    page = StatusPage(lambda: snapshots.plant(300))
     plain, zipped = page.state(headers()), page.state(headers(Accept_Encoding="gzip, br"))
     assert gzip.decompress(zipped.body) == plain.body
     assert zipped.headers["Content-Encoding"] == "gzip"
@@ -57,7 +57,7 @@ def test_the_state_is_compressed_for_those_who_can_read_that() -> None:
 
 
 def test_the_page_may_run_its_own_script_only() -> None:
-    answer = StatusPage(lambda: made_up.plant(10)).page(headers())
+    answer = StatusPage(lambda: snapshots.plant(10)).page(headers())
     policy = answer.headers["Content-Security-Policy"]
     for tag in ("script", "style"):
         inside = re.findall(rf"<{tag}>(.*?)</{tag}>".encode(), answer.body, re.DOTALL)
@@ -79,7 +79,7 @@ def test_a_foreign_name_that_leads_to_this_address_is_refused(host: str) -> None
 
 
 def asked_as(host: str) -> list[int]:
-    page, message = StatusPage(lambda: made_up.plant(10)), Message()
+    page, message = StatusPage(lambda: snapshots.plant(10)), Message()
     message["Host"] = host
     answers: list[Answer] = [page.page(message), page.state(message)]
     return [answer.status for answer in answers]

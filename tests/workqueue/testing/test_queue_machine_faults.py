@@ -8,16 +8,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from hypothesis import Phase, settings
 from hypothesis.errors import Flaky
-from hypothesis.stateful import run_state_machine_as_test
 
+from tests.workqueue.testing.faults import find
 from workqueue import Statistics, WorkQueue
 from workqueue.aio import AsyncWorkQueue
 from workqueue.testing import QueueModel, WorkQueueAdapter
 from workqueue.testing.async_adapter import AsyncWorkQueueAdapter
 from workqueue.testing.machine import RuleBroken, queue_machine
-from workqueue.testing.model import Queued
 from workqueue.testing.model_adapter import ModelAdapter
 
 pytestmark = pytest.mark.slow  # all together; it is the kit that is tested, not the interpreter
@@ -26,13 +24,6 @@ MAX_AGE = 6.0
 
 
 # -- faults of the rules
-
-
-class HandedOutTwice(QueueModel):
-    """An item in process is handed out to a second worker."""
-
-    def ready(self) -> dict[int, Queued]:
-        return {item: entry for item, entry in self.queued.items() if not entry.waits}
 
 
 class RerunLost(QueueModel):
@@ -115,12 +106,6 @@ class AddingAgainLosesThePlace(QueueModel):
         super()._add(item, delay, priority)
         if item in self.ready():
             self.queued[item].place = (self.now, self._calls)
-
-
-class LastComesFirst(QueueModel):
-    def _first(self) -> int:
-        ready = self.ready()
-        return max(ready, key=lambda item: (ready[item].priority, ready[item].place))
 
 
 class AgesTooOften(QueueModel):
@@ -223,12 +208,6 @@ class CountsWhatIsThereAlready(QueueModel):
 
 
 FAULTS = [fault for fault in QueueModel.__subclasses__() if fault.__module__ == __name__]
-
-
-def find(machine: type, examples: int) -> None:
-    """Run without shrinking: only whether something is found matters."""
-    how = settings(max_examples=examples, stateful_step_count=80, phases=[Phase.generate])
-    run_state_machine_as_test(machine, settings=how)
 
 
 def test_the_model_keeps_its_own_rules() -> None:

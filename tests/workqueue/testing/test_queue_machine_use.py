@@ -11,31 +11,12 @@ import pytest
 from hypothesis import Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
+from tests.workqueue.testing.faults import HandedOutTwice, LastComesFirst, find
 from workqueue.testing import Capabilities, QueueAdapter, QueueModel
 from workqueue.testing.machine import RuleBroken, queue_machine
-from workqueue.testing.model import Queued
 from workqueue.testing.model_adapter import ModelAdapter
 
 MAX_AGE = 6.0
-
-
-class HandedOutTwice(QueueModel):
-    """An item in process is handed out to a second worker."""
-
-    def ready(self) -> dict[int, Queued]:
-        return {item: entry for item, entry in self.queued.items() if not entry.waits}
-
-
-class LastComesFirst(QueueModel):
-    def _first(self) -> int:
-        ready = self.ready()
-        return max(ready, key=lambda item: (ready[item].priority, ready[item].place))
-
-
-def find(machine: type, examples: int) -> None:
-    """Run without shrinking: only whether something is found matters."""
-    how = settings(max_examples=examples, stateful_step_count=80, phases=[Phase.generate])
-    run_state_machine_as_test(machine, settings=how)
 
 
 # -- what the user sees
@@ -158,3 +139,8 @@ def test_without_hypothesis_only_the_machine_is_missing() -> None:
     shown = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
     assert "workqueue.testing.machine needs hypothesis" in shown
     assert "pip install hypothesis" in shown
+
+
+def test_an_adapter_of_another_class_is_told_what_it_lacks() -> None:
+    with pytest.raises(TypeError, match=r"object has no priority\(\)"):
+        queue_machine(object)()  # type: ignore[arg-type]

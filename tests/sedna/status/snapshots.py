@@ -1,6 +1,6 @@
 """A made-up plant with any number of jobs, some of them in trouble, for tests of the page and to look at it.
 
-Run it to get a page to look at: python tests/sedna/status/made_up.py [10|300|outage|hostile|calm]
+Run it to get a page to look at: python tests/sedna/status/snapshots.py [10|300|outage|hostile|calm]
 """
 
 from __future__ import annotations

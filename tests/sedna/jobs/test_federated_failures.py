@@ -7,23 +7,7 @@ import pytest
 from informers.errors import AlreadyExistsError, ForbiddenError, InvalidError, ServiceUnavailableError
 from pysedna.controller import TemporaryError
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.federated_scene import FederatedScene
-
-NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
-
-
-@pytest.fixture
-def scene(federated_scene: FederatedScene) -> FederatedScene:
-    federated_scene.references()
-    return federated_scene
-
-
-@pytest.fixture
-def running(scene: FederatedScene) -> FederatedScene:
-    scene.job()
-    scene.settle()
-    assert sorted(scene.pods()) == NAMES
-    return scene
+from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 
 
 @pytest.mark.parametrize("missing", ["model", "data-1"])

@@ -1,4 +1,4 @@
-"""What is special about each of the smaller kinds: names, ports and environments, as Sedna's worker library expects."""
+"""Video analytics, tracking and search: names, ports and environments, as Sedna's worker library expects."""
 
 from __future__ import annotations
 

@@ -7,7 +7,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
@@ -19,6 +18,7 @@ from pysedna.testing import ControlPlane, NotRunningError, Settings, StartError
 from pysedna.testing.control_plane import servers
 from pysedna.testing.control_plane.binaries import find_binaries
 from pysedna.testing.control_plane.ports import free_ports
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.kube
 WAIT = 30.0
@@ -89,10 +89,7 @@ def test_nothing_is_left_when_the_test_process_is_killed(number: signal.Signals)
         folder = Path(process.stdout.readline().strip())
         assert len(processes(folder)) == 6
         process.send_signal(number)
-    deadline = time.monotonic() + WAIT
-    while processes(folder) or folder.exists():
-        assert time.monotonic() < deadline, processes(folder)
-        time.sleep(0.05)
+    eventually(lambda: not processes(folder) and not folder.exists())
 
 
 @pytest.fixture

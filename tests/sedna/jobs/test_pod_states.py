@@ -1,0 +1,51 @@
+"""What the status of a pod says about its worker."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from informers import Object
+from pysedna.sedna.jobs.children.pod_state import PodState, failure_message, pod_problem, pod_state
+from pysedna.sedna.jobs.children.problems import Problem
+
+
+def pod(**parts: Any) -> Object:
+    metadata = {"name": "p", "namespace": "ns", **parts.pop("metadata", {})}
+    return Object.from_dict({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, **parts})
+
+
+@pytest.mark.parametrize(
+    ("phase", "state"),
+    [
+        (None, PodState.WAITING),
+        ("Pending", PodState.WAITING),
+        ("Unknown", PodState.WAITING),
+        ("Running", PodState.RUNNING),
+        ("Succeeded", PodState.SUCCEEDED),
+        ("Failed", PodState.FAILED),
+    ],
+)
+def test_the_phase_of_a_pod_counts_until_it_is_being_deleted(phase: str | None, state: PodState) -> None:
+    assert pod_state(pod(status={"phase": phase})) is state
+    assert pod_state(pod(status={"phase": phase}, metadata={"deletionTimestamp": "t"})) is PodState.STOPPING
+
+
+def test_a_pod_that_finds_no_node_and_an_init_container_that_cannot_start_are_told() -> None:
+    unbound = {
+        "conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "full"}]
+    }
+    assert pod_problem(pod(status=unbound)) == Problem("Unschedulable", "pod p cannot be scheduled: full")
+    waiting = {"waiting": {"reason": "ImagePullBackOff", "message": "no such image"}}
+    init = {"initContainerStatuses": [{"name": "storage-initializer", "state": waiting}]}
+    assert pod_problem(pod(status=init)) == Problem(
+        "ImagePullBackOff", "pod p: container storage-initializer is in ImagePullBackOff: no such image"
+    )
+    creating = {"containerStatuses": [{"name": "c", "state": {"waiting": {"reason": "ContainerCreating"}}}]}
+    assert pod_problem(pod(status=creating)) is None
+    assert pod_problem(pod()) is None
+
+
+def test_a_failure_without_words_still_names_the_pod() -> None:
+    assert failure_message(pod(status={"phase": "Failed"})) == "pod p failed"
