@@ -12,7 +12,7 @@ from informers.cache.handlers import HandlerStatistics, Registration
 from informers.cache.indexer import NAMESPACE_INDEX, FieldIndex, Indexer, IndexFunction, field_index
 from informers.cache.lister import Lister
 from informers.cache.reflector import Reflector, Sink
-from informers.cache.reflector_core import ProtocolConfig
+from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.shared_informer import SharedInformer
 from informers.cache.status import InformerStatus, ReflectorStatus
 from informers.cache.wait_for_sync import wait_for_sync
@@ -121,7 +121,7 @@ __all__ = [
     "ObjectKey",
     "ObjectList",
     "OwnerReference",
-    "ProtocolConfig",
+    "ReflectorConfig",
     "Reason",
     "Reflector",
     "ReflectorStatus",

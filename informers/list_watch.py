@@ -18,7 +18,7 @@ from informers.key import ObjectKey
 from informers.objects.compression import Compress
 from informers.objects.object import Object
 
-__all__ = ["ListWatch", "ObjectList", "Outage", "StreamedLists", "WatchEvent", "WatchStream"]
+__all__ = ["ListWatch", "ObjectList", "Outage", "WatchListSupport", "WatchEvent", "WatchStream"]
 
 
 class WatchEvent(msgspec.Struct, frozen=True, gc=False):
@@ -88,7 +88,7 @@ class WatchStream(Protocol):
         self.close()
 
 
-class StreamedLists:
+class WatchListSupport:
     """Whether a server streams the initial list of a resource. Shared by all readers, from any thread."""
 
     def __init__(self) -> None:
@@ -133,7 +133,7 @@ class ListWatch(Protocol):
 
     description: str = ""
     """Names the source in messages."""
-    streamed_lists: StreamedLists | None = None
+    watch_list_support: WatchListSupport | None = None
     outage: Outage | None = None
     """Readers whose sources share these two objects share what they learn about the server."""
     compress: Compress | None = None

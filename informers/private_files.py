@@ -1,8 +1,8 @@
 """Files that other users of the machine can neither read nor replace: state, keys and kubeconfigs.
 
-The rule is that of OpenSSH's `StrictModes`: a file is only as safe as the folders and links that lead to it. Once they
-are checked, no other user can change them, so the path may be opened later, or by another program. Windows has access
-control lists instead of modes, and nothing is checked there.
+The rule is that of OpenSSH's `StrictModes`: a file is only as safe as the directories and links that lead to it. Once
+they are checked, no other user can change them, so the path may be opened later, or by another program. Windows has
+access control lists instead of modes, and nothing is checked there.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-__all__ = ["make_trusted_folder", "trusted_path", "write_private"]
+__all__ = ["make_trusted_directory", "trusted_path", "write_private"]
 
 _MAX_LINKS = 40  # as in Linux
 
@@ -22,9 +22,10 @@ _MAX_LINKS = 40  # as in Linux
 def trusted_path(path: str | Path) -> Path:
     """Resolve a path that only this user and root can change.
 
-    The path need not exist. In a folder such as /tmp, another user may then create it: check again after creating it.
+    The path need not exist. In a directory such as /tmp, another user may then create it: check again after creating
+    it.
 
-    :raises PermissionError: the file, or a folder or link on the way, belongs to or is writable by another user
+    :raises PermissionError: the file, or a directory or link on the way, belongs to or is writable by another user
     """
     root, *remaining = Path(path).absolute().parts
     resolved, links = Path(root), 0
@@ -52,7 +53,7 @@ def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
     if status.st_uid not in (user, 0, os.stat("/").st_uid):  # in a user namespace, root appears under another number
         raise PermissionError(errno.EACCES, f"{path} belongs to user {status.st_uid}, and not to {user}")
     if stat.S_ISLNK(status.st_mode) or (is_parent and status.st_mode & stat.S_ISVTX):
-        return  # in a sticky folder, others cannot replace our entries
+        return  # in a sticky directory, others cannot replace our entries
     if status.st_mode & stat.S_IWOTH or (status.st_mode & stat.S_IWGRP and not _is_private_group(status.st_gid)):
         raise PermissionError(errno.EACCES, f"other users can write to {path}: chmod go-w it, or use another path")
 
@@ -70,15 +71,15 @@ def _is_private_group(group: int) -> bool:
         return group == os.getegid()
 
 
-def make_trusted_folder(path: str | Path) -> Path:
-    """Create a folder and its parents with mode 0700, unless they exist. Return its resolved path.
+def make_trusted_directory(path: str | Path) -> Path:
+    """Create a directory and its parents with mode 0700, unless they exist. Return its resolved path.
 
     :raises OSError: it cannot be created, or is not a `trusted_path`
     """
-    folder = trusted_path(path)
-    for part in [*reversed(folder.parents), folder]:
+    directory = trusted_path(path)
+    for part in [*reversed(directory.parents), directory]:
         part.mkdir(mode=0o700, exist_ok=True)
-    return trusted_path(folder)
+    return trusted_path(directory)
 
 
 def write_private(path: str | Path, content: str) -> Path:

@@ -147,8 +147,8 @@ def redact_secret_message(message: str) -> str:
 def redact_status(status: Mapping[str, Any], redact_message: Callable[[str], str]) -> dict[str, Any]:
     """Return a copy of a `Status` with `redact_message` applied to its free text and to that of its causes."""
 
-    def redact_members(members: Mapping[str, Any]) -> dict[str, Any]:
-        result = dict(members)
+    def redact_fields(fields: Mapping[str, Any]) -> dict[str, Any]:
+        result = dict(fields)
         if isinstance(message := result.get("message"), str):
             result["message"] = redact_message(message)
         # A reason should be a CamelCase word, but some webhooks put their message there.
@@ -156,10 +156,10 @@ def redact_status(status: Mapping[str, Any], redact_message: Callable[[str], str
             result["reason"] = redact_message(reason)
         return result
 
-    result = redact_members(status)
+    result = redact_fields(status)
     details = status.get("details")
     if isinstance(details, Mapping) and isinstance(details.get("causes"), list):
-        causes = [redact_members(cause) for cause in details["causes"] if isinstance(cause, Mapping)]
+        causes = [redact_fields(cause) for cause in details["causes"] if isinstance(cause, Mapping)]
         result["details"] = {**details, "causes": causes}
     return result
 

@@ -59,7 +59,7 @@ class Backoff:
         self._last_wait = high / 2.0 * (1.0 + self._random())
         return self._last_wait
 
-    def worked(self, seconds: float) -> None:
+    def record_success(self, seconds: float) -> None:
         """Record that requests succeeded for `seconds`. Resets the backoff if that is longer than the last wait.
 
         So if requests keep failing after some time, the waits still grow until they are longer than that time.

@@ -133,7 +133,7 @@ class DeltaFIFO:
         if self._transform is None:
             prepared = [*changes]
         else:
-            prepared = [change for change in map(self._prepared, changes) if change is not None]
+            prepared = [change for change in map(self._prepare, changes) if change is not None]
         if not prepared:
             return
         with self._condition:
@@ -159,7 +159,7 @@ class DeltaFIFO:
         """
         kept = set(keep)
         if self._transform is not None:
-            objs = self._transformed_list(objs, kept)
+            objs = self._transform_list(objs, kept)
         listed: _Entries = {obj.key: Delta(_REPLACED, obj) for obj in objs}
         with self._condition:
             tombstones = self._missing(listed, kept, namespace)
@@ -212,11 +212,11 @@ class DeltaFIFO:
         """
         result: list[Deltas] = []
 
-        def one(batch: Sequence[Deltas], is_initial: bool) -> None:
+        def process_first(batch: Sequence[Deltas], is_initial: bool) -> None:
             result.append(batch[0])
             process(batch[0], is_initial)
 
-        self.pop_batch(one, 1, timeout)
+        self.pop_batch(process_first, 1, timeout)
         return result[0]
 
     def pop_batch(
@@ -250,11 +250,11 @@ class DeltaFIFO:
 
     # ---- inside
 
-    def _transformed_list(self, objs: Iterable[Object], kept: set[ObjectKey]) -> list[Object]:
+    def _transform_list(self, objs: Iterable[Object], kept: set[ObjectKey]) -> list[Object]:
         listed = []
         for obj in objs:
             try:
-                listed.append(self._transformed(obj))
+                listed.append(self._transform_object(obj))
             except BaseException as error:  # the transform is user code; one bad item must not stop a list
                 if self._on_poison is None and not isinstance(error, Exception):
                     raise
@@ -263,7 +263,7 @@ class DeltaFIFO:
                     self._on_poison(obj.key, error)
         return listed
 
-    def _transformed(self, obj: Object) -> Object:
+    def _transform_object(self, obj: Object) -> Object:
         if self._transform is None:
             return obj
         result = self._transform(obj)
@@ -273,11 +273,11 @@ class DeltaFIFO:
             raise ValueError(f"the transform changed the key from {obj.key} to {result.key}")
         return result
 
-    def _prepared(self, change: Delta) -> Delta | None:
+    def _prepare(self, change: Delta) -> Delta | None:
         if self._transform is None or change.type is DeltaType.SYNC or isinstance(change.object, Tombstone):
             return change
         try:
-            return Delta(change.type, self._transformed(change.object))
+            return Delta(change.type, self._transform_object(change.object))
         except BaseException as error:
             if self._on_poison is None:
                 raise

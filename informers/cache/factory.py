@@ -10,7 +10,7 @@ from typing import Final, NamedTuple, Protocol, Self
 
 from informers.cache.delta_fifo import Transform
 from informers.cache.indexer import IndexFunction
-from informers.cache.reflector_core import ProtocolConfig
+from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.shared_informer import SharedInformer
 from informers.cache.status import MetricsProvider
 from informers.cache.wait_for_sync import wait_for_sync
@@ -67,7 +67,7 @@ class SharedInformerFactory:
     """Creates, shares, starts and stops informers. Thread-safe; a context manager that starts and stops them.
 
     `namespace` (one, several, or None for all), the selectors and `resync` (seconds, 0: never) are the defaults for new
-    informers. `metrics`, `protocol` and `clock` are passed to all of them.
+    informers. `metrics`, `reflector_config` and `clock` are passed to all of them.
     """
 
     def __init__(
@@ -79,7 +79,7 @@ class SharedInformerFactory:
         field_selector: Fields = None,
         resync: float = 0.0,
         metrics: MetricsProvider | None = None,
-        protocol: ProtocolConfig | None = None,
+        reflector_config: ReflectorConfig | None = None,
         clock: Clock | None = None,
     ) -> None:
         self._client = client
@@ -88,7 +88,7 @@ class SharedInformerFactory:
         self._field_selector = field_selector
         self._resync = resync
         self._metrics = metrics
-        self._protocol = protocol
+        self._reflector_config = reflector_config
         self._clock = clock
         self._lock = threading.Lock()
         self._informers: dict[_Key, SharedInformer] = {}
@@ -204,7 +204,7 @@ class SharedInformerFactory:
             transform=transform,
             name=_name(key),
             metrics=self._metrics,
-            protocol=self._protocol,
+            reflector_config=self._reflector_config,
             clock=self._clock,
         )
 

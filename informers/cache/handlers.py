@@ -55,7 +55,7 @@ class EventHandler:
         functions = (self.on_event, self.on_add, self.on_update, self.on_delete)
         return ",".join(dict.fromkeys(_name(function) for function in functions if function is not None))
 
-    def filtered(self, event: Event) -> Event | None:
+    def apply_filter(self, event: Event) -> Event | None:
         """Apply the filter: an object that starts to match is an ADD, one that no longer matches is a DELETE."""
         accepts = self.filter
         if accepts is None:
@@ -77,7 +77,7 @@ class EventHandler:
         """Filter an event and call the functions for it. Each exception is passed to `failed`."""
         if self.filter is not None:
             try:
-                shown = self.filtered(event)
+                shown = self.apply_filter(event)
             except BaseException as error:  # noqa: BLE001 - user code; the next event must still be delivered
                 failed(event, error)
                 return
@@ -164,9 +164,9 @@ class Registration:
         self._pending = Pending(max_pending)
         self._chunk = _CHUNK if max_pending is None else max(1, min(_CHUNK, max_pending // 16))
         self._thread: threading.Thread | None = None
-        self._in_hand = 0
+        self._in_flight = 0
         self._synced = False
-        self._ended = ""
+        self._stop_reason = ""
         self._delivered = 0
         self._failed = 0
         self._last_error = ""
@@ -182,11 +182,11 @@ class Registration:
         with self._condition:
             deadline = Deadline(timeout, self._clock)
             while not self._synced:
-                if self._ended:
-                    raise SyncError(f"handler {self.name} did not sync: {self._ended}")
+                if self._stop_reason:
+                    raise SyncError(f"handler {self.name} did not sync: {self._stop_reason}")
                 left = deadline.left()
                 if left == 0:
-                    reason = f"{len(self._pending) + self._in_hand} events are pending"
+                    reason = f"{len(self._pending) + self._in_flight} events are pending"
                     raise SyncTimeout(f"handler {self.name} did not sync within {timeout:g} s: {reason}", reason)
                 self._clock.wait(self._condition, left)
 
@@ -210,7 +210,7 @@ class Registration:
             return HandlerStatistics(
                 name=self.name,
                 synced=self._synced,
-                pending=len(self._pending) + self._in_hand,
+                pending=len(self._pending) + self._in_flight,
                 delivered=self._delivered,
                 coalesced=self._pending.coalesced,
                 failed=self._failed,
@@ -222,7 +222,7 @@ class Registration:
     def offer(self, batch: Batch) -> None:
         """Queue a batch of events. Never blocks on the handler."""
         with self._condition:
-            if not self._ended:
+            if not self._stop_reason:
                 self._pending.extend(batch)
                 self._condition.notify_all()
 
@@ -235,22 +235,22 @@ class Registration:
     def start(self) -> None:
         """Start the thread that delivers events."""
         with self._condition:
-            if self._thread is None and not self._ended:
+            if self._thread is None and not self._stop_reason:
                 self._thread = _HandlerThread(target=self._run, name=f"handler {self.name}", daemon=True)
                 self._thread.start()
 
-    def request_stop(self, why: str) -> None:
-        """Drop pending events and let the thread end after the current call. `why` is for error messages."""
+    def request_stop(self, reason: str) -> None:
+        """Drop pending events and let the thread end after the current call. `reason` is for error messages."""
         with self._condition:
-            self._ended = self._ended or why
+            self._stop_reason = self._stop_reason or reason
             self._pending.clear()
             self._condition.notify_all()
 
-    def disown(self, why: str) -> None:
+    def disown(self, reason: str) -> None:
         """Like `request_stop`, in a forked child."""
         self._condition = threading.Condition()
         self._synced = False
-        self.request_stop(why)
+        self.request_stop(reason)
 
     @property
     def threads(self) -> tuple[threading.Thread, ...]:
@@ -274,22 +274,22 @@ class Registration:
     def _run(self) -> None:
         while True:
             with self._condition:
-                self._in_hand = 0
-                while not self._pending and not self._ended:
+                self._in_flight = 0
+                while not self._pending and not self._stop_reason:
                     self._condition.wait()
-                if self._ended:
+                if self._stop_reason:
                     return
                 events = self._pending.take(self._chunk)
-                self._in_hand = len(events)
+                self._in_flight = len(events)
             for event in events:
-                if self._ended:
+                if self._stop_reason:
                     return  # type: ignore[unreachable]  # another thread sets it
                 if event is SYNCED:
                     self._set_synced()
                 else:
                     self._delivered += 1
                     self._handler.deliver(event, self._count_failure)  # type: ignore[arg-type]  # it is not SYNCED
-                self._in_hand -= 1
+                self._in_flight -= 1
 
     def _count_failure(self, event: Event, error: BaseException) -> None:
         key = event.object.key

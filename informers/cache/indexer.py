@@ -17,7 +17,7 @@ import msgspec
 from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
 from informers.key import ObjectKey
 from informers.objects.field import Field
-from informers.objects.object import Object, remembered, share_key
+from informers.objects.object import Object, prefetched_values, share_key
 from informers.redaction import brief_repr
 
 __all__ = [
@@ -76,11 +76,11 @@ class _Index:
                 else:
                     del self.values[key]
 
-    def known(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
+    def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
         """Return the column that `apply` needs, with None where the index function has to be called."""
         return [() if obj is None else None for _, obj in changes]
 
-    def found(self, obj: Object) -> tuple[str, ...]:
+    def compute(self, obj: Object) -> tuple[str, ...]:
         """Return the values of an object. Raises what the function raises, and TypeError if they are not strings."""
         values = self.fn(obj)
         if isinstance(values, str):
@@ -108,7 +108,7 @@ class _NamespaceIndex(_Index):
 
     __slots__ = ()
 
-    def known(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
+    def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
         return []  # `apply` needs only the keys
 
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
@@ -126,14 +126,14 @@ class _TextIndex(_Index):
     __slots__ = ()
     fn: FieldIndex
 
-    def known(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
-        return remembered([obj for _, obj in changes], self.fn.path)
+    def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
+        return prefetched_values([obj for _, obj in changes], self.fn.path)
 
-    def found(self, obj: Object) -> tuple[str, ...]:
+    def compute(self, obj: Object) -> tuple[str, ...]:
         return self.fn.read(obj)
 
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
-        rows = zip(changes, column, self.known(changes), remembered(olds, self.fn.path), strict=True)
+        rows = zip(changes, column, self.known_values(changes), prefetched_values(olds, self.fn.path), strict=True)
         for (key, _), values, known, known_before in rows:
             before = self.values.pop(key, ()) if known_before is None else known_before
             if known is None and values:
@@ -179,7 +179,7 @@ class Indexer:
 
     def add(self, obj: Object) -> None:
         """Store an object, replacing the one with the same key."""
-        self.apply([(_checked(obj).key, obj)])
+        self.apply([(_check_object(obj).key, obj)])
         self._version = obj.resource_version
 
     update = add
@@ -212,12 +212,12 @@ class Indexer:
         """Replace the whole content in one atomic step. If a key occurs twice, the last object wins. Keys in `keep`
         are unchanged.
         """
-        items = {_checked(obj).key: obj for obj in objs}
+        items = {_check_object(obj).key: obj for obj in objs}
         with self._lock:
             for key in keep:
                 if key not in items and key in self._items:
                     items[key] = self._items[key]
-            indices = {name: self._filled(name, index.fn, items) for name, index in self._indices.items()}
+            indices = {name: self._build_index(name, index.fn, items) for name, index in self._indices.items()}
             self._items, self._indices, self._version = items, indices, resource_version
 
     def disown(self, message: str) -> None:
@@ -261,7 +261,7 @@ class Indexer:
             if name in self._indices:
                 raise ValueError(f"index {name!r} already exists")
             # A new dict, because other threads may be iterating over the current one.
-            self._indices = {**self._indices, name: self._filled(name, fn, self._items)}
+            self._indices = {**self._indices, name: self._build_index(name, fn, self._items)}
 
     def index_names(self) -> Strings:
         """Return the names of all indexes."""
@@ -301,7 +301,7 @@ class Indexer:
             raise UnknownIndex(f"no index named {name!r}; existing indexes: {known}")
         return index
 
-    def _filled(self, name: str, fn: IndexFunction, items: Mapping[ObjectKey, Object]) -> _Index:
+    def _build_index(self, name: str, fn: IndexFunction, items: Mapping[ObjectKey, Object]) -> _Index:
         index = _index(name, fn)
         changes = [*items.items()]
         index.apply(changes, self._column(index, changes), [None] * len(changes))
@@ -309,12 +309,12 @@ class Indexer:
 
     def _column(self, index: _Index, changes: Sequence[Change]) -> Columns:
         """Return the index values of several objects."""
-        column = index.known(changes)
+        column = index.known_values(changes)
         for at, values in enumerate(column):
             if values is None:
                 key, obj = changes[at]
                 try:
-                    column[at] = index.found(obj)  # type: ignore[arg-type]  # the values of a removal are known
+                    column[at] = index.compute(obj)  # type: ignore[arg-type]  # the values of a removal are known
                 except BaseException as error:
                     if self._on_index_error is None:
                         raise
@@ -323,7 +323,7 @@ class Indexer:
         return cast(Columns, column)
 
 
-def _checked(obj: Object) -> Object:
+def _check_object(obj: Object) -> Object:
     if not isinstance(obj, Object):
         raise TypeError(f"expected an informers.Object, got {type(obj).__name__}")
     return obj
@@ -339,7 +339,7 @@ class FieldIndex:
         self._field = Field(path)
 
     def __call__(self, obj: Object) -> tuple[str, ...]:
-        [found] = remembered([obj], self.path)
+        [found] = prefetched_values([obj], self.path)
         return self.read(obj) if found is None else found
 
     def read(self, obj: Object) -> tuple[str, ...]:
@@ -356,7 +356,7 @@ class FieldIndex:
 def field_index(path: str | Sequence[str]) -> FieldIndex:
     """Return an index function for the string in a field: ``field_index("spec.nodeName")``.
 
-    It is several times faster than a function that reads ``obj["spec"]``, which decodes the whole member. If the field
+    It is several times faster than a function that reads ``obj["spec"]``, which decodes the whole spec. If the field
     has a list of strings, the object is indexed under each of them; if it is missing or null, the object is not in the
     index. Any other value raises MalformedObjectError, which an informer counts and reports.
 

@@ -38,7 +38,7 @@ def apply_deltas(
         kind, obj = delta.type, delta.object
         if kind is DeltaType.DELETED or isinstance(obj, Tombstone):
             if cached is not None and _deletes(obj, cached):
-                events.append(_deleted(obj, cached))
+                events.append(_delete_event(obj, cached))
                 cached = None
             elif cached is not None:
                 dropped += 1
@@ -53,9 +53,9 @@ def apply_deltas(
             cached = obj
         elif kind is DeltaType.REPLACED:
             if not _same_version(obj, cached):
-                cached = _changed(obj, cached, Reason.RELIST, events)
+                cached = _apply_change(obj, cached, Reason.RELIST, events)
         elif _is_news(obj, cached):
-            cached = _changed(obj, cached, Reason.WATCH, events)
+            cached = _apply_change(obj, cached, Reason.WATCH, events)
         else:
             dropped += 1
     return cached, dropped
@@ -100,7 +100,7 @@ def _follows(obj: Object, cached: Object) -> bool:
     return new > old and len(new) == len(old) and obj.uid == cached.uid
 
 
-def _changed(obj: Object, cached: Object, reason: Reason, events: list[Event]) -> Object:
+def _apply_change(obj: Object, cached: Object, reason: Reason, events: list[Event]) -> Object:
     if _same_uid(obj, cached):
         events.append(Event(EventType.UPDATE, cached, obj, reason))
     else:
@@ -109,7 +109,7 @@ def _changed(obj: Object, cached: Object, reason: Reason, events: list[Event]) -
     return obj
 
 
-def _deleted(obj: Object | Tombstone, cached: Object) -> Event:
+def _delete_event(obj: Object | Tombstone, cached: Object) -> Event:
     if isinstance(obj, Tombstone):
         return Event(EventType.DELETE, cached, None, Reason.RELIST, True, cached)
     if not _same_uid(obj, cached):

@@ -16,12 +16,11 @@ from collections.abc import Callable, Iterable, Sequence
 
 from informers.cache.delta_fifo import Delta, DeltaType
 from informers.cache.failure import Failure
-from informers.cache.reflector_core import ProtocolConfig, ReflectorCore
-from informers.cache.reflector_steps import RequestList, RequestWatch, Verdict, Wait
+from informers.cache.reflector_core import ReflectorConfig, ReflectorCore, RequestList, RequestWatch, Verdict, Wait
 from informers.cache.sink import EVENT_TYPES, Sink, runs
 from informers.cache.status import ReflectorCounters, ReflectorStatus
 from informers.key import ObjectKey
-from informers.list_watch import ListWatch, StreamedLists, WatchEvent, WatchStream
+from informers.list_watch import ListWatch, WatchEvent, WatchListSupport, WatchStream
 from informers.objects.object import Object
 from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline, MonotonicClock
@@ -38,11 +37,11 @@ class Reflector:
     """Keeps `sink` up to date with `source`: lists, then watches, until it is stopped. See `reflector_core` for the
     rules.
 
-    `resync` > 0 calls `sink.resync()` periodically, with 10% jitter. `protocol` configures how to list and watch.
-    `request_timeout` limits one page of a list, or opening a watch (over HTTP, a page may take longer while it makes
-    progress). `on_change` is called on the requesting thread after each failure, list and bookmark; all changes up to
-    `resource_version` are in the sink by then. `on_arrival` receives the objects of each page and of each batch of
-    events, before the sink does.
+    `resync` > 0 calls `sink.resync()` periodically, with 10% jitter. `reflector_config` configures how to list and
+    watch. `request_timeout` limits one page of a list, or opening a watch (over HTTP, a page may take longer while it
+    makes progress). `on_change` is called on the requesting thread after each failure, list and bookmark; all changes
+    up to `resource_version` are in the sink by then. `on_arrival` receives the objects of each page and of each batch
+    of events, before the sink does.
     """
 
     def __init__(
@@ -51,7 +50,7 @@ class Reflector:
         sink: Sink,
         *,
         resync: float = 0.0,
-        protocol: ProtocolConfig | None = None,
+        reflector_config: ReflectorConfig | None = None,
         request_timeout: float = 60.0,
         clock: Clock | None = None,
         random: Callable[[], float] | None = None,
@@ -61,10 +60,10 @@ class Reflector:
     ) -> None:
         if resync < 0:
             raise ValueError(f"resync must not be negative: {resync}")
-        config = protocol or ProtocolConfig()
+        config = reflector_config or ReflectorConfig()
         self._random = random or random_module.Random().random
         self._source = source.for_one_reader()
-        self._streamed_lists = source.streamed_lists or StreamedLists()
+        self._watch_list_support = source.watch_list_support or WatchListSupport()
         self._sink = sink
         self._resync = resync
         self._request_timeout = request_timeout
@@ -146,7 +145,7 @@ class Reflector:
         return self._core.failure
 
     @property
-    def trouble(self) -> str:
+    def last_error(self) -> str:
         """The failure of the last request, and how long requests have been failing; "" if the last one succeeded."""
         failure, since = self._core.failure, self._counters.failing_since
         if failure is None or since is None:
@@ -218,18 +217,18 @@ class Reflector:
                 self._step()
             except BaseException as error:  # noqa: BLE001 - the last resort: a reflector must not stop silently
                 _log.exception("%s: internal error in the reflector", self.name)
-                self._core.rejected(self._clock.now(), error)
+                self._core.on_sink_error(self._clock.now(), error)
             if self._may_stream and not self._core.watch_list:
-                self._streamed_lists.work = False  # saves the other readers of this resource the attempt
+                self._watch_list_support.work = False  # saves the other readers of this resource the attempt
             failure = self._core.failure
             if failure is None:
                 self._counters.failing_since = None
             elif failure is not before and not self._stopped:
-                self._counters.failed(self._clock.now(), failure)
-                self._changed()
+                self._counters.record_failure(self._clock.now(), failure)
+                self._notify()
 
     def _step(self) -> None:
-        if not self._streamed_lists.work:
+        if not self._watch_list_support.work:
             self._core.watch_list = False
         step = self._core.next(self._clock.now())
         match step:
@@ -269,11 +268,11 @@ class Reflector:
                 timeout=self._request_timeout,
             )
         except Exception as error:  # noqa: BLE001 - the core handles every failure
-            self._core.failed(self._clock.now(), error)
+            self._core.on_error(self._clock.now(), error)
             return
         if self._stopped:
             return
-        verdict = self._core.page(self._clock.now(), answer.resource_version, answer.continue_ or None)
+        verdict = self._core.on_page(self._clock.now(), answer.resource_version, answer.continue_ or None)
         if verdict is Verdict.STALE:
             return
         if self._on_arrival is not None:
@@ -295,12 +294,12 @@ class Reflector:
             else:
                 self._sink.replace(objects, version)
         except Exception as error:  # noqa: BLE001 - the sink is user code
-            self._counters.sink_failed("a list", error)
-            self._core.rejected(self._clock.now(), error)
+            self._counters.record_sink_error("a list", error)
+            self._core.on_sink_error(self._clock.now(), error)
             return False
         self._counters.last_list_at = self._clock.now()
         self._listed_as_of = self._list_requested_at
-        self._changed()
+        self._notify()
         return True
 
     def _watch(self, step: RequestWatch) -> None:
@@ -320,7 +319,7 @@ class Reflector:
                 timeout=self._request_timeout,
             )
         except Exception as error:  # noqa: BLE001 - the core handles every failure
-            self._core.failed(self._clock.now(), error)
+            self._core.on_error(self._clock.now(), error)
             return
         self._hold(stream)
         failure: BaseException | None = None
@@ -334,11 +333,11 @@ class Reflector:
         if self._stopped or not usable:
             return
         if overdue:
-            self._core.silent(now)
+            self._core.on_silence(now)
         elif failure is not None:
-            self._core.failed(now, failure)
+            self._core.on_error(now, failure)
         else:
-            self._core.closed(now)
+            self._core.on_close(now)
 
     def _read(self, stream: WatchStream) -> bool:
         """Read events until the stream ends. Return False if the list at its start was unusable."""
@@ -363,15 +362,15 @@ class Reflector:
                 if not self._event(part, stream):
                     return False
             else:
-                self._hand_over(part, extend)
+                self._deliver(part, extend)
         return True
 
-    def _hand_over(self, changes: Sequence[Delta], extend: Callable[[Sequence[Delta]], None]) -> None:
+    def _deliver(self, changes: Sequence[Delta], extend: Callable[[Sequence[Delta]], None]) -> None:
         now = self._clock.now()
         version: str = changes[-1].object.resource_version  # type: ignore[union-attr]
         added = DeltaType.ADDED in [change.type for change in changes]
-        verdict = self._core.changes(now, len(changes), version, added=added)
-        self._counters.events(now, len(changes))
+        verdict = self._core.on_changes(now, len(changes), version, added=added)
+        self._counters.record_events(now, len(changes))
         if verdict is Verdict.COLLECT:
             for change in changes:
                 self._collect(EVENT_TYPES[change.type], change.object)  # type: ignore[arg-type]
@@ -390,7 +389,7 @@ class Reflector:
 
     def _hold(self, stream: WatchStream) -> None:
         with self._condition:
-            self._core.opened(self._clock.now())
+            self._core.on_open(self._clock.now())
             if self._core.failure is None:
                 self._counters.failing_since = None
             self._stream = stream
@@ -403,7 +402,7 @@ class Reflector:
     def _release(self, stream: WatchStream) -> bool:
         with self._condition:
             self._stream = None
-            self._counters.closed(stream)
+            self._counters.record_stream(stream)
             overdue, self._overdue = self._overdue, False
         stream.close()
         return overdue
@@ -413,11 +412,11 @@ class Reflector:
         obj, kind = event.object, event.type
         now = self._clock.now()
         ends = kind == "BOOKMARK" and obj.annotations.get(_INITIAL_EVENTS_END) == "true"
-        verdict = self._core.event(now, kind, obj.resource_version, initial_events_end=ends)
+        verdict = self._core.on_event(now, kind, obj.resource_version, initial_events_end=ends)
         if kind == "BOOKMARK":  # it may move the deadline forward, so wake up the keeper
             with self._condition:
                 self._condition.notify_all()
-        self._counters.events(now)
+        self._counters.record_events(now)
         if verdict is Verdict.APPLY:
             self._apply(kind, obj)
         elif verdict is Verdict.COLLECT:
@@ -426,7 +425,7 @@ class Reflector:
             self._kept |= set(stream.unreadable_keys)  # unreadable objects still exist
             return self._fill(obj.resource_version)
         elif verdict is Verdict.BOOKMARK:
-            self._changed()
+            self._notify()
         return verdict is not Verdict.STALE
 
     def _apply(self, kind: str, obj: Object) -> None:
@@ -438,17 +437,17 @@ class Reflector:
             else:
                 self._sink.delete(obj)
         except Exception as error:  # noqa: BLE001 - the sink is user code; one object must not end the watch
-            self._counters.sink_failed(f"{kind} {obj.key}", error)
+            self._counters.record_sink_error(f"{kind} {obj.key}", error)
 
     # ---- counting and notifying
 
     def _keep_unreadable(self, keys: Iterable[ObjectKey | None]) -> None:
         for key in keys:
-            self._counters.unreadable_item(key)
+            self._counters.record_unreadable(key)
             if key is not None:
                 self._kept.add(key)
 
-    def _changed(self) -> None:
+    def _notify(self) -> None:
         if self._on_change is not None:
             self._on_change()
 
@@ -485,4 +484,4 @@ class Reflector:
             if resync is not None:
                 resync()
         except Exception as error:  # noqa: BLE001 - the sink is user code
-            self._counters.sink_failed("a resync", error)
+            self._counters.record_sink_error("a resync", error)

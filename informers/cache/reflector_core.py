@@ -1,8 +1,8 @@
 """`ReflectorCore`: decides what a reflector requests next, as a state machine without I/O.
 
-The reflector calls `next(now)` for the next step, executes it, and reports the result with `page`, `opened`, `event`,
-`closed`, `silent` or `failed`. Everything about resourceVersions is decided here: which version to list at, where to
-resume a watch, when a version is no longer usable, and when to wait before a retry.
+The reflector calls `next(now)` for the next step, executes it, and reports the result with `on_page`, `on_open`,
+`on_event`, `on_close`, `on_silence` or `on_error`. Everything about resourceVersions is decided here: which version to
+list at, where to resume a watch, when a version is no longer usable, and when to wait before a retry.
 
 The rules follow the Kubernetes API concepts ("Efficient detection of changes", "Streaming lists") and client-go's
 reflector; `docs/internals/informers.md` has them as a table. Time and random numbers are passed in.
@@ -12,17 +12,17 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from enum import Enum
 
 from informers.cache.backoff import Backoff, BackoffConfig
 from informers.cache.failure import Failure, FailureKind, classify
-from informers.cache.reflector_steps import Phase, RequestList, RequestWatch, Step, Verdict, Wait
 from informers.errors import describe_exception
 from informers.list_watch import Outage
 from informers.objects.resource_version import is_older
 
 
 @dataclass(frozen=True, slots=True)
-class ProtocolConfig:
+class ReflectorConfig:
     """Settings for listing and watching; durations are in seconds.
 
     `page_size` 0 requests lists in one piece. `prefer_stale` accepts a first list of any age from the server's cache
@@ -59,6 +59,56 @@ _ANY = "0"
 _SYNTHETIC_FROM = (_CONSISTENT, _ANY)
 
 
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """Wait for `seconds` (0 or more) because of `reason`."""
+
+    seconds: float
+    reason: str
+
+
+@dataclass(frozen=True, slots=True)
+class RequestList:
+    """Request one page of a list."""
+
+    resource_version: str
+    resource_version_match: str | None
+    limit: int | None
+    continue_: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class RequestWatch:
+    """Open a watch. With `send_initial_events`, the stream begins with the list (WatchList)."""
+
+    resource_version: str
+    timeout_seconds: int
+    send_initial_events: bool
+    resource_version_match: str | None
+
+
+Step = Wait | RequestList | RequestWatch
+
+
+class Verdict(Enum):
+    """What the reflector does with a response."""
+
+    APPLY = "apply"  # pass the event to the sink
+    COLLECT = "collect"  # part of an incomplete list: keep it until SNAPSHOT
+    SNAPSHOT = "snapshot"  # the list is complete: replace the sink's content
+    STALE = "stale"  # the list is outdated or never ends: discard it and close the stream
+    BOOKMARK = "bookmark"  # only the version has changed
+    IGNORE = "ignore"
+
+
+class Phase(Enum):
+    """What the reflector is doing; shown in `status()`."""
+
+    LISTING = "listing"
+    STREAMING = "streaming"  # receiving the initial list on a watch
+    WATCHING = "watching"
+
+
 class ReflectorCore:
     """The list-and-watch state of one source. Not thread-safe.
 
@@ -66,7 +116,7 @@ class ReflectorCore:
     one). `opened_at` is when the current watch was opened. Both may be read from other threads.
     """
 
-    def __init__(self, config: ProtocolConfig, random: Callable[[], float], outage: Outage | None = None) -> None:
+    def __init__(self, config: ReflectorConfig, random: Callable[[], float], outage: Outage | None = None) -> None:
         self._config = config
         self._outage = outage or Outage()
         self._random = random
@@ -147,7 +197,7 @@ class ReflectorCore:
 
     # ---- results of a list
 
-    def page(self, now: float, resource_version: str, continue_: str | None) -> Verdict:
+    def on_page(self, now: float, resource_version: str, continue_: str | None) -> Verdict:
         """Report a page. Returns COLLECT (more pages follow), SNAPSHOT (it was the last one) or STALE (discard it)."""
         self._outage.over()
         requested = self._requested
@@ -156,7 +206,7 @@ class ReflectorCore:
             self._refuse_stale(now, resource_version)
             return Verdict.STALE
         if continue_ and continue_ == requested.continue_:
-            self._list_failed(
+            self._on_list_error(
                 now, Failure(FailureKind.EXPIRED, "the server returned the same continue token twice"), requested
             )
             return Verdict.STALE
@@ -217,7 +267,7 @@ class ReflectorCore:
     def _listed_recently(self, now: float) -> bool:
         return self._snapshot_at is not None and now - self._snapshot_at < self._config.backoff.cap
 
-    def opened(self, now: float) -> None:
+    def on_open(self, now: float) -> None:
         """Report that the server accepted the watch."""
         self._outage.over()
         requested = self._requested
@@ -234,8 +284,8 @@ class ReflectorCore:
         self._longest_gap = 0.0
         self._bookmarked = False
 
-    def event(self, now: float, type_: str, version: str, *, initial_events_end: bool = False) -> Verdict:
-        """Report an event of the current watch. ERROR events are reported with `failed` instead."""
+    def on_event(self, now: float, type_: str, version: str, *, initial_events_end: bool = False) -> Verdict:
+        """Report an event of the current watch. ERROR events are reported with `on_error` instead."""
         self._longest_gap = max(self._longest_gap, now - self._last_sign)
         self._last_sign = now
         self._received += 1
@@ -259,7 +309,7 @@ class ReflectorCore:
         """Whether all changes up to the next bookmark are handled in the same way."""
         return not self._synthetic
 
-    def changes(self, now: float, count: int, version: str, *, added: bool) -> Verdict:
+    def on_changes(self, now: float, count: int, version: str, *, added: bool) -> Verdict:
         """Report several consecutive changes while `is_plain`: the last version, and whether any of them is ADDED."""
         self._longest_gap, self._last_sign = max(self._longest_gap, now - self._last_sign), now
         self._received += count
@@ -305,7 +355,7 @@ class ReflectorCore:
             return self._last_sign + max(config.min_silence, 3.0 * self._longest_gap)
         return opened + requested.timeout_seconds + config.watch_grace
 
-    def silent(self, now: float) -> None:
+    def on_silence(self, now: float) -> None:
         """Report that the reflector closed the watch because `deadline` had passed."""
         self.opened_at = None
         if self._collecting:
@@ -316,20 +366,20 @@ class ReflectorCore:
         quiet = now - self._last_sign
         self.failure = Failure(FailureKind.SILENT, f"nothing received on the watch for {quiet:.0f} s; reconnecting")
 
-    def closed(self, now: float) -> None:
+    def on_close(self, now: float) -> None:
         """Report that the watch ended without an error."""
         self._last_sign = now
-        self._ended(now, None)
+        self._end_watch(now, None)
 
-    def _ended(self, now: float, failure: Failure | None) -> None:
-        lasted = self._lasted(now)
+    def _end_watch(self, now: float, failure: Failure | None) -> None:
+        lasted = self._watch_duration(now)
         self.opened_at = None
         short = lasted < self._config.short_watch
         if self._collecting:
             self._initial_cut(now, short, failure)
             return
         if not short:
-            self._backoff.worked(lasted)
+            self._backoff.record_success(lasted)
             self._short_watches = 0
             self.failure = failure
             return
@@ -341,7 +391,7 @@ class ReflectorCore:
         if self.version == self._opened_version or self._short_watches > 3:
             self._pause(now, failure or Failure(FailureKind.SHORT, "the watch ended almost immediately"))
 
-    def _lasted(self, now: float) -> float:
+    def _watch_duration(self, now: float) -> float:
         """How long the stream has been watching, not counting the initial list."""
         if self.opened_at is None:
             return 0.0
@@ -364,7 +414,7 @@ class ReflectorCore:
 
     # ---- failures
 
-    def failed(self, now: float, error: BaseException) -> None:
+    def on_error(self, now: float, error: BaseException) -> None:
         """Report that the current request failed: a list, opening a watch, or the watch itself (including an ERROR
         event).
         """
@@ -375,25 +425,25 @@ class ReflectorCore:
         if failure.kind is not FailureKind.REFUSED and not established:
             self._outage.over()
         if isinstance(requested, RequestList):
-            self._list_failed(now, failure, requested)
+            self._on_list_error(now, failure, requested)
         elif (
             isinstance(requested, RequestWatch)
             and requested.send_initial_events
             and (self._collecting or not established)
         ):
-            self._initial_failed(now, failure, requested, established)
+            self._on_initial_error(now, failure, requested, established)
         else:
-            self._watch_failed(now, failure, established)
+            self._on_watch_error(now, failure, established)
         self.opened_at = None
         self._collecting = False
 
-    def rejected(self, now: float, error: BaseException) -> None:
+    def on_sink_error(self, now: float, error: BaseException) -> None:
         """Report that the sink rejected a valid response. Lists again after a wait."""
         self.opened_at = None
         self._collecting = False
         self._relist(now, Failure(FailureKind.OTHER, describe_exception(error)))
 
-    def _list_failed(self, now: float, failure: Failure, requested: RequestList) -> None:
+    def _on_list_error(self, now: float, failure: Failure, requested: RequestList) -> None:
         kind = failure.kind
         if kind is FailureKind.EXPIRED and requested.continue_ and not self._unpaged:
             self._continue = None
@@ -407,7 +457,7 @@ class ReflectorCore:
                 self._continue = None  # otherwise the same page is requested again, as its token is still valid
             self._pause(now, failure)
 
-    def _initial_failed(self, now: float, failure: Failure, requested: RequestWatch, established: bool) -> None:
+    def _on_initial_error(self, now: float, failure: Failure, requested: RequestWatch, established: bool) -> None:
         kind = failure.kind
         if kind is FailureKind.UNSUPPORTED:
             # Many healthy servers cannot stream lists, so this does not count as a failure.
@@ -427,12 +477,12 @@ class ReflectorCore:
             may_be_the_stream = kind in (FailureKind.CONNECTION, FailureKind.UNAVAILABLE, FailureKind.OTHER)
             self._list_once = may_be_the_stream and self._backoff.failures % 3 == 2
 
-    def _watch_failed(self, now: float, failure: Failure, established: bool) -> None:
+    def _on_watch_error(self, now: float, failure: Failure, established: bool) -> None:
         kind = failure.kind
         if established:
             # Lists are expensive: do not repeat them with short waits if their version soon becomes unusable again.
-            lasted = self._lasted(now)
-            self._backoff.worked(lasted if kind.is_passing else lasted - self._config.backoff.cap)
+            lasted = self._watch_duration(now)
+            self._backoff.record_success(lasted if kind.is_passing else lasted - self._config.backoff.cap)
         if kind is FailureKind.EXPIRED:
             # List immediately if the server restarted without its history, but not if it always returns 410.
             self._relist(now, failure, at_once=not self._listed_recently(now) or not self._backoff.failures)
@@ -440,7 +490,7 @@ class ReflectorCore:
             self._unavailable = True
             self._relist(now, failure)
         elif kind is FailureKind.CONNECTION and established:
-            self._ended(now, failure)
+            self._end_watch(now, failure)
         elif kind.is_passing:
             # The version is still valid, so do not burden the server with another list.
             self._pause(now, failure, cap=self._config.resume_cap)

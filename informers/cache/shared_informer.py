@@ -13,7 +13,6 @@ import threading
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
-from informers.cache.arrival import arrived, compressing
 from informers.cache.delta_fifo import DeltaFIFO, Deltas, Transform
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.handlers import (
@@ -33,7 +32,7 @@ from informers.cache.lister import Lister
 from informers.cache.pending_events import Batch
 from informers.cache.process_deltas import apply_batch
 from informers.cache.reflector import Reflector
-from informers.cache.reflector_core import ProtocolConfig
+from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.sink import QueueSink
 from informers.cache.status import InformerStatus, MetricsProvider
 from informers.cache.wait_for_sync import LOG_INTERVAL, ChangeSignal
@@ -48,6 +47,7 @@ from informers.errors import (
 )
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch
+from informers.objects.compression import Compress, Compression
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
 from informers.redaction import redact_record
@@ -70,9 +70,9 @@ class SharedInformer:
     name; "namespace" always exists. They run while the cache is locked and must be fast. `transform` is applied to each
     object before it is cached; it must be fast and keep the key.
 
-    `name` is for messages, threads and `metrics`. `protocol` configures list and watch. `request_timeout` limits one
-    page of a list (longer while it makes progress, see `ResourceListWatch`) or opening a watch. `clock` and `random`
-    (numbers from [0, 1)) are for tests.
+    `name` is for messages, threads and `metrics`. `reflector_config` configures list and watch. `request_timeout`
+    limits one page of a list (longer while it makes progress, see `ResourceListWatch`) or opening a watch. `clock` and
+    `random` (numbers from [0, 1)) are for tests.
     """
 
     def __init__(
@@ -84,7 +84,7 @@ class SharedInformer:
         transform: Transform | None = None,
         name: str = "",
         metrics: MetricsProvider | None = None,
-        protocol: ProtocolConfig | None = None,
+        reflector_config: ReflectorConfig | None = None,
         request_timeout: float = 60.0,
         clock: Clock | None = None,
         random: Callable[[], float] | None = None,
@@ -93,36 +93,38 @@ class SharedInformer:
         sources: dict[str | None, ListWatch] = {**by_namespace} if by_namespace is not None else {None: source}  # type: ignore[dict-item]
         if not sources:
             raise ValueError("an informer needs at least one source")
-        self.name = name or ", ".join(each.description or type(each).__name__ for each in sources.values())
+        self.name = name or ", ".join(
+            list_watch.description or type(list_watch).__name__ for list_watch in sources.values()
+        )
         self._clock: Clock = clock or MonotonicClock()
         self._random = random or random_module.Random().random
-        self._resync = _checked_resync(resync)
+        self._resync = _check_resync(resync)
         self._indexer = Indexer(
-            {NAMESPACE_INDEX: namespace_index, **(indexers or {})}, on_index_error=self._index_failed
+            {NAMESPACE_INDEX: namespace_index, **(indexers or {})}, on_index_error=self._on_index_error
         )
         compress = next(iter(sources.values())).compress
         if compress is not None and transform is not None:
-            compress, transform = None, compressing(transform)
+            compress, transform = None, _with_compression(transform)
         self._fifo = DeltaFIFO(
             self._indexer,
             transform=transform,
-            on_poison=self._poisoned,
+            on_poison=self._on_transform_error,
             namespaces=by_namespace or (),
             clock=self._clock,
         )
         self._sinks = {namespace: QueueSink(self._fifo, namespace) for namespace in sources}
         self._reflectors = {
             namespace: Reflector(
-                each,
+                list_watch,
                 self._sinks[namespace],
-                protocol=protocol,
+                reflector_config=reflector_config,
                 request_timeout=request_timeout,
                 clock=self._clock,
                 random=self._random,
-                on_change=partial(self._source_changed, namespace),
-                on_arrival=partial(arrived, self._indexer, compress),
+                on_change=partial(self._on_source_change, namespace),
+                on_arrival=partial(_on_arrival, self._indexer, compress),
             )
-            for namespace, each in sources.items()
+            for namespace, list_watch in sources.items()
         }
         self.lister = Lister(self._indexer)
         # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
@@ -199,7 +201,7 @@ class SharedInformer:
         registration = Registration(
             handler,
             name=f"{handler.name} of {self.name}",
-            resync=self._resync if resync is None else _checked_resync(resync),
+            resync=self._resync if resync is None else _check_resync(resync),
             max_pending=max_pending,
             clock=self._clock,
             on_remove=self._forget_handler,
@@ -400,9 +402,9 @@ class SharedInformer:
         if not self._running:
             return "the informer was not started"
         reasons = [
-            reflector.trouble or f"{reflector.name} is {reflector.state}"
+            reflector.last_error or f"{reflector.name} is {reflector.state}"
             for reflector in self._reflectors.values()
-            if reflector.trouble or not reflector.listed
+            if reflector.last_error or not reflector.listed
         ]
         return "; ".join(dict.fromkeys(reasons)) or "no error is known"
 
@@ -456,18 +458,18 @@ class SharedInformer:
 
     # ---- called from the reflectors' threads
 
-    def _source_changed(self, namespace: str | None) -> None:
+    def _on_source_change(self, namespace: str | None) -> None:
         # Everything up to the reflector's version has been queued by now.
         self._sinks[namespace].version = self._reflectors[namespace].resource_version
         self._check_synced()
         self._changed.notify()
 
-    def _poisoned(self, key: ObjectKey, error: BaseException) -> None:
+    def _on_transform_error(self, key: ObjectKey, error: BaseException) -> None:
         self._unreadable += 1
         self._last_unreadable = f"{key}: the transform raised {describe_exception(error)}"
         _log.error("%s: the transform raised an exception for %s", self.name, key, exc_info=error)
 
-    def _index_failed(self, name: str, key: ObjectKey, error: BaseException) -> None:
+    def _on_index_error(self, name: str, key: ObjectKey, error: BaseException) -> None:
         if name not in self._index_errors:  # log only the first failure of a function; all are counted
             _log.error("%s: index function %r raised an exception for %s", self.name, name, key, exc_info=error)
         self._index_errors[name] = self._index_errors.get(name, 0) + 1
@@ -500,9 +502,9 @@ class SharedInformer:
             self._time_travel += dropped
             self._indexer.apply(changes)
             if events:
-                handed = Batch(events)
+                shared = Batch(events)
                 for registration in self._registrations:
-                    registration.offer(handed)
+                    registration.offer(shared)
 
     def _check_synced(self) -> None:
         if self._synced or not self._fifo.has_synced():
@@ -522,22 +524,51 @@ class SharedInformer:
 
     def _until_due(self) -> float | None:
         with self._lock:
-            moments = [each.next_resync for each in self._registrations if each.next_resync is not None]
-        return max(0.0, min(moments) - self._clock.now()) if moments else None
+            deadlines = [handler.next_resync for handler in self._registrations if handler.next_resync is not None]
+        return max(0.0, min(deadlines) - self._clock.now()) if deadlines else None
 
     def _resync_due(self) -> None:
         now = self._clock.now()
         with self._lock:
-            due = [each for each in self._registrations if each.next_resync is not None and each.next_resync <= now]
+            due = [
+                handler
+                for handler in self._registrations
+                if handler.next_resync is not None and handler.next_resync <= now
+            ]
             if not due:
                 return
-            shown = Batch([Event(EventType.UPDATE, obj, obj, Reason.RESYNC) for obj in self._indexer.list()])
+            batch = Batch([Event(EventType.UPDATE, obj, obj, Reason.RESYNC) for obj in self._indexer.list()])
             for registration in due:
-                registration.offer(shown)
+                registration.offer(batch)
                 self._schedule_resync(registration)
 
 
-def _checked_resync(resync: float) -> float:
+def _check_resync(resync: float) -> float:
     if resync < 0:
         raise ValueError(f"resync must not be negative: {resync}")
     return max(resync, _MIN_RESYNC) if resync else 0.0
+
+
+def _on_arrival(indexer: Indexer, compress: Compress | None, objects: Sequence[Object]) -> None:
+    """Pass objects on to be compressed, and let the following ones remember the field of the first field index."""
+    if objects and objects[0].source.field is None and (paths := indexer.field_paths()):
+        objects[0].source.remember(paths[0])
+    if compress is not None:
+        compress(objects)
+
+
+def _with_compression(transform: Transform) -> Transform:
+    """Return a transform whose results are compressed.
+
+    They get a separate dictionary: they may not resemble the originals, and it must not keep what the transform
+    removes, such as the data of Secrets.
+    """
+    compress = Compression().for_kind("transformed")
+
+    def apply(obj: Object) -> Object:
+        result = transform(obj)
+        if isinstance(result, Object):  # the queue reports anything else
+            compress((result,))
+        return result
+
+    return apply

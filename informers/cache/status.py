@@ -120,12 +120,12 @@ class ReflectorCounters:
         self._log = log
         self._logged = ("", 0.0)
 
-    def events(self, now: float, count: int = 1) -> None:
+    def record_events(self, now: float, count: int = 1) -> None:
         """Record that `count` events were received."""
         self.counts["events"] += count
         self.last_event_at = now
 
-    def unreadable_item(self, key: object | None) -> None:
+    def record_unreadable(self, key: object | None) -> None:
         """Record a list item that could not be decoded, with its key if that could be read."""
         self.counts["unreadable"] += 1
         self.last_unreadable = f"{key or 'an item with an unreadable key'} in a list"
@@ -136,16 +136,16 @@ class ReflectorCounters:
             return self.counts["unreadable"], self.last_unreadable
         return self.counts["unreadable"] + stream.unreadable, stream.last_unreadable or self.last_unreadable
 
-    def closed(self, stream: WatchStream) -> None:
+    def record_stream(self, stream: WatchStream) -> None:
         """Add the counters of a stream that has ended."""
         self.counts["unreadable"], self.last_unreadable = self.unreadable_with(stream)
 
-    def sink_failed(self, what: str, error: Exception) -> None:
+    def record_sink_error(self, what: str, error: Exception) -> None:
         """Record and log an exception of the sink."""
         self.counts["sink_errors"] += 1
         self._log.error("%s: the sink raised an exception for %s", self._name, what, exc_info=error)
 
-    def failed(self, now: float, failure: Failure) -> None:
+    def record_failure(self, now: float, failure: Failure) -> None:
         """Record and log a failed request. The same message is logged at most once per minute."""
         self.counts["failures"] += 1
         self.last_error = failure.message

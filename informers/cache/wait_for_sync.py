@@ -44,14 +44,14 @@ def wait_for_sync(*informers: Syncing, timeout: float | None = None) -> None:
     missing: Sequence[Syncing] = informers
     while True:
         left = deadline.left()
-        failures = _round(missing, LOG_INTERVAL if left is None else min(left, LOG_INTERVAL))
+        failures = _wait_for_all(missing, LOG_INTERVAL if left is None else min(left, LOG_INTERVAL))
         missing = [informer for informer, _ in failures]
         if not failures:
             return
         if any(not isinstance(error, SyncTimeout) for _, error in failures) or (
             left is not None and left <= LOG_INTERVAL
         ):
-            raise _joined([error for _, error in failures], missing, timeout)
+            raise _combine_errors([error for _, error in failures], missing, timeout)
         _log.warning(
             "still waiting for caches to sync: %s",
             by_reason((informer.name, error.reason) for informer, error in failures),
@@ -63,10 +63,10 @@ def by_reason(failures: Iterable[tuple[str, str]]) -> str:
     names: dict[str, list[str]] = {}
     for name, reason in failures:
         names.setdefault(reason, []).append(name)
-    return "; ".join(f"{', '.join(each)}: {reason}" for reason, each in names.items())
+    return "; ".join(f"{', '.join(group)}: {reason}" for reason, group in names.items())
 
 
-def _round(informers: Sequence[Syncing], timeout: float) -> list[tuple[Syncing, SyncError]]:
+def _wait_for_all(informers: Sequence[Syncing], timeout: float) -> list[tuple[Syncing, SyncError]]:
     """Wait for each informer, at most `timeout` seconds in total. Return those that have not synced, and why."""
     deadline = Deadline(timeout)
     failures: list[tuple[Syncing, SyncError]] = []
@@ -80,7 +80,7 @@ def _round(informers: Sequence[Syncing], timeout: float) -> list[tuple[Syncing, 
     return failures
 
 
-def _joined(failures: Sequence[SyncError], informers: Sequence[Syncing], timeout: float | None) -> SyncError:
+def _combine_errors(failures: Sequence[SyncError], informers: Sequence[Syncing], timeout: float | None) -> SyncError:
     if len(failures) == 1 and not isinstance(failures[0], SyncTimeout):
         return failures[0]
     texts = [

@@ -22,24 +22,24 @@ def model_builder(cls: type[S]) -> Callable[[dict[str, Any]], S] | None:
     if validate is not None:
         return validate  # type: ignore[no-any-return]
     if hasattr(cls, "openapi_types"):
-        return lambda data: _generated(cls, data)
+        return lambda data: _deserialize(cls, data)
     return None
 
 
-class _Answer:
+class _Response:
     """The only part of an HTTP response that the old deserializer reads."""
 
     def __init__(self, data: bytes) -> None:
         self.data = data
 
 
-def _generated(cls: type[S], data: dict[str, Any]) -> S:
+def _deserialize(cls: type[S], data: dict[str, Any]) -> S:
     """Create a generated model, which only the `ApiClient` of the same release can do."""
     from kubernetes.client import ApiClient, Configuration
 
     api_client: Any = ApiClient(Configuration())
     try:
-        model: S = api_client.deserialize(_Answer(msgspec.json.encode(data)), cls)
+        model: S = api_client.deserialize(_Response(msgspec.json.encode(data)), cls)
         return model
     finally:
         api_client.close()

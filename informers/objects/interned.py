@@ -1,4 +1,4 @@
-"""`SharedText`: shares equal strings, such as the few namespaces of many objects, to save memory.
+"""`StringInterner`: shares equal strings, such as the few namespaces of many objects, to save memory.
 
 `sys.intern` is not used because it keeps strings forever on Python 3.12 and on free-threaded builds, and the number of
 different strings in user data is unlimited.
@@ -6,12 +6,12 @@ different strings in user data is unlimited.
 
 from __future__ import annotations
 
-__all__ = ["SharedText"]
+__all__ = ["StringInterner"]
 
 _MOST = 10_000
 
 
-class SharedText(dict[str, str]):
+class StringInterner(dict[str, str]):
     """``shared[text]`` returns the first string equal to `text`. Cleared when it becomes too large. Thread-safe."""
 
     __slots__ = ()

@@ -1,7 +1,7 @@
 """`Object`: an immutable Kubernetes object, backed by the JSON that the server sent.
 
 Most objects in a cache are never read, so an object consists of its JSON and what identifies it (key, uid,
-resourceVersion). Everything else is decoded when it is first accessed. Decoded members are kept in a `MemberCache`,
+resourceVersion). Everything else is decoded when it is first accessed. Decoded fields are kept in a `FieldCache`,
 a bounded LRU cache shared by many objects, not in the object. Instances are msgspec structs that the garbage collector
 does not track, because they cannot be part of a reference cycle. Informers compress the JSON of the objects in their
 caches, which does not change what an object returns.
@@ -25,11 +25,11 @@ from informers.errors import MalformedObjectError
 from informers.key import ObjectKey
 from informers.objects.client_models import model_builder
 from informers.objects.codec import Codec, is_json
-from informers.objects.source import MemberCache, ObjectSource, decode_members
+from informers.objects.source import FieldCache, ObjectSource, decode_fields
 from informers.objects.views import MappingView, plain, thaw, view
 from informers.redaction import brief_repr, redact_secret_message
 
-__all__ = ["Object", "OwnerReference", "compress", "memory_size", "remembered", "share_key"]
+__all__ = ["Object", "OwnerReference", "compress", "memory_size", "prefetched_values", "share_key"]
 
 S = TypeVar("S")
 
@@ -63,13 +63,13 @@ class _ObjectMeta(msgspec.StructMeta, ABCMeta):
 
 
 class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=True, gc=False, eq=False):
-    """An immutable Kubernetes object: a read-only mapping of its members. Can be shared between threads.
+    """An immutable Kubernetes object: a read-only mapping of its fields. Can be shared between threads.
 
-    ``obj["spec"]`` decodes that member into read-only views (see `views`), which are kept in a bounded cache. `to_dict`
+    ``obj["spec"]`` decodes that field into read-only views (see `views`), which are kept in a bounded cache. `to_dict`
     and `decode` always return new values.
 
     An object is equal to any mapping with the same content. It can be hashed, pickled and copied. Properties raise
-    MalformedObjectError, naming the object, if a member does not have the type that the API defines.
+    MalformedObjectError, naming the object, if a field does not have the type that the API defines.
     """
 
     _data: bytes  # the JSON, or what the source's codec compressed it to
@@ -117,12 +117,12 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     ) -> Object:
         """Create an object from JSON. See `from_dict` for the arguments and errors.
 
-        `source` shares the kind and the member cache with other objects; without it the object has its own.
+        `source` shares the kind and the field cache with other objects; without it the object has its own.
         """
         if source is None:
-            source = ObjectSource(api_version or "", kind or "", MemberCache(max(2 * len(b), 1024)))
+            source = ObjectSource(api_version or "", kind or "", FieldCache(max(2 * len(b), 1024)))
         try:
-            return build(decode_members(b), source, managed_fields=managed_fields)
+            return build(decode_fields(b), source, managed_fields=managed_fields)
         except MalformedObjectError:
             raise
         except (*BROKEN, KeyError) as error:
@@ -130,16 +130,16 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
 
     # --- the mapping
 
-    def _members(self) -> dict[str, Any]:
+    def _fields(self) -> dict[str, Any]:
         try:
-            return self.source.cache.members(self._data, self.source.codec)
+            return self.source.cache.fields(self._data, self.source.codec)
         except BROKEN as error:
             raise MalformedObjectError(f"{self!r}: {error}") from error
 
     def __getitem__(self, key: str) -> Any:
-        members = self._members()
+        fields = self._fields()
         try:
-            value = members[key]
+            value = fields[key]
         except KeyError:
             return self.source.defaults()[key]
         if type(value) is msgspec.Raw:
@@ -147,12 +147,12 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
                 value = view(_decode_any(value))
             except BROKEN as error:
                 raise MalformedObjectError(f"{self!r}: {key}: {error}") from error
-            members[key] = value
+            fields[key] = value
         return value
 
     def _names(self) -> dict[str, Any]:
-        members, defaults = self._members(), self.source.defaults()
-        return members if defaults.keys() <= members.keys() else {**defaults, **members}
+        fields, defaults = self._fields(), self.source.defaults()
+        return fields if defaults.keys() <= fields.keys() else {**defaults, **fields}
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._names())
@@ -167,7 +167,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         return key in self._names()
 
     def keys(self) -> KeysView[str]:
-        """Return the names of the members, without decoding their values."""
+        """Return the names of the fields, without decoding their values."""
         return self._names().keys()
 
     def __eq__(self, other: object) -> bool:
@@ -177,7 +177,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             return self.to_dict() == dict(other) if isinstance(other, Mapping) else NotImplemented
         if self.resource_version != other.resource_version or self.uid != other.uid or self.key != other.key:
             return False
-        return self._prefixed() == other._prefixed() or self.to_dict() == other.to_dict()
+        return self._json_with_kind() == other._json_with_kind() or self.to_dict() == other.to_dict()
 
     def __ne__(self, other: object) -> bool:  # msgspec.Struct has its own, which ignores __eq__
         return not self == other
@@ -234,27 +234,27 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     def to_json(self) -> bytes:
         """Return the object as JSON, including apiVersion and kind, which `raw` may lack."""
         raw, defaults = self.raw, self.source.defaults()
-        if not defaults or self._names() is self._members():
+        if not defaults or self._names() is self._fields():
             return raw
-        missing = {name: value for name, value in defaults.items() if name not in self._members()}
+        missing = {name: value for name, value in defaults.items() if name not in self._fields()}
         return _encode(missing)[:-1] + b"," + raw[1:]
 
     def decode(self, type: type[S]) -> S:
         """Decode the object into a type that msgspec supports, or into a model class of the official client.
 
-        Always returns a new value. With a msgspec type, this is one pass over the JSON that skips all members that
+        Always returns a new value. With a msgspec type, this is one pass over the JSON that skips all fields that
         the type does not have, so a small struct is the fastest way to read a nested field (in an index function, for
         example). Raises MalformedObjectError, with the path, if the object does not match the type.
         """
         try:
             struct: Any = type
             if isinstance(struct, msgspec.StructMeta):
-                return msgspec.json.decode(self.raw if _ignores_kind(struct) else self._prefixed(), type=type)
+                return msgspec.json.decode(self.raw if _ignores_kind(struct) else self._json_with_kind(), type=type)
             build_model = model_builder(type)
             if build_model is not None:
                 model: S = build_model(self.to_dict())
                 return model
-            return msgspec.json.decode(self._prefixed(), type=type)
+            return msgspec.json.decode(self._json_with_kind(), type=type)
         except (*BROKEN, ValueError) as error:
             name = type if get_origin(type) else getattr(type, "__name__", type)
             if self._is_secret():  # the error may quote a value
@@ -267,8 +267,8 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         except MalformedObjectError:
             return self.source.kind == "Secret"
 
-    def _prefixed(self) -> bytes:
-        """Return the JSON with the defaults added at the front, where the object's own members override them."""
+    def _json_with_kind(self) -> bytes:
+        """Return the JSON with the defaults added at the front, where the object's own fields override them."""
         defaults = self.source.defaults()
         return _encode(defaults)[:-1] + b"," + self.raw[1:] if defaults else self.raw
 
@@ -294,8 +294,8 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         """The apiVersion; empty if it is unknown."""
         return self.source.api_version or self._text("apiVersion")
 
-    def _text(self, member: str) -> str:
-        value = self.get(member)
+    def _text(self, field: str) -> str:
+        value = self.get(field)
         return value if isinstance(value, str) else ""
 
     @property
@@ -396,24 +396,24 @@ decode_identity = msgspec.json.Decoder(_Identity).decode
 
 
 def build(
-    members: dict[str, msgspec.Raw], source: ObjectSource, *, managed_fields: bool = False, drop_kind: bool = False
+    fields: dict[str, msgspec.Raw], source: ObjectSource, *, managed_fields: bool = False, drop_kind: bool = False
 ) -> Object:
-    """Create an object from its undecoded members. The members must not be used afterwards.
+    """Create an object from its undecoded fields. The fields must not be used afterwards.
 
     Without `managed_fields`, metadata is split again to remove them, which costs a copy of the JSON. `drop_kind`
     removes kind and apiVersion from the JSON, for responses in another form than the object's own
     (PartialObjectMetadata). Raises KeyError if there is no metadata, and msgspec.MsgspecError if it cannot be decoded.
     """
-    own = decode_identity(members["metadata"])
+    own = decode_identity(fields["metadata"])
     if own.managedFields and not managed_fields:
-        parts = decode_members(members["metadata"])
+        parts = decode_fields(fields["metadata"])
         del parts["managedFields"]
-        members["metadata"] = msgspec.Raw(_encode(parts))
+        fields["metadata"] = msgspec.Raw(_encode(parts))
     if drop_kind:
-        members.pop("kind", None)
-        members.pop("apiVersion", None)
+        fields.pop("kind", None)
+        fields.pop("apiVersion", None)
     return Object(
-        _encode(members),
+        _encode(fields),
         ObjectKey(own.namespace or "", own.name or ""),
         own.uid or "",
         own.resourceVersion or "",
@@ -421,7 +421,7 @@ def build(
     )
 
 
-def remembered(objects: Iterable[Object | None], path: tuple[str, ...]) -> list[tuple[str, ...] | None]:
+def prefetched_values(objects: Iterable[Object | None], path: tuple[str, ...]) -> list[tuple[str, ...] | None]:
     """Return the strings in the field at `path` for each object, or None if it does not remember that field.
 
     A missing object has no strings.

@@ -120,7 +120,7 @@ class LabelSelector:
     def parse(cls, text: str) -> LabelSelector:
         """Parse the text form. Raises SelectorError, which shows the text and what was expected."""
         try:
-            return cls(_sorted(_Parser(text).requirements()))
+            return cls(_normalize(_Parser(text).requirements()))
         except SelectorError as error:
             raise SelectorError(f"label selector {text!r}: {error}") from None
 
@@ -134,7 +134,7 @@ class LabelSelector:
             return cls.nothing()
         found = [_requirement(key, "in", [value]) for key, value in (selector.get("matchLabels") or {}).items()]
         found += [_expression(expression) for expression in selector.get("matchExpressions") or ()]
-        return cls(_sorted(found))
+        return cls(_normalize(found))
 
     @classmethod
     def nothing(cls) -> LabelSelector:
@@ -157,8 +157,8 @@ class LabelSelector:
         return "<nothing>" if self.impossible else ",".join(map(str, self.requirements))
 
 
-def _sorted(requirements: Iterable[LabelRequirement]) -> tuple[LabelRequirement, ...]:
-    return tuple(sorted(set(requirements), key=lambda one: (one.key, one.operator, sorted(one.values))))
+def _normalize(requirements: Iterable[LabelRequirement]) -> tuple[LabelRequirement, ...]:
+    return tuple(sorted(set(requirements), key=lambda term: (term.key, term.operator, sorted(term.values))))
 
 
 def _expression(expression: Mapping[str, Any]) -> LabelRequirement:
@@ -207,7 +207,7 @@ class _Parser:
     def requirements(self) -> list[LabelRequirement]:
         found: list[LabelRequirement] = []
         while self._peek():
-            found.append(self._one())
+            found.append(self._parse_requirement())
             separator = self._next()
             if separator not in (",", ""):
                 raise SelectorError(f"expected ',' or the end, found {separator!r}")
@@ -215,7 +215,7 @@ class _Parser:
                 raise SelectorError("expected a label key after ',', found the end")
         return found
 
-    def _one(self) -> LabelRequirement:
+    def _parse_requirement(self) -> LabelRequirement:
         if self._peek() == "!":
             self._next()
             return _requirement(self._word("a label key after '!'"), "!")
@@ -284,7 +284,7 @@ class FieldSelector:
             found = [_field_term(term) for term in _unescaped_split(text) if term.strip()]
         except SelectorError as error:
             raise SelectorError(f"field selector {text!r}: {error}") from None
-        return cls(tuple(sorted(set(found), key=lambda one: (one.field, one.equal, one.value))))
+        return cls(tuple(sorted(set(found), key=lambda term: (term.field, term.equal, term.value))))
 
     @property
     def empty(self) -> bool:

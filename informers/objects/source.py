@@ -1,4 +1,4 @@
-"""`ObjectSource`: what the objects of one resource share, and `MemberCache`, which keeps their decoded members."""
+"""`ObjectSource`: what the objects of one resource share, and `FieldCache`, which keeps their decoded fields."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from informers.objects.codec import Codec
 from informers.objects.field import PartField
 from workqueue.fork import after_fork
 
-__all__ = ["MemberCache", "ObjectSource", "decode_members"]
+__all__ = ["FieldCache", "ObjectSource", "decode_fields"]
 
-decode_members = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
 _Entry = tuple[bytes, dict[str, Any], int]
 
 
-class MemberCache:
-    """Decoded members of recently used objects, limited by the total size of the objects' JSON. Thread-safe.
+class FieldCache:
+    """Decoded fields of recently used objects, limited by the total size of the objects' JSON. Thread-safe.
 
     Entries are found by the identity of an object's data, JSON or compressed, and keep it alive, so that an identity
     cannot be reused while its entry exists. Objects larger than the limit are not cached.
@@ -32,15 +32,15 @@ class MemberCache:
     def __init__(self, max_bytes: int = 4 << 20) -> None:
         self._entries: LRUCache[int, _Entry] = LRUCache(max_bytes, getsizeof=_entry_size)
         self._lock = threading.Lock()
-        after_fork(self, MemberCache._after_fork)
+        after_fork(self, FieldCache._after_fork)
 
     def _after_fork(self) -> None:
         if self._lock.locked():  # the entries may be half updated
             self._entries = LRUCache(self._entries.maxsize, getsizeof=_entry_size)
         self._lock = threading.Lock()
 
-    def members(self, data: bytes, codec: Codec | None = None) -> dict[str, Any]:
-        """Return the members of an object: decoded values, or `msgspec.Raw` for those not accessed yet.
+    def fields(self, data: bytes, codec: Codec | None = None) -> dict[str, Any]:
+        """Return the fields of an object: decoded values, or `msgspec.Raw` for those not accessed yet.
 
         `data` is its JSON, or what `codec` compressed it to. The dict is shared: the only change allowed is to replace
         a Raw with its decoded value.
@@ -50,7 +50,7 @@ class MemberCache:
         if entry is not None and entry[0] is data:
             return entry[1]
         json = data if codec is None else codec.json(data)
-        found: dict[str, Any] = decode_members(json)
+        found: dict[str, Any] = decode_fields(json)
         with self._lock:
             if len(json) < self._entries.maxsize:
                 self._entries[id(data)] = (data, found, len(json))
@@ -74,10 +74,10 @@ class ObjectSource:
 
     __slots__ = ("__weakref__", "_lock", "api_version", "cache", "codec", "field", "kind")
 
-    def __init__(self, api_version: str = "", kind: str = "", cache: MemberCache | None = None) -> None:
+    def __init__(self, api_version: str = "", kind: str = "", cache: FieldCache | None = None) -> None:
         self.api_version = api_version
         self.kind = kind
-        self.cache = MemberCache() if cache is None else cache
+        self.cache = FieldCache() if cache is None else cache
         self.codec: Codec | None = None
         self.field: PartField | None = None
         self._lock = threading.Lock()
@@ -87,7 +87,7 @@ class ObjectSource:
         self._lock = threading.Lock()
 
     def defaults(self) -> dict[str, str]:
-        """Return the members that are added to JSON without them."""
+        """Return the fields that are added to JSON without them."""
         return {"apiVersion": self.api_version, "kind": self.kind} if self.kind else {}
 
     def remember(self, path: Sequence[str]) -> None:

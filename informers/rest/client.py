@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Self, TypedDict, Unpack
 
 from informers.kinds import as_kind
 from informers.objects.compression import Compression
-from informers.objects.source import MemberCache
+from informers.objects.source import FieldCache
 from informers.rest.http_backend import HttpBackend
 from informers.rest.request import Backend, ResourceInfo
 from informers.rest.resource import Resource
@@ -59,7 +59,7 @@ class Client:
         self._backend = backend
         self._timeout = timeout
         self._managed_fields = managed_fields
-        self._cache = MemberCache()
+        self._cache = FieldCache()
         self._compression = Compression() if compress else None
 
     @classmethod

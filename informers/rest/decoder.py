@@ -19,7 +19,7 @@ from informers.errors import ApiError, MalformedResponseError
 from informers.key import ObjectKey
 from informers.list_watch import ObjectList, WatchEvent
 from informers.objects.object import BROKEN, Object, build
-from informers.objects.source import MemberCache, ObjectSource
+from informers.objects.source import FieldCache, ObjectSource
 from informers.redaction import redact, redact_status
 from informers.rest import deep_json
 from informers.rest.fast_decoder import COMMON, ListMeta, PageOf, maker
@@ -84,7 +84,7 @@ class ObjectDecoder:
         api_version: str = "",
         kind: str = "",
         *,
-        cache: MemberCache | None = None,
+        cache: FieldCache | None = None,
         managed_fields: bool = False,
         partial: bool = False,
     ) -> None:

@@ -17,7 +17,7 @@ import msgspec
 
 from informers.key import ObjectKey
 from informers.objects.field import attribute
-from informers.objects.interned import SharedText
+from informers.objects.interned import StringInterner
 from informers.objects.object import Object
 from informers.objects.source import ObjectSource
 
@@ -134,7 +134,7 @@ def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Cal
     The arguments have the same meaning as in `informers.objects.object.build`.
     """
     # Sharing namespace strings saves memory and makes comparing keys faster.
-    shared = SharedText()
+    shared = StringInterner()
     new = tuple.__new__  # `ObjectKey(namespace, name)` would call a Python function
 
     def make(items: Sequence[Item]) -> list[Object]:

@@ -15,7 +15,7 @@ from informers.errors import (
     RequestError,
     ServiceUnavailableError,
 )
-from informers.list_watch import Outage, StreamedLists, WatchStream
+from informers.list_watch import Outage, WatchListSupport, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.discovery import Discovery
 from informers.rest.request import Request, ResourceInfo
@@ -35,7 +35,7 @@ class HttpBackend:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._discovery = Discovery(self._fetch)
-        self._streamed_lists: dict[str, StreamedLists] = {}
+        self._watch_list_support: dict[str, WatchListSupport] = {}
         self.outage = Outage()
 
     @property
@@ -48,13 +48,13 @@ class HttpBackend:
         """See `Backend.namespace`."""
         return self._transport.namespace
 
-    def streamed_lists(self, resource: str) -> StreamedLists:
-        """See `Backend.streamed_lists`."""
-        return self._streamed_lists.setdefault(resource, StreamedLists())
+    def watch_list_support(self, resource: str) -> WatchListSupport:
+        """See `Backend.watch_list_support`."""
+        return self._watch_list_support.setdefault(resource, WatchListSupport())
 
-    def under(self, cancellation: Cancellation) -> AbstractContextManager[None]:
-        """See `Backend.under`."""
-        return self._transport.under(cancellation)
+    def cancel_scope(self, cancellation: Cancellation) -> AbstractContextManager[None]:
+        """See `Backend.cancel_scope`."""
+        return self._transport.cancel_scope(cancellation)
 
     def _fetch(self, path: str, timeout: float | None) -> bytes:
         return self._transport.call(

@@ -16,7 +16,7 @@ import msgspec
 
 from informers.errors import ScopeError
 from informers.key import ObjectKey
-from informers.list_watch import Outage, StreamedLists, WatchStream
+from informers.list_watch import Outage, WatchListSupport, WatchStream
 from informers.objects.object import Object
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.objects.views import plain
@@ -152,10 +152,10 @@ class Backend(Protocol):
     def namespace(self) -> str:
         """The namespace that the configuration names."""
 
-    def streamed_lists(self, resource: str) -> StreamedLists:
+    def watch_list_support(self, resource: str) -> WatchListSupport:
         """Whether the server streams lists of a resource; shared by all who pass the same name for it."""
 
-    def under(self, cancellation: Cancellation) -> AbstractContextManager[None]:
+    def cancel_scope(self, cancellation: Cancellation) -> AbstractContextManager[None]:
         """Let `cancellation` end the requests that this thread makes inside the block, discovery included."""
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:

@@ -20,7 +20,7 @@ from informers.list_watch import ObjectList, WatchStream
 from informers.objects.compression import Compression
 from informers.objects.object import Object
 from informers.objects.selectors import FieldSelector, LabelSelector
-from informers.objects.source import MemberCache
+from informers.objects.source import FieldCache
 from informers.objects.views import plain
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import (
@@ -82,7 +82,7 @@ class Resource:
         kind: str = "",
         plural: str = "",
         timeout: float | None = 30.0,
-        cache: MemberCache | None = None,
+        cache: FieldCache | None = None,
         compression: Compression | None = None,
         managed_fields: bool = False,
     ) -> None:
@@ -90,7 +90,7 @@ class Resource:
         self._backend = backend
         self._wanted = {"kind": kind} if kind else {"plural": plural}
         self._timeout = timeout
-        self._cache = MemberCache() if cache is None else cache
+        self._cache = FieldCache() if cache is None else cache
         self._compression = compression
         self._managed_fields = managed_fields
         self._info: ResourceInfo | None = None
@@ -257,10 +257,10 @@ class Resource:
             partial(resource.list, **selected, metadata_only=metadata_only),
             partial(resource.watch, **selected, metadata_only=metadata_only),
             description=self._name + describe_scope(namespace, labels, fields),
-            streamed_lists=self._backend.streamed_lists(self.description),
+            watch_list_support=self._backend.watch_list_support(self.description),
             compress=self._compression.for_kind((self._name, metadata_only)) if self._compression else None,
             outage=self._backend.outage,
-            under=self._backend.under,
+            cancel_scope=self._backend.cancel_scope,
         )
 
     def wait_until(

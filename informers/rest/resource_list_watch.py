@@ -6,7 +6,7 @@ import copy
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from informers.list_watch import ListWatch, ObjectList, Outage, StreamedLists, WatchStream
+from informers.list_watch import ListWatch, ObjectList, Outage, WatchListSupport, WatchStream
 from informers.objects.compression import Compress
 from informers.transport.connection import Cancellation
 
@@ -26,7 +26,7 @@ class ResourceListWatch(ListWatch):
 
     :param read: `Resource.list`, with the scope already bound
     :param open_watch: `Resource.watch`, with the scope already bound
-    :param under: makes a cancellation apply to the requests of this thread; see `Backend.under`
+    :param cancel_scope: makes a cancellation apply to the requests of this thread; see `Backend.cancel_scope`
     """
 
     def __init__(
@@ -35,18 +35,18 @@ class ResourceListWatch(ListWatch):
         open_watch: Callable[..., WatchStream],
         *,
         description: str,
-        streamed_lists: StreamedLists,
+        watch_list_support: WatchListSupport,
         outage: Outage,
         compress: Compress | None,
-        under: Callable[[Cancellation], AbstractContextManager[None]],
+        cancel_scope: Callable[[Cancellation], AbstractContextManager[None]],
     ) -> None:
         self.description = description
-        self.streamed_lists = streamed_lists
+        self.watch_list_support = watch_list_support
         self.outage = outage
         self.compress = compress
         self._read = read
         self._open_watch = open_watch
-        self._under = under
+        self._cancel_scope = cancel_scope
         self._cancellation = Cancellation(_PACE)
 
     def for_one_reader(self) -> ResourceListWatch:
@@ -69,7 +69,7 @@ class ResourceListWatch(ListWatch):
         timeout: float | None = None,
     ) -> ObjectList:
         """See `Resource.list`."""
-        with self._under(self._cancellation):
+        with self._cancel_scope(self._cancellation):
             return self._read(
                 resource_version=resource_version,
                 resource_version_match=resource_version_match,
@@ -80,7 +80,7 @@ class ResourceListWatch(ListWatch):
 
     def latest_version(self, *, timeout: float | None = None) -> str:
         """See `ListWatch.latest_version`. Sends a consistent list request for the metadata of one object."""
-        with self._under(self._cancellation):
+        with self._cancel_scope(self._cancellation):
             return self._read(limit=1, metadata_only=True, timeout=timeout).resource_version
 
     def watch(
@@ -94,7 +94,7 @@ class ResourceListWatch(ListWatch):
         timeout: float | None = None,
     ) -> WatchStream:
         """See `Resource.watch`."""
-        with self._under(self._cancellation):
+        with self._cancel_scope(self._cancellation):
             return self._open_watch(
                 resource_version=resource_version,
                 timeout_seconds=timeout_seconds,

@@ -11,6 +11,7 @@ import threading
 from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum
 from typing import Any, Literal
 
 from informers.errors import (
@@ -25,7 +26,6 @@ from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch, ObjectList
 from informers.objects.object import Object
 from informers.testing.fake_watch import FakeWatch, bookmark
-from informers.testing.faults import Fault
 from informers.testing.version_log import Revision, VersionLog, WriteType
 from workqueue.clock import Clock, MonotonicClock
 
@@ -50,6 +50,30 @@ class _Faults:
     lagging_at: int | None = None  # the version at which the server for new requests is stuck
     empty: int = 0
     errors: dict[str, deque[Exception]] = field(default_factory=lambda: {"list": deque(), "watch": deque()})
+
+
+class Fault(Enum):
+    """A fault between a reflector and its server."""
+
+    GONE = "410"
+    """Open watches, and the next request for a watch, fail with 410: the version is too old."""
+    CUT = "cut"
+    """Open watches lose their connection, and all events that were not delivered yet."""
+    HALF_OPEN = "half-open"
+    """Open watches deliver nothing and do not end: the server is gone, but the connection was not closed."""
+    SLOW = "slow"
+    """Open watches deliver one event per second (of the clock)."""
+    POISON = "poison event"
+    """Open watches receive an event that cannot be decoded."""
+    DUPLICATE = "duplicate"
+    """Open watches deliver every event twice from now on."""
+    REORDER = "reorder of connections"
+    """New requests are answered by a server whose data is no longer updated. Its lists may be older than the
+    requested version, it rejects watches from versions that it does not have, and it delivers newer events only after
+    `recover`. A list without a version still returns the latest state.
+    """
+    EMPTY = "empty 200"
+    """The next request succeeds with an empty response: a watch that ends immediately, or a list without a body."""
 
 
 class FakeListWatch(ListWatch):
@@ -243,7 +267,7 @@ class FakeListWatch(ListWatch):
             "continue_": continue_,
         }
         with self._condition:
-            self._requested("list", options)
+            self._record_request("list", options)
             if self._faults.empty:
                 self._faults.empty -= 1
                 raise MalformedResponseError("the response is not a list: it is empty", verb="list")
@@ -287,7 +311,7 @@ class FakeListWatch(ListWatch):
             "resource_version_match": resource_version_match,
         }
         with self._condition:
-            self._requested("watch", options)
+            self._record_request("watch", options)
             if send_initial_events and not self.watch_list:
                 raise InvalidError("sendInitialEvents is forbidden for watch: the WatchList feature gate is off")
             at = self._answered_at(resource_version, list_=bool(send_initial_events))
@@ -297,7 +321,7 @@ class FakeListWatch(ListWatch):
                 deadline=None if timeout_seconds is None else self._clock.now() + timeout_seconds,
                 bookmarks=allow_bookmarks,
                 stalled=self._is_stalled,
-                on_end=self._ended,
+                on_end=self._forget_stream,
             )
             if self._faults.empty:
                 self._faults.empty -= 1
@@ -308,7 +332,7 @@ class FakeListWatch(ListWatch):
 
     # ---- internal; the caller holds the lock
 
-    def _requested(self, verb: Verb, options: Mapping[str, Any]) -> None:
+    def _record_request(self, verb: Verb, options: Mapping[str, Any]) -> None:
         given = {name: value for name, value in options.items() if value is not None}
         self._requests.append(Request(verb, given))
         self._condition.notify_all()
@@ -388,7 +412,7 @@ class FakeListWatch(ListWatch):
         self._condition.notify_all()
         return final
 
-    def _ended(self, stream: FakeWatch) -> None:
+    def _forget_stream(self, stream: FakeWatch) -> None:
         if stream in self._streams:
             self._streams.remove(stream)
 

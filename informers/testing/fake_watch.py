@@ -122,14 +122,14 @@ class FakeWatch(WatchStream):
                         if wait is None:
                             return self._events.popleft()
                     elif self._ended and (self._error is None or not self._stalled()):
-                        raise self._over()
+                        raise self._take_error()
                     if self._deadline is not None:
                         left = self._deadline - self._clock.now()
                         if left <= 0:
-                            raise self._over()
+                            raise self._take_error()
                         wait = left if wait is None else min(wait, left)
                 elif self._closed:
-                    raise self._over()
+                    raise self._take_error()
                 self._clock.wait(self._condition, wait)
 
     def read_batch(self) -> list[WatchEvent]:
@@ -157,7 +157,7 @@ class FakeWatch(WatchStream):
         self._not_before = None
         return None
 
-    def _over(self) -> BaseException:
+    def _take_error(self) -> BaseException:
         error, self._error = self._error, None
         self._on_end(self)
         return StopIteration() if error is None else error

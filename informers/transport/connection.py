@@ -120,7 +120,7 @@ class Exchanges(threading.local):
     current: Exchange | None = None
 
     @contextmanager
-    def conducted(self, exchange: Exchange) -> Iterator[None]:
+    def activate(self, exchange: Exchange) -> Iterator[None]:
         """Make `exchange` the current one of this thread while the block runs."""
         self.current = exchange
         try:
@@ -345,7 +345,8 @@ class _TimedRaw(io.RawIOBase):
 
 
 class Cancellation:
-    """Aborts the requests made under it (see `Transport.under`): those in flight, and all later ones. Thread-safe.
+    """Aborts the requests made under it (see `Transport.cancel_scope`): those in flight, and all later ones.
+    Thread-safe.
 
     With a `pace` (bytes per second), the timeout of a request limits the time without progress: each `pace` bytes of
     the response extend it by a second.

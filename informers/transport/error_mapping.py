@@ -26,7 +26,7 @@ from informers.errors import (
 from informers.key import ObjectKey
 from informers.transport.connection import Exchange
 
-__all__ = ["translate", "unexpected_answer"]
+__all__ = ["translate", "unexpected_response"]
 
 _CUT = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
 """Raised by TLS when the peer closes the connection, even during the handshake; no sign of a certificate problem."""
@@ -54,7 +54,7 @@ def translate(
             maybe_applied=maybe_applied,
         )
     child, text = _classify(chain, exchange)
-    proxy = "proxy error: " if any(isinstance(one, u3.ProxyError) for one in chain) else ""
+    proxy = "proxy error: " if any(isinstance(cause, u3.ProxyError) for cause in chain) else ""
     return child(
         f"{address}: {proxy}{text}",
         address=address,
@@ -65,7 +65,7 @@ def translate(
     )
 
 
-def unexpected_answer(status: int, location: str, address: str) -> MalformedResponseError:
+def unexpected_response(status: int, location: str, address: str) -> MalformedResponseError:
     """Return the error for a response that is neither a success nor an API error."""
     what = f"redirect to {location}, redirects are not followed" if location else "expected a response of an API server"
     return MalformedResponseError(f"{address}: unexpected status {status}: {what}")
@@ -76,44 +76,44 @@ def _chain(error: BaseException | None) -> Iterator[BaseException]:
     seen: set[int] = set()
     waiting = [error]
     while waiting:
-        one = waiting.pop(0)
-        if one is None or id(one) in seen:
+        cause = waiting.pop(0)
+        if cause is None or id(cause) in seen:
             continue
-        seen.add(id(one))
-        yield one
-        waiting += [arg for arg in one.args if isinstance(arg, BaseException)]
-        waiting += [getattr(one, "original_error", None), one.__cause__, one.__context__]
+        seen.add(id(cause))
+        yield cause
+        waiting += [arg for arg in cause.args if isinstance(arg, BaseException)]
+        waiting += [getattr(cause, "original_error", None), cause.__cause__, cause.__context__]
 
 
 def _is_garbage(chain: list[BaseException]) -> bool:
     """Whether the response was not HTTP. http.client also reports a closed connection as a bad status line."""
     kinds = (http.client.BadStatusLine, http.client.LineTooLong, http.client.UnknownProtocol, u3.HeaderParsingError)
-    return any(isinstance(one, kinds) and not isinstance(one, http.client.RemoteDisconnected) for one in chain)
+    return any(isinstance(cause, kinds) and not isinstance(cause, http.client.RemoteDisconnected) for cause in chain)
 
 
 def _classify(chain: list[BaseException], exchange: Exchange) -> tuple[type[TransportError], str]:
-    for one in chain:
-        if isinstance(one, u3.NameResolutionError | socket.gaierror):
+    for cause in chain:
+        if isinstance(cause, u3.NameResolutionError | socket.gaierror):
             return DnsError, f"cannot resolve the host name: {_text(_last(chain, socket.gaierror))}"
-        if isinstance(one, ConnectionRefusedError):
+        if isinstance(cause, ConnectionRefusedError):
             return ConnectionRefused, "connection refused"
-    if any(_is_timeout(one) for one in chain):
+    if any(_is_timeout(cause) for cause in chain):
         return RequestTimeout, f"timed out {_stage(exchange)}"
     if not exchange.connected:
-        refused = [one for one in chain if isinstance(one, ssl.SSLError) and not isinstance(one, _CUT)]
+        refused = [cause for cause in chain if isinstance(cause, ssl.SSLError) and not isinstance(cause, _CUT)]
         if refused:
             return TlsError, f"TLS handshake failed: {_text(refused[-1])}"
-        cut = [one for one in chain if isinstance(one, (ConnectionError, *_CUT))]
+        cut = [cause for cause in chain if isinstance(cause, (ConnectionError, *_CUT))]
         if cut:
             return ConnectionRefused, f"connection lost {_stage(exchange)}: {_text(cut[-1])}"
-        if any(isinstance(one, u3.SSLError) for one in chain):
+        if any(isinstance(cause, u3.SSLError) for cause in chain):
             return TlsError, f"TLS handshake failed: {_text(_last(chain, u3.SSLError))}"
-        if any(isinstance(one, OSError) for one in chain):
+        if any(isinstance(cause, OSError) for cause in chain):
             return ConnectionRefused, f"cannot connect: {_text(_last(chain, OSError))}"
     if _is_client_refused(chain):
         return TlsError, f"the server rejected the client certificate: {_text(_last(chain, ssl.SSLError))}"
     resets = (OSError, u3.ProtocolError, http.client.HTTPException, u3.IncompleteRead, ssl.SSLError)
-    if any(isinstance(one, resets) for one in chain):
+    if any(isinstance(cause, resets) for cause in chain):
         return ConnectionReset, f"connection lost {_stage(exchange)}: {_text(chain[-1])}"
     return TransportError, f"{type(chain[0]).__name__}: {chain[0]}"
 
@@ -123,8 +123,8 @@ def _is_client_refused(chain: list[BaseException]) -> bool:
 
     With TLS 1.3 the client learns that after it has sent the request, which the server has not read.
     """
-    reasons = [one.reason or "" for one in chain if isinstance(one, ssl.SSLError)]
-    return any("_ALERT_" in one and ("CERTIFICATE" in one or "UNKNOWN_CA" in one) for one in reasons)
+    reasons = [cause.reason or "" for cause in chain if isinstance(cause, ssl.SSLError)]
+    return any("_ALERT_" in reason and ("CERTIFICATE" in reason or "UNKNOWN_CA" in reason) for reason in reasons)
 
 
 def _is_timeout(error: BaseException) -> bool:
@@ -139,7 +139,7 @@ def _stage(exchange: Exchange) -> str:
 
 
 def _last(chain: list[BaseException], kind: type[BaseException]) -> BaseException:
-    return next((one for one in reversed(chain) if isinstance(one, kind)), chain[-1])
+    return next((cause for cause in reversed(chain) if isinstance(cause, kind)), chain[-1])
 
 
 def _text(error: BaseException) -> str:

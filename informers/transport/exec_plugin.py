@@ -65,14 +65,14 @@ class ExecPlugin:
         self._asked: tuple[object, ...] = ()
 
     def credential(
-        self, plugin: ExecConfig, cluster: Mapping[str, Any], *, folder: Path, failure: InformersError | None
+        self, plugin: ExecConfig, cluster: Mapping[str, Any], *, directory: Path, failure: InformersError | None
     ) -> ExecCredential:
         """Return the credential; run the plugin if necessary, which blocks for at most 60 s. Raises ConfigError.
 
         `cluster` (see `cluster_info`) is passed to the plugin if it asks for it. A command with a relative path starts
-        at `folder`. `failure` is the error of a request that used the last credential, if it failed.
+        at `directory`. `failure` is the error of a request that used the last credential, if it failed.
         """
-        asked = (plugin, cluster if plugin.provide_cluster_info else None, folder)
+        asked = (plugin, cluster if plugin.provide_cluster_info else None, directory)
         known = self._credential
         due = self.renew_at is not None and time.monotonic() >= self.renew_at
         if known is None or asked != self._asked or due or _is_refusal(failure, known):
@@ -108,13 +108,13 @@ def cluster_info(cluster: Cluster, authority: bytes | None) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if value} | {"config": config}
 
 
-def _run(plugin: ExecConfig, cluster: Mapping[str, Any] | None, folder: Path) -> ExecCredential:
+def _run(plugin: ExecConfig, cluster: Mapping[str, Any] | None, directory: Path) -> ExecCredential:
     where = f"exec plugin {plugin.command.partition(' -')[0]}"  # options that belong in `args` may be secret
     interactive = plugin.interactive_mode != "Never" and os.isatty(0)
     if plugin.interactive_mode == "Always" and not interactive:
         raise ConfigError(f"{where}: interactiveMode is Always, but standard input is not a terminal")
     # `subprocess` would search the $PATH of the plugin's own environment
-    command = os.path.normpath(folder / plugin.command) if os.path.dirname(plugin.command) else plugin.command
+    command = os.path.normpath(directory / plugin.command) if os.path.dirname(plugin.command) else plugin.command
     if (executable := shutil.which(command)) is None:
         raise ConfigError(f"{where}: executable not found{f' ({plugin.install_hint})' if plugin.install_hint else ''}")
     try:

@@ -81,7 +81,7 @@ class KubeconfigSource:
                 identity = _with_oidc_token(identity, fields["auth-provider"].get("config"), user_file)
             elif user.exec and identity == _Identity():
                 info = cluster_info(cluster, authority)
-                issued = self._plugin.credential(user.exec, info, folder=user_file.path.parent, failure=failure)
+                issued = self._plugin.credential(user.exec, info, directory=user_file.path.parent, failure=failure)
                 identity = _Identity(
                     bearer(issued.token) if issued.token else None,
                     issued.client_certificate_data.encode() or None,
@@ -129,7 +129,7 @@ class KubeconfigSource:
 
 
 class _File:
-    """A kubeconfig file. The paths in it are relative to its folder."""
+    """A kubeconfig file. The paths in it are relative to its directory."""
 
     def __init__(self, path: Path, content: bytes, where: str) -> None:
         self.path = path

@@ -70,8 +70,8 @@ class ApiClientSource:
     def _authorization(self) -> Mapping[str, str]:
         with self._lock:  # the hook changes the configuration in place
             settings: Any = self._configuration.auth_settings()
-        found = [one for one in settings.values() if one["in"] == "header" and one["value"]]
-        return {**self._headers, **{one["key"]: header(one["value"]) for one in found}}
+        found = [setting for setting in settings.values() if setting["in"] == "header" and setting["value"]]
+        return {**self._headers, **{setting["key"]: header(setting["value"]) for setting in found}}
 
 
 def _certificates(configuration: Any) -> Certificates:

@@ -86,9 +86,9 @@ def _as_file(content: bytes) -> Iterator[str]:
 
     The file is in shared memory if the system has it.
     """
-    folder = _SHARED_MEMORY if os.access(_SHARED_MEMORY, os.W_OK) else None
+    directory = _SHARED_MEMORY if os.access(_SHARED_MEMORY, os.W_OK) else None
     # Not a NamedTemporaryFile: Windows cannot open one a second time.
-    descriptor, path = tempfile.mkstemp(dir=folder)  # mode 0600
+    descriptor, path = tempfile.mkstemp(dir=directory)  # mode 0600
     try:
         with open(descriptor, "wb") as file:
             file.write(content)

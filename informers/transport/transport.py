@@ -44,7 +44,7 @@ from informers.redaction import is_secret_path, redact, redact_secret_message, r
 from informers.transport.config import Endpoint, Source
 from informers.transport.connection import Cancellation, Exchange
 from informers.transport.credentials import Credentials
-from informers.transport.error_mapping import translate, unexpected_answer
+from informers.transport.error_mapping import translate, unexpected_response
 from informers.transport.gunzip import gunzip, is_gzip
 from informers.transport.impersonation import Impersonation
 from informers.transport.server_warnings import parse_warnings, warning_logger
@@ -187,7 +187,7 @@ class Transport:
         stream.response.close()
 
     @contextmanager
-    def under(self, cancellation: Cancellation) -> Iterator[None]:
+    def cancel_scope(self, cancellation: Cancellation) -> Iterator[None]:
         """Let `cancellation` abort the requests that this thread makes inside the block.
 
         They are not retried when the server is overloaded: the caller must back off, at least for `retry_after`.
@@ -340,7 +340,7 @@ class Transport:
             headers = urllib3.HTTPHeaderDict(headers)  # names repeat, which a dict cannot represent
             headers.extend(impersonation.headers())
         left = exchange.remaining()
-        with endpoint.exchanges.conducted(exchange):
+        with endpoint.exchanges.activate(exchange):
             return endpoint.pool.urlopen(
                 call.method,
                 url,
@@ -443,7 +443,7 @@ def _refusal(endpoint: Endpoint, call: Call, response: Any, body: bytes, server:
     """Return the error for an unsuccessful response."""
     status: int = response.status
     if status < 400:
-        error = unexpected_answer(status, redact_url(response.headers.get("Location", "")), server)
+        error = unexpected_response(status, redact_url(response.headers.get("Location", "")), server)
         error.verb, error.resource, error.key, error.maybe_applied = call.verb, call.resource, call.key, call.is_write
         return error
     retry_after = _retry_after(response.headers.get("Retry-After", ""), time.time())

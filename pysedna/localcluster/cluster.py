@@ -17,7 +17,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
-from informers import BackoffConfig, Client, ProtocolConfig
+from informers import BackoffConfig, Client, ReflectorConfig
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.localcluster.errors import NotRunningError, StartError
@@ -139,8 +139,8 @@ class LocalCluster:
         from pysedna.localcluster.controllers.object_graph import ObjectGraph
 
         # The server is on this machine and has few clients, so informers reconnect at once after an interruption.
-        reconnect = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.5))
-        manager = Manager(client, name="localcluster", http=None, protocol=reconnect)
+        reconnect = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.5))
+        manager = Manager(client, name="localcluster", http=None, reflector_config=reconnect)
         simulated = [name for name in self._nodes if name not in self._process_names]
         options = self._node_options or NodeOptions()
         if server := self._server:

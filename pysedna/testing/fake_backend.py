@@ -25,7 +25,7 @@ from informers.errors import (
     UnsupportedMediaTypeError,
 )
 from informers.key import ObjectKey
-from informers.list_watch import Outage, StreamedLists, WatchStream
+from informers.list_watch import Outage, WatchListSupport, WatchStream
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
 from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status
@@ -192,12 +192,12 @@ class FakeBackend:
         """See `Backend.namespace`."""
         return "default"
 
-    def streamed_lists(self, resource: str) -> StreamedLists:
-        """See `Backend.streamed_lists`."""
-        return StreamedLists()
+    def watch_list_support(self, resource: str) -> WatchListSupport:
+        """See `Backend.watch_list_support`."""
+        return WatchListSupport()
 
-    def under(self, cancellation: Cancellation) -> AbstractContextManager[None]:
-        """See `Backend.under`. No request ever waits here, so there is nothing to cancel."""
+    def cancel_scope(self, cancellation: Cancellation) -> AbstractContextManager[None]:
+        """See `Backend.cancel_scope`. No request ever waits here, so there is nothing to cancel."""
         return nullcontext()
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:

@@ -13,7 +13,7 @@ from typing import Any
 
 from informers.key import ObjectKey, as_key
 from informers.objects.object import Object
-from informers.objects.source import MemberCache, ObjectSource
+from informers.objects.source import FieldCache, ObjectSource
 from informers.rest.client import Client
 from pysedna.apiserver.builtin.kinds import BUILT_IN, plural_of, split_api_version
 from pysedna.apiserver.builtin.shapes import lazy_shape
@@ -100,7 +100,7 @@ class FakeClient(Client):
         """
         resource = self._fake.kind(api_version, kind)
         wanted = None if key is None else as_key(key)
-        source = ObjectSource(api_version, kind, MemberCache())
+        source = ObjectSource(api_version, kind, FieldCache())
         with self._fake.changed:
             found = self._fake.store.list(resource).items
             return tuple(

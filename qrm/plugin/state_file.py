@@ -12,7 +12,7 @@ from typing import IO
 
 import msgspec
 
-from informers.private_files import make_trusted_folder, trusted_path
+from informers.private_files import make_trusted_directory, trusted_path
 from qrm.errors import QrmError
 from qrm.plugin.memory import Allocation, Pods
 
@@ -41,7 +41,7 @@ class StateFile:
         :raises QrmError: another process uses the file
         :raises OSError: the file cannot be read, or another user could have written it
         """
-        make_trusted_folder(self.path.parent)
+        make_trusted_directory(self.path.parent)
         trusted_path(self.path)
         lock = _create(self.path.with_name(f"{self.path.name}.lock"))
         try:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from informers import BackoffConfig, ProtocolConfig, SharedInformer
+from informers import BackoffConfig, ReflectorConfig, SharedInformer
 from informers.testing import FakeListWatch
 from tests.informers.events import Recorder, pod
 
@@ -23,7 +23,7 @@ def no_stray_threads(living_threads: Callable[[], list[str]]) -> Iterator[None]:
     assert living_threads() == []
 
 
-FAST = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, not_found_cap=0.01)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, not_found_cap=0.01)
 
 
 @pytest.fixture
@@ -31,8 +31,8 @@ def informers():
     """informers(source, **options) makes an informer that is stopped at the end."""
     made: list[SharedInformer] = []
 
-    def make(source, protocol=FAST, **options):
-        informer = SharedInformer(source, protocol=protocol, **options)
+    def make(source, reflector_config=FAST, **options):
+        informer = SharedInformer(source, reflector_config=reflector_config, **options)
         made.append(informer)
         return informer
 

@@ -273,7 +273,7 @@ def informer(stage: Stage) -> Iterator[Callable[[Script], SharedInformer]]:
         _, url = stage.open(script, "here")
         client = Client.from_url(url, timeout=SECONDS)
         source = client.resource("v1", "ConfigMap").list_watch(namespace="ns")
-        made.append((client, SharedInformer(source, protocol=ours.protocol(script), **options)))
+        made.append((client, SharedInformer(source, reflector_config=ours.protocol(script), **options)))
         return made[-1][1]
 
     yield make

@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from informers import Client, Object, ProtocolConfig, SharedInformer
+from informers import Client, Object, ReflectorConfig, SharedInformer
 from informers.cache.backoff import BackoffConfig
 from informers.errors import InformersError
 from informers.testing import HistoryChecker
@@ -27,9 +27,9 @@ pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
 MAPS = ("v1", "ConfigMap")
 BACKOFF = BackoffConfig(base=0.05, cap=1.0)
-STREAMED = ProtocolConfig(backoff=BACKOFF)
-PAGED = ProtocolConfig(backoff=BACKOFF, watch_list=False, page_size=3)
-STALE = ProtocolConfig(backoff=BACKOFF, watch_list=False, prefer_stale=True)
+STREAMED = ReflectorConfig(backoff=BACKOFF)
+PAGED = ReflectorConfig(backoff=BACKOFF, watch_list=False, page_size=3)
+STALE = ReflectorConfig(backoff=BACKOFF, watch_list=False, prefer_stale=True)
 PATIENCE = 60.0
 
 
@@ -79,9 +79,9 @@ def has_app_x(obj: Object) -> bool:
 class Watched:
     """An informer of one scope with three handlers, and how the same is read from the server."""
 
-    def __init__(self, client: Client, kind: tuple[str, str], protocol: ProtocolConfig, **scope: Any) -> None:
+    def __init__(self, client: Client, kind: tuple[str, str], protocol: ReflectorConfig, **scope: Any) -> None:
         resource = client.resource(kind)
-        self.informer = SharedInformer(resource.list_watch(**scope), protocol=protocol)
+        self.informer = SharedInformer(resource.list_watch(**scope), reflector_config=protocol)
         scope.pop("metadata_only", None)
         self.wanted: Callable[[], list[Object]] = lambda: list(resource.list(**scope).items)
         selected = "label_selector" in scope
@@ -190,7 +190,7 @@ def test_after_any_faults_each_cache_equals_the_server_and_each_history_was_lega
 
 def test_an_informer_follows_a_server_that_has_a_new_authority(own_control_plane: ControlPlane) -> None:
     plane = own_control_plane
-    informer = SharedInformer(plane.client.resource("v1", "Namespace").list_watch(), protocol=STREAMED)
+    informer = SharedInformer(plane.client.resource("v1", "Namespace").list_watch(), reflector_config=STREAMED)
     informer.start()
     informer.wait_for_sync(PATIENCE)
     plane.kill_api_server()

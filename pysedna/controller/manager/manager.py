@@ -13,7 +13,7 @@ from collections.abc import Iterable, Sequence
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING
 
-from informers import Object, ObjectKey, ProtocolConfig, SharedInformer, SharedInformerFactory, SyncError
+from informers import Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
 from informers.cache.wait_for_sync import by_reason
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
 from leaderelection import NotLeading
@@ -64,7 +64,7 @@ class Manager:
     manager acts at once. `http`: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables
     them. `graceful_timeout`: seconds to wait for runnables on shutdown; 0 does not wait, a negative number waits
     without limit. `registry`: the Prometheus registry, by default a new one; two managers cannot share one.
-    `protocol`: how the caches list, watch and retry.
+    `reflector_config`: how the caches list, watch and retry.
 
     Controllers and runnables may be added before `run` or while it runs. The manager does not close the client.
     """
@@ -79,7 +79,7 @@ class Manager:
         http: str | None = "127.0.0.1:0",
         graceful_timeout: float = 30.0,
         registry: CollectorRegistry | None = None,
-        protocol: ProtocolConfig | None = None,
+        reflector_config: ReflectorConfig | None = None,
         clock: Clock | None = None,
     ) -> None:
         expect(hasattr(client, "resource"), "client", "an informers.Client", client)
@@ -92,7 +92,10 @@ class Manager:
         self.registry = registry if registry is not None else CollectorRegistry()
         self.namespaces = namespaces
         self.informers = SharedInformerFactory(
-            client, namespace=namespaces, metrics=InformerMetrics(registry=self.registry), protocol=protocol
+            client,
+            namespace=namespaces,
+            metrics=InformerMetrics(registry=self.registry),
+            reflector_config=reflector_config,
         )
         self._clock = clock if clock is not None else MonotonicClock()
         self._graceful_timeout = graceful_timeout

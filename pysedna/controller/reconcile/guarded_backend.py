@@ -75,8 +75,8 @@ class GuardedBackend:
         self.server = backend.server
         self.namespace = backend.namespace
         self.outage = backend.outage
-        self.streamed_lists = backend.streamed_lists
-        self.under = backend.under
+        self.watch_list_support = backend.watch_list_support
+        self.cancel_scope = backend.cancel_scope
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """See `Backend.resolve`."""

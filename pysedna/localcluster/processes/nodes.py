@@ -13,7 +13,7 @@ from pathlib import Path
 
 from informers import ObjectKey
 from informers.kinds import POD
-from informers.private_files import make_trusted_folder
+from informers.private_files import make_trusted_directory
 from pysedna.apiserver.builtin.addresses import NODES, loopback_address
 from pysedna.controller import Manager
 from pysedna.localcluster.errors import FolderError
@@ -96,7 +96,7 @@ def private_folder(path: str | Path | None) -> Path:
     if path is None:
         return Path(tempfile.mkdtemp(prefix="pysedna-nodes-"))
     try:
-        folder = make_trusted_folder(path)
+        folder = make_trusted_directory(path)
         status = folder.stat()
     except OSError as error:
         raise FolderError(f"cannot use the folder {path}: {error.strerror}") from error

@@ -11,7 +11,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-from informers.private_files import make_trusted_folder
+from informers.private_files import make_trusted_directory
 from informers.rest.client import Client
 from pysedna.testing.control_plane.binaries import find_binaries
 from pysedna.testing.control_plane.install import install_crds, install_webhooks
@@ -250,7 +250,7 @@ class ControlPlane:
     def _make_folder(self) -> Path:
         if self._folder_wanted is None:
             return Path(tempfile.mkdtemp(prefix="pysedna-control-plane-"))
-        return make_trusted_folder(self._folder_wanted)
+        return make_trusted_directory(self._folder_wanted)
 
     def _own(self, action: str) -> Servers:
         if self._servers is not None:

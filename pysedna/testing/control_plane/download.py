@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from informers.extras import needs_extra
-from informers.private_files import make_trusted_folder
+from informers.private_files import make_trusted_directory
 from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_folder, is_program
 from pysedna.testing.control_plane.settings import ASSETS, Settings
 from pysedna.testing.errors import InstallError
@@ -101,12 +101,12 @@ def _staging_folder(cache: Path) -> Iterator[Path]:
     """Lock the cache, and yield a temporary folder in it. The kernel releases the lock if the process dies."""
     import fcntl
 
-    make_trusted_folder(cache)  # its programs will run as this user
+    make_trusted_directory(cache)  # its programs will run as this user
     staging = cache / "staging"
     with (cache / "lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         shutil.rmtree(staging, ignore_errors=True)  # left by a process that was killed
-        make_trusted_folder(staging / "bin")
+        make_trusted_directory(staging / "bin")
         try:
             yield staging
         finally:

@@ -45,7 +45,7 @@ def test_two_quiet_minutes_reset_the_wait():
 def test_what_worked_for_longer_than_the_last_wait_ends_the_row(worked, next_wait):
     backoff = Backoff(BackoffConfig(), random=lambda: 0.0)
     assert [backoff.next(0) for _ in range(3)][-1] == 3.2
-    backoff.worked(worked)
+    backoff.record_success(worked)
     assert backoff.next(0) == next_wait
 
 
@@ -54,7 +54,7 @@ def test_what_fails_again_and_again_after_a_while_is_asked_for_at_a_bounded_pace
     backoff, now, asked = Backoff(BackoffConfig(), random=lambda: 0.0), 0.0, 0
     while now < 600.0:
         now += lasts
-        backoff.worked(lasts)
+        backoff.record_success(lasts)
         now += backoff.next(now)
         asked += 1
     assert asked <= 600.0 / (lasts + min(lasts, 0.8)) + 1

@@ -4,31 +4,31 @@ from __future__ import annotations
 
 import pytest
 
-from informers import MalformedResponseError, ProtocolConfig, Resource
+from informers import MalformedResponseError, ReflectorConfig, Resource
 from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch, Verdict, Wait
 from informers.rest.decoder import ObjectDecoder
 from pysedna.testing import FakeClient
 
 
 def test_a_page_that_leads_to_itself_is_given_up_for_the_list_in_one_piece():
-    core = ReflectorCore(ProtocolConfig(watch_list=False), random=lambda: 0.0)
+    core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.0)
     assert core.next(0.0) == RequestList("", None, 500, None)
-    assert core.page(0.0, "10", "token") is Verdict.COLLECT
+    assert core.on_page(0.0, "10", "token") is Verdict.COLLECT
     assert core.next(0.0) == RequestList("", None, 500, "token")
-    assert core.page(0.0, "10", "token") is Verdict.STALE
+    assert core.on_page(0.0, "10", "token") is Verdict.STALE
     assert core.failure is not None
     assert "same continue token twice" in core.failure.message
     assert core.next(0.0) == RequestList("", None, None, None)
     # and where the list in one piece comes in such pages too, it is not asked for in a loop
-    assert core.page(0.0, "10", "token") is Verdict.COLLECT
+    assert core.on_page(0.0, "10", "token") is Verdict.COLLECT
     assert isinstance(core.next(0.0), RequestList)
-    assert core.page(0.0, "10", "token") is Verdict.STALE
+    assert core.on_page(0.0, "10", "token") is Verdict.STALE
     assert isinstance(core.next(0.0), Wait)
 
 
 def test_iterating_over_a_list_ends_at_a_page_that_leads_to_itself(monkeypatch):
     monkeypatch.setattr(
-        Resource, "list", lambda self, **options: ObjectDecoder("v1", "Pod").page(
+        Resource, "list", lambda self, **options: ObjectDecoder("v1", "Pod").on_page(
             b'{"metadata":{"continue":"token"},"items":[{"metadata":{"name":"a"}}]}'
         )
     )  # fmt: skip
@@ -39,11 +39,11 @@ def test_iterating_over_a_list_ends_at_a_page_that_leads_to_itself(monkeypatch):
 
 
 def test_a_change_between_two_pages_comes_on_the_watch():
-    core = ReflectorCore(ProtocolConfig(watch_list=False), random=lambda: 0.0)
+    core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.0)
     core.next(0.0)
-    assert core.page(0.0, "10", "token") is Verdict.COLLECT
+    assert core.on_page(0.0, "10", "token") is Verdict.COLLECT
     core.next(0.0)
-    assert core.page(0.0, "12", None) is Verdict.SNAPSHOT  # an object of the first page may have changed at 11
+    assert core.on_page(0.0, "12", None) is Verdict.SNAPSHOT  # an object of the first page may have changed at 11
     watch = core.next(0.0)
     assert isinstance(watch, RequestWatch)
     assert watch.resource_version == core.version == "10"

@@ -7,14 +7,14 @@ import threading
 
 import pytest
 
-from informers import BackoffConfig, ProtocolConfig, SharedInformer, SharedInformerFactory
+from informers import BackoffConfig, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.testing import FakeListWatch
 from pysedna.testing import FakeClient
 from tests.informers.events import pod
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
-FAST = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0)
 
 
 class WithoutText(Exception):
@@ -37,7 +37,7 @@ def source():
 
 @pytest.fixture
 def informer(request, source):
-    made = SharedInformer(source, protocol=FAST, name="pods", **getattr(request, "param", {}))
+    made = SharedInformer(source, reflector_config=FAST, name="pods", **getattr(request, "param", {}))
     yield made
     assert made.stop(10), made.status().unfinished
 
@@ -90,7 +90,7 @@ def test_an_index_function_that_exits_leaves_the_object_out_of_that_index_only(i
 
 @BROKEN
 def test_a_transform_that_exits_leaves_out_that_object_only(source, broken, said, recorder):
-    informer = SharedInformer(source, protocol=FAST, transform=lambda obj: broken() if obj.name == "b" else obj)
+    informer = SharedInformer(source, reflector_config=FAST, transform=lambda obj: broken() if obj.name == "b" else obj)
     informer.add_event_handler(on_event=recorder)
     informer.start()
     informer.wait_for_sync(10)
@@ -125,7 +125,7 @@ def test_handlers_of_several_informers_may_all_stop_their_factory():
             for kind in ("Pod", "Secret")
         )
     )
-    factory = SharedInformerFactory(client, protocol=FAST)
+    factory = SharedInformerFactory(client, reflector_config=FAST)
     together = threading.Barrier(2)
     finished = threading.Barrier(3)
 

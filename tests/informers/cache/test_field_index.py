@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from informers import NAMESPACE_INDEX, Indexer, MalformedObjectError, Object, ObjectKey, field_index
 from informers.cache.indexer import namespace_index
-from informers.objects.object import remembered
+from informers.objects.object import prefetched_values
 from informers.rest.decoder import ObjectDecoder
 
 
@@ -49,7 +49,7 @@ def decoded(path, obj: Object) -> Object:
 def test_objects_remember_what_it_finds(path, obj, values):
     names = tuple(path.split(".")) if isinstance(path, str) else path
     received = decoded(names, obj)
-    assert remembered([received], names) == [values]
+    assert prefetched_values([received], names) == [values]
     assert field_index(path)(received) == values
 
 

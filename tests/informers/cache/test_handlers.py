@@ -48,7 +48,7 @@ def test_the_filter_follows_what_the_handler_was_shown(type_, old, new, held, ex
 
     handler = EventHandler(on_event=print, filter=accepts)
     event = Event(type_, parse(old), parse(new), Reason.WATCH, False, parse(held))
-    assert show(handler.filtered(event)) == expected
+    assert show(handler.apply_filter(event)) == expected
 
 
 def test_each_event_calls_its_function_and_on_event():

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from informers import Client, ProtocolConfig, SharedInformer
+from informers import Client, ReflectorConfig, SharedInformer
 from informers.testing import FakeListWatch, HistoryChecker
 from tests.informers.events import pod
 
@@ -220,7 +220,9 @@ def test_whatever_is_in_an_answer_what_follows_is_delivered(odd_server):
     """python#376, #627, #2214, and what pydantic refuses: null lists, null annotations, unknown members."""
     checker, told = HistoryChecker(), threading.Event()
     with Client.from_url(odd_server) as client:
-        informer = SharedInformer(client.resource("v1", "Pod").list_watch(), protocol=ProtocolConfig(watch_list=False))
+        informer = SharedInformer(
+            client.resource("v1", "Pod").list_watch(), reflector_config=ReflectorConfig(watch_list=False)
+        )
         informer.add_event_handler(on_event=checker)
         informer.add_event_handler(on_add=lambda obj, is_initial: obj.name == "last" and told.set())
         informer.start()

@@ -8,17 +8,17 @@ from dataclasses import replace
 
 import pytest
 
-from informers import BackoffConfig, Client, ProtocolConfig, SharedInformer, SharedInformerFactory, SyncError
+from informers import BackoffConfig, Client, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster, ControlPlane
 
 PATIENCE = 30.0
-FAST = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.1), not_found_cap=0.05)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), not_found_cap=0.05)
 
 
 @pytest.fixture
 def factory(cluster):
-    with SharedInformerFactory(cluster.client, protocol=FAST) as running:
+    with SharedInformerFactory(cluster.client, reflector_config=FAST) as running:
         yield running
 
 
@@ -144,9 +144,9 @@ def test_pages_and_streams_give_the_same(cluster, config_map, namespace):
         maps.create(config_map(f"page-{number}", test="pages"))
     source = maps.list_watch(namespace=namespace, label_selector="test=pages")
     found = []
-    paged, stale = ProtocolConfig(watch_list=False, page_size=2), ProtocolConfig(prefer_stale=True)
-    for protocol in (ProtocolConfig(), paged, stale):
-        informer = SharedInformer(source, protocol=protocol)
+    paged, stale = ReflectorConfig(watch_list=False, page_size=2), ReflectorConfig(prefer_stale=True)
+    for reflector_config in (ReflectorConfig(), paged, stale):
+        informer = SharedInformer(source, reflector_config=reflector_config)
         informer.start()
         informer.wait_for_sync(PATIENCE)
         found.append([obj.to_dict() for obj in sorted(informer.lister.list(), key=lambda obj: obj.key)])
@@ -160,7 +160,7 @@ def test_an_unreachable_server_is_said_and_waited_for():
         reserved.bind(("127.0.0.1", 0))
         port = reserved.getsockname()[1]
     client = Client.from_url(f"http://127.0.0.1:{port}")
-    with client, SharedInformerFactory(client, protocol=FAST) as factory:
+    with client, SharedInformerFactory(client, reflector_config=FAST) as factory:
         informer = factory.informer("v1", "ConfigMap")
         while informer.status().sources[0].failures < 2:
             with pytest.raises(SyncError):
@@ -177,7 +177,7 @@ def test_every_informer_follows_a_server_that_was_killed_and_started_again():
     with LocalCluster(controllers=False, nodes=()) as first:
         address = first.address
         client = Client.from_url(address)
-        factory = SharedInformerFactory(client, protocol=FAST)
+        factory = SharedInformerFactory(client, reflector_config=FAST)
         informers = [factory.informer("v1", kind) for kind in kinds]
         factory.start()
         factory.wait_for_sync(PATIENCE)
@@ -210,8 +210,8 @@ def test_stop_ends_every_thread_at_once(cluster, living_threads):
 @pytest.mark.parametrize(
     "head", [b"", b"HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n{"], ids=["no answer", "half an answer"]
 )
-@pytest.mark.parametrize("protocol", [FAST, replace(FAST, watch_list=False)], ids=["streamed", "paged"])
-def test_stop_ends_a_request_that_gets_no_answer(head, protocol):
+@pytest.mark.parametrize("reflector_config", [FAST, replace(FAST, watch_list=False)], ids=["streamed", "paged"])
+def test_stop_ends_a_request_that_gets_no_answer(head, reflector_config):
     with socket.create_server(("127.0.0.1", 0)) as server:
         asked = threading.Event()
 
@@ -226,7 +226,7 @@ def test_stop_ends_a_request_that_gets_no_answer(head, protocol):
         serving = threading.Thread(target=serve)
         serving.start()
         with Client.from_url(f"http://127.0.0.1:{server.getsockname()[1]}") as client:
-            factory = SharedInformerFactory(client, protocol=protocol)
+            factory = SharedInformerFactory(client, reflector_config=reflector_config)
             factory.informer("v1", "ConfigMap")
             factory.start()
             assert asked.wait(10)
@@ -252,7 +252,7 @@ def test_stop_ends_a_wait_that_the_server_asked_for():
         serving = threading.Thread(target=serve)
         serving.start()
         with Client.from_url(f"http://127.0.0.1:{server.getsockname()[1]}") as client:
-            factory = SharedInformerFactory(client, protocol=FAST)
+            factory = SharedInformerFactory(client, reflector_config=FAST)
             factory.informer("v1", "ConfigMap")
             factory.start()
             assert answered.wait(10)

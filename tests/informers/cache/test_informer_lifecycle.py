@@ -10,8 +10,8 @@ import pytest
 from informers import (
     InformerStopped,
     ObjectKey,
-    ProtocolConfig,
     Reason,
+    ReflectorConfig,
     SyncError,
     SyncTimeout,
     Timeout,
@@ -281,7 +281,7 @@ def test_stop_while_waiting_between_failures_is_immediate(informers):
     clock = FakeClock()
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ConnectionRefused("nobody"), times=100)
-    informer = informers(source, protocol=ProtocolConfig(), clock=clock)
+    informer = informers(source, reflector_config=ReflectorConfig(), clock=clock)
     informer.start()
     clock.wait_for_sleepers(1)
     assert informer.stop(10)

@@ -24,7 +24,7 @@ from informers import (
     EventType,
     Indexer,
     Object,
-    ProtocolConfig,
+    ReflectorConfig,
     SharedInformer,
     Tombstone,
     WatchStream,
@@ -111,13 +111,17 @@ class Session:
         self.clock = FakeClock()
         kind = FakeListWatch if batches else OneByOneSource
         self.source = kind([pod("a"), pod("b", app="x")], watch_list=server, clock=self.clock)
-        protocol = ProtocolConfig(
+        reflector_config = ReflectorConfig(
             page_size=page_size, prefer_stale=stale, watch_list=watch_list,
             backoff=BackoffConfig(base=0.2, cap=1.0), short_watch=0.5, not_found_cap=1.0,
             watch_timeout=(10.0, 20.0), watch_grace=2.0, min_silence=6.0, initial_silence=3.0, initial_total=20.0,
         )  # fmt: skip
         self.informer = SharedInformer(
-            self.source, protocol=protocol, clock=self.clock, resync=resync, random=random.Random(0).random
+            self.source,
+            reflector_config=reflector_config,
+            clock=self.clock,
+            resync=resync,
+            random=random.Random(0).random,
         )
         self.watchers: list[Watcher] = []
         self.faults = 0
@@ -341,7 +345,7 @@ def play_all(count: int) -> None:
 
 
 def expired_watches_go_on_from_now(monkeypatch):
-    failed = ReflectorCore.failed
+    failed = ReflectorCore.on_error
 
     def broken(self, now, error):
         if isinstance(error, ExpiredError) and self.phase.value == "watching":
@@ -349,7 +353,7 @@ def expired_watches_go_on_from_now(monkeypatch):
             error = TooManyRequestsError("never mind")
         failed(self, now, error)
 
-    monkeypatch.setattr(ReflectorCore, "failed", broken)
+    monkeypatch.setattr(ReflectorCore, "on_error", broken)
 
 
 def every_seventh_batch_is_lost_on_its_way_to_a_handler(monkeypatch):

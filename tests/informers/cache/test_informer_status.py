@@ -7,14 +7,14 @@ import threading
 
 import pytest
 
-from informers import ProtocolConfig, SharedInformer, SyncTimeout, wait_for_sync
+from informers import ReflectorConfig, SharedInformer, SyncTimeout, wait_for_sync
 from informers.errors import ConnectionRefused, ForbiddenError, InternalError
 from informers.testing import FakeListWatch, Fault
 from tests.informers.events import pod
 from tests.support.waiting import eventually
 from workqueue.testing import FakeClock
 
-QUIET = ProtocolConfig(watch_timeout=(600.0, 600.0))
+QUIET = ReflectorConfig(watch_timeout=(600.0, 600.0))
 
 
 @pytest.fixture
@@ -26,7 +26,7 @@ def clock():
 def watched(clock):
     """A source on the clock and its informer, synced and watching."""
     source = FakeListWatch([pod("a"), pod("b")], clock=clock)
-    informer = SharedInformer(source, protocol=QUIET, clock=clock, random=lambda: 0.0)
+    informer = SharedInformer(source, reflector_config=QUIET, clock=clock, random=lambda: 0.0)
     informer.start()
     informer.wait_for_sync(10)
     clock.wait_for_sleepers(2)  # the stream's time-out and the keeper's

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from informers import BackoffConfig, InformerStopped, Object, ProtocolConfig, Reflector
+from informers import BackoffConfig, InformerStopped, Object, Reflector, ReflectorConfig
 from informers.errors import InternalError
 from informers.rest.decoder import ObjectDecoder
 from informers.testing import FakeListWatch, HistoryChecker, assert_cache_matches
@@ -189,13 +189,13 @@ NOT_HERE = {
     "TestWithStoreMetricsDefaulting": "metrics read `status()`; a store knows nothing of them",
     "TestPopBrokenItemsInBatch": "an object always has its key; what has none never becomes one",
     "TestRetryWithDeadline": "an error in the stream is always retried, with waits; there is no window in which",
-    "TestToListWatcherWithWatchListSemantics": "`ProtocolConfig.watch_list`, or a refusal, says it of a source",
+    "TestToListWatcherWithWatchListSemantics": "`ReflectorConfig.watch_list`, or a refusal, says it of a source",
     "TestSharedInformerRemoveForeignHandler": "a registration removes itself; there are no foreign ones",
     "TestReflectorWatchHandler/rejected type": "a source gives objects of one resource; there are no types to mistake",
 }
 
 TESTS = Path(__file__).parent
-FAST = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0)
 
 
 @pytest.mark.parametrize("case", ELSEWHERE)
@@ -300,7 +300,7 @@ class FakeSink:
 def test_an_error_event_closes_the_stream_that_brought_it():
     """TestCloseWatchChannelOnError."""
     source, sink = FakeListWatch([pod("a")]), FakeSink()
-    reflector = Reflector(source, sink, protocol=FAST)
+    reflector = Reflector(source, sink, reflector_config=FAST)
     reflector.start()
     sink.wait(lambda: len(sink.objects) == 1)
     source.drop_watches(InternalError("etcd"))

@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from informers import ProtocolConfig
+from informers import ReflectorConfig
 from informers.cache.reflector_core import ReflectorCore, RequestList, Wait
 from informers.errors import ConnectionRefused, RequestError, ServiceUnavailableError, TooManyRequestsError
 from informers.list_watch import Outage
@@ -26,12 +26,12 @@ def play(error: RequestError, *, informers: int, seconds: float, seed: int) -> t
     back: list[float] = []
     turns = []
     for number in range(informers):
-        core = ReflectorCore(ProtocolConfig(watch_list=False), dice.random, outage)
+        core = ReflectorCore(ReflectorConfig(watch_list=False), dice.random, outage)
         assert isinstance(core.next(0.0), RequestList)
-        core.page(0.0, "10", None)
+        core.on_page(0.0, "10", None)
         core.next(0.0)
-        core.opened(0.0)
-        core.closed(DOWN)
+        core.on_open(0.0)
+        core.on_close(DOWN)
         turns.append((DOWN, number, core))
     while turns:
         now, number, core = heapq.heappop(turns)
@@ -41,10 +41,10 @@ def play(error: RequestError, *, informers: int, seconds: float, seed: int) -> t
             continue
         asked.append(now - DOWN)
         if now < DOWN + seconds:
-            core.failed(now, error)
+            core.on_error(now, error)
             heapq.heappush(turns, (now, number, core))
         else:
-            core.opened(now)
+            core.on_open(now)
             back.append(now - DOWN)
     return asked, back
 

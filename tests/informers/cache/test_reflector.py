@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from informers import BackoffConfig, Indexer, ProtocolConfig, Reflector
+from informers import BackoffConfig, Indexer, Reflector, ReflectorConfig
 from informers.errors import ConnectionRefused, ExpiredError, ForbiddenError, InternalError, TooManyRequestsError
 from informers.testing import FakeListWatch
 from tests.informers.events import pod
@@ -17,8 +17,8 @@ from workqueue.testing import FakeClock
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
-FAST = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0)
-PAGED = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, watch_list=False)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0)
+PAGED = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, watch_list=False)
 
 
 class Store(Indexer):
@@ -72,8 +72,8 @@ def reflect(store):
     """reflect(source, **options) starts a reflector that is stopped at the end."""
     started = []
 
-    def start(source, protocol=FAST, **options):
-        reflector = Reflector(source, store, protocol=protocol, **options)
+    def start(source, reflector_config=FAST, **options):
+        reflector = Reflector(source, store, reflector_config=reflector_config, **options)
         reflector.start()
         started.append(reflector)
         return reflector
@@ -83,17 +83,17 @@ def reflect(store):
         assert reflector.stop(10)
 
 
-@pytest.mark.parametrize("protocol", [FAST, PAGED], ids=["streamed", "paged"])
-def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, protocol):
+@pytest.mark.parametrize("reflector_config", [FAST, PAGED], ids=["streamed", "paged"])
+def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, reflector_config):
     source = FakeListWatch([pod(f"p{number}") for number in range(10)])
-    reflector = reflect(source, replace(protocol, page_size=4))
+    reflector = reflect(source, replace(reflector_config, page_size=4))
     store.wait_equal(source)
     source.add(pod("new"))
     source.modify(pod("p1", app="x"))
     source.delete("ns/p2")
     store.wait_equal(source)
     lists = source.requests("list")
-    assert len(lists) == (0 if protocol is FAST else 3)
+    assert len(lists) == (0 if reflector_config is FAST else 3)
     assert reflector.resource_version == source.resource_version
     assert reflector.status().state == "watching"
 
@@ -156,12 +156,12 @@ def test_changes_in_a_gap_that_was_compacted_come_with_the_next_list(store, refl
     ids=repr,
 )  # fmt: skip
 @pytest.mark.parametrize("verb", ["list", "watch", "stream"])
-@pytest.mark.parametrize("protocol", [FAST, PAGED], ids=["streamed", "paged"])
-def test_after_any_failure_the_sink_equals_the_source(store, reflect, error, verb, protocol):
+@pytest.mark.parametrize("reflector_config", [FAST, PAGED], ids=["streamed", "paged"])
+def test_after_any_failure_the_sink_equals_the_source(store, reflect, error, verb, reflector_config):
     source = FakeListWatch([pod("a")])
     if verb != "stream":
         source.fail_next(verb, error, times=3)
-    reflector = reflect(source, protocol)
+    reflector = reflect(source, reflector_config)
     store.wait_equal(source)
     source.wait_for_requests("watch", 1)
     if verb == "stream":
@@ -236,9 +236,11 @@ def test_a_silent_stream_is_closed_and_opened_again(store):
 def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_this_allows(store):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
-    protocol = ProtocolConfig(watch_list=False, watch_timeout=(600.0, 600.0))
+    reflector_config = ReflectorConfig(watch_list=False, watch_timeout=(600.0, 600.0))
     changes = threading.Semaphore(0)
-    reflector = Reflector(source, store, protocol=protocol, clock=clock, random=lambda: 0.0, on_change=changes.release)
+    reflector = Reflector(
+        source, store, reflector_config=reflector_config, clock=clock, random=lambda: 0.0, on_change=changes.release
+    )
     reflector.start()
     store.wait_equal(source)
     assert changes.acquire(timeout=10)
@@ -402,7 +404,7 @@ def test_a_failure_that_is_remembered_keeps_nothing_of_the_answer_alive(store):
     errors: list[weakref.ref[Refused]] = []
     source = Source([pod("a")])
     clock = FakeClock()
-    reflector = Reflector(source, store, protocol=ProtocolConfig(), clock=clock)
+    reflector = Reflector(source, store, reflector_config=ReflectorConfig(), clock=clock)
     reflector.start()
     clock.wait_for_sleepers(1)
     gc.collect()

@@ -7,7 +7,7 @@ import random
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from informers import ProtocolConfig
+from informers import ReflectorConfig
 from informers.cache.reflector_core import Phase, ReflectorCore, RequestList, RequestWatch, Verdict, Wait
 from informers.errors import (
     ConnectionRefused,
@@ -37,7 +37,7 @@ ERRORS = [
     UnauthorizedError("unauthorized"),
 ]
 CONFIGS = st.builds(
-    ProtocolConfig, page_size=st.sampled_from([0, 500]), prefer_stale=st.booleans(), watch_list=st.booleans()
+    ReflectorConfig, page_size=st.sampled_from([0, 500]), prefer_stale=st.booleans(), watch_list=st.booleans()
 )
 ANSWERS = st.one_of(
     st.sampled_from(ERRORS),
@@ -61,23 +61,23 @@ class Server:
     def serve(self, core: ReflectorCore, step: RequestList | RequestWatch, now: float) -> None:
         answer = self.next()
         if isinstance(answer, Exception) and self.asked % 2:
-            core.failed(now, answer)
+            core.on_error(now, answer)
             return
         self.version += {"older": -1, "newer": 1}.get(str(answer), 0)
         if isinstance(step, RequestList):
-            core.page(now, str(self.version), "token" if answer == "page" else None)
+            core.on_page(now, str(self.version), "token" if answer == "page" else None)
             return
-        core.opened(now)
+        core.on_open(now)
         for number in range(self.events):
             kind = ("ADDED", "BOOKMARK", "MODIFIED")[(self.asked + number) % 3]
             end = self.asked % 3 == 0 and step.send_initial_events and number == self.events - 1
-            verdict = core.event(now, "BOOKMARK" if end else kind, str(self.version), initial_events_end=end)
+            verdict = core.on_event(now, "BOOKMARK" if end else kind, str(self.version), initial_events_end=end)
             if verdict is Verdict.STALE:
                 return
         if isinstance(answer, Exception):
-            core.failed(now, answer)
+            core.on_error(now, answer)
         else:
-            core.closed(now)
+            core.on_close(now)
 
 
 def run(core: ReflectorCore, server: Server, until: float, now: float = 0.0) -> float:
@@ -90,7 +90,7 @@ def run(core: ReflectorCore, server: Server, until: float, now: float = 0.0) -> 
             # Pages of one list may follow each other at once; only a server without end could use that.
             pages = pages + 1 if isinstance(step, RequestList) and step.continue_ else 0
             if pages > 3:
-                core.page(now, str(server.version), None)
+                core.on_page(now, str(server.version), None)
             else:
                 server.serve(core, step, now)
     return now
@@ -115,12 +115,12 @@ def test_once_the_server_is_well_the_next_minute_brings_a_watch(config, answers,
         if isinstance(step, Wait):
             now += step.seconds
         elif isinstance(step, RequestList):
-            core.page(now, "1000", None)
+            core.on_page(now, "1000", None)
         elif isinstance(step, RequestWatch):
-            core.opened(now)
+            core.on_open(now)
             if not step.send_initial_events:
                 break
-            core.event(now, "BOOKMARK", "1000", initial_events_end=True)
+            core.on_event(now, "BOOKMARK", "1000", initial_events_end=True)
             break
     assert core.phase is Phase.WATCHING
     assert core.failure is None or core.snapshots

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from informers import ProtocolConfig
+from informers import ReflectorConfig
 from informers.cache.failure import FailureKind
 from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch, Wait
 from informers.errors import (
@@ -22,11 +22,11 @@ from informers.errors import (
 
 
 def watching(**options: object) -> ReflectorCore:
-    core = ReflectorCore(ProtocolConfig(watch_list=False, **options), random=lambda: 0.999999)  # type: ignore[arg-type]
+    core = ReflectorCore(ReflectorConfig(watch_list=False, **options), random=lambda: 0.999999)  # type: ignore[arg-type]
     assert isinstance(core.next(0.0), RequestList)
-    core.page(0.0, "10", None)
+    core.on_page(0.0, "10", None)
     assert isinstance(core.next(0.0), RequestWatch)
-    core.opened(0.0)
+    core.on_open(0.0)
     return core
 
 
@@ -44,7 +44,7 @@ def outage(core: ReflectorCore, now: float, error: Exception, until: float) -> f
         now += wait(core, now)
         if now >= until:
             return now
-        core.failed(now, error)
+        core.on_error(now, error)
 
 
 # error: the longest time from the end of an outage, however long, to the first request
@@ -65,14 +65,14 @@ RECOVERY = [
 @pytest.mark.parametrize(("error", "longest"), RECOVERY, ids=[str(error) for error, _ in RECOVERY])
 def test_a_watch_is_asked_for_soon_after_the_outage(error, longest, lasts):
     core = watching()
-    core.failed(100.0, ConnectionReset("cut"))
+    core.on_error(100.0, ConnectionReset("cut"))
     back = outage(core, 100.0, error, 100.0 + lasts)
     assert back - (100.0 + lasts) <= longest
     assert isinstance(core.next(back), RequestList if isinstance(error, InternalError) else RequestWatch)
 
 
 def test_a_list_too_waits_for_nobody_longer_than_for_a_refused_connection():
-    core = ReflectorCore(ProtocolConfig(watch_list=False), random=lambda: 0.999999)
+    core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.999999)
     back = outage(core, 0.0, ConnectionRefused("refused"), 100.0)
     assert back <= 101.25
     assert isinstance(core.next(back), RequestList)
@@ -81,17 +81,17 @@ def test_a_list_too_waits_for_nobody_longer_than_for_a_refused_connection():
 @pytest.mark.parametrize("opens", [False, True], ids=["on connect", "in the stream"])
 def test_a_server_that_lost_its_history_with_the_outage_is_listed_at_once(opens):
     core = watching()
-    core.failed(4.0, ConnectionReset("cut"))
+    core.on_error(4.0, ConnectionReset("cut"))
     back = outage(core, 4.0, ConnectionRefused("refused"), 12.0)
     for again in (False, True):
         assert isinstance(core.next(back), RequestWatch)
         if opens:
-            core.opened(back)
-        core.failed(back, ExpiredError("too old"))
+            core.on_open(back)
+        core.on_error(back, ExpiredError("too old"))
         assert (wait(core, back) > 0.8) is again, "at once, but not again and again"
         back += wait(core, back)
         assert isinstance(core.next(back), RequestList)
-        core.page(back, "10", None)
+        core.on_page(back, "10", None)
 
 
 @pytest.mark.parametrize(
@@ -113,39 +113,39 @@ def test_waits_start_anew_once_a_watch_has_lasted(error, lasted, anew):
     core = watching(short_watch=1.0)
     now = 1.0
     for _ in range(8):  # until the waits are at their longest
-        core.failed(now, InternalError("etcd"))
+        core.on_error(now, InternalError("etcd"))
         now += wait(core, now)
         if isinstance(core.next(now), RequestList):
-            core.page(now, "10", None)
+            core.on_page(now, "10", None)
             now += wait(core, now)
         core.next(now)
-        core.opened(now)
-    core.event(now, "MODIFIED", "11")
+        core.on_open(now)
+    core.on_event(now, "MODIFIED", "11")
     now += lasted
     if error is None:
-        core.closed(now)
+        core.on_close(now)
     else:
-        core.failed(now, error)
+        core.on_error(now, error)
     now += wait(core, now)
     core.next(now)
-    core.failed(now, InternalError("etcd"))
+    core.on_error(now, InternalError("etcd"))
     waited = wait(core, now)
     assert waited <= (3.2 + 0.01 if anew else 30.0)
     assert (waited < 10.0) is anew
 
 
 def test_a_stream_that_began_with_the_list_counts_from_the_end_of_the_list():
-    core, now = ReflectorCore(ProtocolConfig(), random=lambda: 0.999999), 0.0
+    core, now = ReflectorCore(ReflectorConfig(), random=lambda: 0.999999), 0.0
     for _ in range(8):
         assert isinstance(core.next(now), RequestWatch)
-        core.failed(now, TooManyRequestsError("busy"))
+        core.on_error(now, TooManyRequestsError("busy"))
         now += wait(core, now)
     core.next(now)
-    core.opened(now)
+    core.on_open(now)
     now += 60.0  # a long list
-    core.event(now, "ADDED", "1")
-    core.event(now, "BOOKMARK", "9", initial_events_end=True)
-    core.failed(now, ConnectionReset("cut"))
+    core.on_event(now, "ADDED", "1")
+    core.on_event(now, "BOOKMARK", "9", initial_events_end=True)
+    core.on_error(now, ConnectionReset("cut"))
     assert wait(core, now) > 10.0, "the watch itself lasted no time"
 
 
@@ -154,28 +154,28 @@ def test_a_stream_that_began_with_the_list_counts_from_the_end_of_the_list():
 
 def test_that_a_server_was_silent_stays_said_until_something_is_heard():
     core = watching()
-    core.silent(630.0)
+    core.on_silence(630.0)
     assert isinstance(core.next(630.0), RequestWatch)
-    core.opened(630.0)
+    core.on_open(630.0)
     assert core.failure is not None
     assert core.failure.kind is FailureKind.SILENT
-    core.silent(1260.0)
+    core.on_silence(1260.0)
     core.next(1260.0)
-    core.opened(1260.0)
+    core.on_open(1260.0)
     assert "nothing received" in core.failure.message
-    core.event(1261.0, "BOOKMARK", "12")
+    core.on_event(1261.0, "BOOKMARK", "12")
     assert core.failure is None
 
 
 @pytest.mark.parametrize("end", ["closed", "failed"])
 def test_a_server_that_ends_the_silent_watch_itself_is_alive(end):
     core = watching()
-    core.silent(630.0)
+    core.on_silence(630.0)
     core.next(630.0)
-    core.opened(630.0)
+    core.on_open(630.0)
     if end == "closed":
-        core.closed(1000.0)
+        core.on_close(1000.0)
         assert core.failure is None
     else:
-        core.failed(1000.0, ForbiddenError("no more"))
+        core.on_error(1000.0, ForbiddenError("no more"))
         assert core.failure.kind is FailureKind.FORBIDDEN

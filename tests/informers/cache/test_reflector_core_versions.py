@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from informers import ProtocolConfig
+from informers import ReflectorConfig
 from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch, Verdict, Wait
 from informers.errors import BadRequestError, ExpiredError
 from informers.objects.resource_version import is_older
@@ -19,11 +19,11 @@ def asked(core: ReflectorCore, now: float) -> tuple[object, float]:
 
 def watching(version: str, **options: object) -> ReflectorCore:
     """A protocol (without WatchList) that has listed at that version and watches."""
-    core = ReflectorCore(ProtocolConfig(watch_list=False, **options), random=lambda: 0.0)  # type: ignore[arg-type]
+    core = ReflectorCore(ReflectorConfig(watch_list=False, **options), random=lambda: 0.0)  # type: ignore[arg-type]
     assert isinstance(core.next(0), RequestList)
-    assert core.page(0, version, None) is Verdict.SNAPSHOT
+    assert core.on_page(0, version, None) is Verdict.SNAPSHOT
     assert isinstance(core.next(0), RequestWatch)
-    core.opened(0)
+    core.on_open(0)
     return core
 
 
@@ -51,31 +51,31 @@ def test_versions_compare_as_numbers_of_any_length_or_not_at_all(version, than, 
 @pytest.mark.parametrize("consistent", [True, False])
 def test_a_list_without_a_version_after_one_with_a_version_is_not_believed(consistent):
     core = watching("10", prefer_stale=not consistent)
-    core.failed(1, ExpiredError("too old"))
+    core.on_error(1, ExpiredError("too old"))
     step, now = asked(core, 1)
     assert isinstance(step, RequestList)
-    assert core.page(now, "", None) is Verdict.STALE
+    assert core.on_page(now, "", None) is Verdict.STALE
     assert core.failure is not None
     assert "without a version" in core.failure.message
     assert isinstance(core.next(now), Wait)
     step, now = asked(core, now)
-    assert core.page(now, "12", None) is Verdict.SNAPSHOT
+    assert core.on_page(now, "12", None) is Verdict.SNAPSHOT
 
 
 def test_neither_is_a_streamed_one():
-    core = ReflectorCore(ProtocolConfig(), random=lambda: 0.0)
+    core = ReflectorCore(ReflectorConfig(), random=lambda: 0.0)
     core.next(0)
-    core.opened(0)
-    assert core.event(0, "BOOKMARK", "10", initial_events_end=True) is Verdict.SNAPSHOT
-    core.failed(100, ExpiredError("too old"))
+    core.on_open(0)
+    assert core.on_event(0, "BOOKMARK", "10", initial_events_end=True) is Verdict.SNAPSHOT
+    core.on_error(100, ExpiredError("too old"))
     _, now = asked(core, 100)
-    core.opened(now)
-    assert core.event(now, "BOOKMARK", "", initial_events_end=True) is Verdict.STALE
+    core.on_open(now)
+    assert core.on_event(now, "BOOKMARK", "", initial_events_end=True) is Verdict.STALE
 
 
 def test_a_server_that_never_gives_versions_is_taken_as_it_is():
     core = watching("")
-    core.failed(1, BadRequestError("no watch here"))
+    core.on_error(1, BadRequestError("no watch here"))
     step, now = asked(core, 1)
     assert isinstance(step, RequestList)
-    assert core.page(now, "", None) is Verdict.SNAPSHOT
+    assert core.on_page(now, "", None) is Verdict.SNAPSHOT

@@ -10,8 +10,8 @@ from informers import (
     DeltaType,
     ListWatch,
     ObjectList,
-    ProtocolConfig,
     Reflector,
+    ReflectorConfig,
     WatchEvent,
     WatchStream,
 )
@@ -126,8 +126,8 @@ class BatchSink(Sink):
     ids=["together", "one refused", "a sink of single changes"],
 )
 def test_a_reflector_hands_a_batch_over_and_an_error_costs_one_object(sink, text, told, refused):
-    config = ProtocolConfig(watch_list=False)
-    reflector = Reflector(Source(events(text)), sink, protocol=config)
+    config = ReflectorConfig(watch_list=False)
+    reflector = Reflector(Source(events(text)), sink, reflector_config=config)
     for _ in range(2):  # one list, one watch; the shell's thread would do no more
         reflector._step()
     status = reflector.status()

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import MalformedObjectError, Object, ObjectKey, OwnerReference
-from informers.objects.source import MemberCache, ObjectSource
+from informers.objects.source import FieldCache, ObjectSource
 
 POD = {
     "apiVersion": "v1",
@@ -232,7 +232,7 @@ def test_the_garbage_collector_does_not_track_it():
 
 
 def test_decoded_members_are_kept_while_the_cache_has_room():
-    source = ObjectSource(cache=MemberCache(10_000))
+    source = ObjectSource(cache=FieldCache(10_000))
     obj = Object.from_dict(POD, source=source)
     assert obj["spec"] is obj["spec"]
     for number in range(100):
@@ -242,21 +242,21 @@ def test_decoded_members_are_kept_while_the_cache_has_room():
 
 
 def test_an_object_larger_than_the_whole_cache_is_still_readable():
-    source = ObjectSource(cache=MemberCache(100))
+    source = ObjectSource(cache=FieldCache(100))
     obj = Object.from_dict(POD, source=source)
     assert obj["spec"] == POD["spec"]
     assert len(source.cache) == 0
 
 
 def test_the_cache_never_mixes_up_objects_whose_bytes_were_freed():
-    source = ObjectSource(cache=MemberCache(2_000))
+    source = ObjectSource(cache=FieldCache(2_000))
     for number in range(2_000):
         obj = Object.from_dict({"metadata": {"name": "x"}, "data": {"number": number}}, source=source)
         assert obj["data"]["number"] == number
 
 
 def test_threads_may_share_objects_and_their_cache():
-    source = ObjectSource(cache=MemberCache(3_000))
+    source = ObjectSource(cache=FieldCache(3_000))
     objects = [Object.from_dict({"metadata": {"name": f"n{n}"}, "data": {"n": n}}, source=source) for n in range(50)]
     wrong = []
 

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from informers import MalformedObjectError, Object, field_index
-from informers.objects.interned import SharedText
+from informers.objects.interned import StringInterner
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.deep_json import members
 
@@ -57,7 +57,7 @@ def test_equal_namespaces_and_equal_values_of_a_field_are_one_string():
 
 
 def test_texts_of_which_each_is_new_are_not_kept_for_ever():
-    shared = SharedText()
+    shared = StringInterner()
     for number in range(25_000):
         text = f"pod-{number}"
         assert shared[text] is text

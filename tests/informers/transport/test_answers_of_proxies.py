@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from informers import BackoffConfig, ProtocolConfig, SharedInformer
+from informers import BackoffConfig, ReflectorConfig, SharedInformer
 
 # A kind that is missing is taken for deleted at the second answer that says so.
-QUICK = ProtocolConfig(backoff=BackoffConfig(base=0.001, cap=0.01), not_found_cap=0.01)
+QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), not_found_cap=0.01)
 PODS = "/api/v1/pods"
 RESOURCES = {
     "kind": "APIResourceList",
@@ -103,7 +103,7 @@ def event(type_: str, obj: object) -> bytes:
 def test_only_an_api_server_can_say_that_objects_are_gone(serve, connect, recorder, under, answer):
     server = ApiServer()
     client = connect(serve(server, discovery=False))
-    informer = SharedInformer(client.resource("v1", "Pod").list_watch(), protocol=QUICK)
+    informer = SharedInformer(client.resource("v1", "Pod").list_watch(), reflector_config=QUICK)
     informer.add_event_handler(on_event=recorder)
     informer.start()
     recorder.wait(1)

@@ -8,9 +8,9 @@ from collections import deque
 
 import pytest
 
-from informers import ProtocolConfig, RequestTimeout, SharedInformer, SyncTimeout
+from informers import ReflectorConfig, RequestTimeout, SharedInformer, SyncTimeout
 
-PAGED = ProtocolConfig(watch_list=False, page_size=0)
+PAGED = ReflectorConfig(watch_list=False, page_size=0)
 
 
 def listed(count: int) -> bytes:
@@ -88,7 +88,7 @@ def test_an_informer_syncs_with_a_slow_and_huge_list_and_gives_up_on_a_drip(serv
     body = listed(300)
     for pieces, size in ((8, len(body) // 8 + 1), (0, 1)):
         source = connect(serve(in_pieces(body, size, 0.15))).resource("v1", "Pod").list_watch()
-        informer = SharedInformer(source, protocol=PAGED, request_timeout=1.0)
+        informer = SharedInformer(source, reflector_config=PAGED, request_timeout=1.0)
         informer.start()
         if pieces:
             informer.wait_for_sync(20)

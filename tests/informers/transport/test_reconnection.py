@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
-from informers import BackoffConfig, Client, ConfigError, ProtocolConfig, SharedInformerFactory, TlsError
+from informers import BackoffConfig, Client, ConfigError, ReflectorConfig, SharedInformerFactory, TlsError
 from informers.transport.config import InClusterSource
 from informers.transport.kubeconfig import KubeconfigSource
 from tests.support import objects
 
-FAST = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.1))
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1))
 
 
 ENCRYPTED_KEY = """\
@@ -94,7 +94,7 @@ def test_an_informer_reconnects_after_all_temporary_files_were_deleted(
 ):
     server = serve(pods_then("second", 2), tls=server_tls)
     path = kubeconfig(server.url, **{"certificate-authority-data": in_place(certificates / "ca.crt")})
-    with Client.from_kubeconfig(path) as client, SharedInformerFactory(client, protocol=FAST) as factory:
+    with Client.from_kubeconfig(path) as client, SharedInformerFactory(client, reflector_config=FAST) as factory:
         factory.informer("v1", "Pod").add_event_handler(on_event=recorder)
         factory.start()
         recorder.wait(2, 30)
@@ -110,7 +110,7 @@ def test_an_informer_reconnects_after_the_authority_was_rotated(
 ):
     server = serve(pods_then("second", 2), tls=server_tls)
     path = kubeconfig(server.url, **{"certificate-authority-data": in_place(certificates / "ca.crt")})
-    with Client.from_kubeconfig(path) as client, SharedInformerFactory(client, protocol=FAST) as factory:
+    with Client.from_kubeconfig(path) as client, SharedInformerFactory(client, reflector_config=FAST) as factory:
         factory.informer("v1", "Pod").add_event_handler(on_event=recorder)
         factory.start()
         recorder.wait(2, 30)

@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from informers import BackoffConfig, ProtocolConfig, SharedInformer
+from informers import BackoffConfig, ReflectorConfig, SharedInformer
 
-QUICK = ProtocolConfig(backoff=BackoffConfig(base=0.01, cap=0.1), initial_silence=0.2)
+QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), initial_silence=0.2)
 EMPTY = {"kind": "PodList", "apiVersion": "v1", "metadata": {"resourceVersion": "5"}, "items": []}
 INVALID = {"kind": "Status", "status": "Failure", "code": 422, "reason": "Invalid", "message": "sendInitialEvents"}
 
@@ -39,7 +39,7 @@ def informers_of():
     made = []
 
     def make(client, **scope):
-        informer = SharedInformer(client.resource("v1", "Pod").list_watch(**scope), protocol=QUICK)
+        informer = SharedInformer(client.resource("v1", "Pod").list_watch(**scope), reflector_config=QUICK)
         made.append(informer)
         informer.start()
         informer.wait_for_sync(20)

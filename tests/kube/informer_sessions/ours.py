@@ -6,7 +6,7 @@ import threading
 from collections.abc import Mapping
 from typing import Any
 
-from informers import Client, Event, EventType, ProtocolConfig, SharedInformer
+from informers import Client, Event, EventType, ReflectorConfig, SharedInformer
 from informers.cache.backoff import BackoffConfig
 from informers.cache.event import Reason
 from informers.testing import HistoryChecker
@@ -18,7 +18,7 @@ HANDLERS = ("our handler", "our merging handler", "our late handler")
 _BACKOFF = BackoffConfig(base=0.001, cap=0.01)
 
 
-def protocol(script: Script, **options: Any) -> ProtocolConfig:
+def protocol(script: Script, **options: Any) -> ReflectorConfig:
     """How the script wants our informer to ask, with waits as short as client-go is given."""
     config: dict[str, Any] = {
         "page_size": script.client_page,
@@ -28,7 +28,7 @@ def protocol(script: Script, **options: Any) -> ProtocolConfig:
         "not_found_cap": 0.01,
         "backoff": _BACKOFF,
     }
-    return ProtocolConfig(**config | options)
+    return ReflectorConfig(**config | options)
 
 
 class Recorder:
@@ -66,7 +66,7 @@ def play(url: str, script: Script, seconds: float, options: Mapping[str, Any] | 
     """What `HANDLERS` were shown: one gets everything, of one the waiting events are merged at once, one joins late."""
     with Client.from_url(url, timeout=seconds) as client:
         source = client.resource("v1", "ConfigMap").list_watch(namespace="ns")
-        informer = SharedInformer(source, protocol=protocol(script, **(options or {})))
+        informer = SharedInformer(source, reflector_config=protocol(script, **(options or {})))
         recorders = [Recorder() for _ in HANDLERS]
         registrations = [
             informer.add_event_handler(on_event=recorder, max_pending=limit)
