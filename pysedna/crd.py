@@ -37,20 +37,31 @@ def crd(
 ) -> dict[str, Any]:
     """Return the CustomResourceDefinition of the kind that `type_` describes.
 
-    `type_` has the name of the kind and its members, such as `spec`. Without a member `status`, the status may have any
-    fields. Members without a default are required; docstrings become descriptions. The API server fills in defaults and
+    Fields without a default are required, and docstrings become descriptions. The API server fills in defaults and
     checks constraints such as `Annotated[int, Meta(ge=1)]` and each `rule`. `Object.decode(type_)` reads an object.
 
-    `api_version` is "group/version"; by default, it is that of the member `apiVersion`. `plural` is by default the
-    English plural of the kind. `columns` are shown by `kubectl get`, and `wide_columns` by `kubectl get -o wide`:
-    {title: JSONPath}, for example {"Schedule": ".spec.schedule"}. The age is always shown.
+    >>> import msgspec
+    >>> class BackupSpec(msgspec.Struct):
+    ...     schedule: str
+    >>> class Backup(msgspec.Struct):
+    ...     spec: BackupSpec
+    >>> crd(Backup, "example.com/v1", columns={"Schedule": ".spec.schedule"})["metadata"]
+    {'name': 'backups.example.com'}
 
-    :raises TypeError: a member has no structural schema, for example because it is a union
-    :raises ValueError: `api_version` is invalid, or a column shows a member that does not exist
+    :param type_: has the name of the kind and its fields, such as `spec`; without `status`, any status is allowed
+    :param api_version: "group/version"; if empty, the default of the field `apiVersion`
+    :param plural: in lower case; by default the English plural of the kind
+    :param short_names: abbreviations for kubectl
+    :param categories: groups of kinds for `kubectl get`, such as "all"
+    :param columns: {title: JSONPath} of what `kubectl get` shows besides name and age
+    :param wide_columns: the same for `kubectl get -o wide`
+    :param namespaced: False makes the kind cluster-scoped
+    :raises TypeError: a field has no structural schema, for example because it is a union
+    :raises ValueError: `api_version` is invalid, or a column shows a field that does not exist
     """
     if not api_version:
-        members = {member.encode_name: member.default for member in msgspec.structs.fields(type_)}
-        api_version = members.get("apiVersion", "")
+        fields = {field.encode_name: field.default for field in msgspec.structs.fields(type_)}
+        api_version = fields.get("apiVersion", "")
     if not isinstance(api_version, str) or not re.fullmatch(r"[a-z0-9-]+(\.[a-z0-9-]+)+/v[a-z0-9]+", api_version):
         raise ValueError(f"api_version: expected 'group/version' such as 'example.com/v1', got {api_version!r}")
     group, _, version = api_version.partition("/")
@@ -85,11 +96,14 @@ def crd(
 
 
 def rule(expression: str, message: str) -> msgspec.Meta:
-    """Return a rule for the annotated member, in CEL. The API server refuses other values with the message.
+    """Return a rule for the annotated field, in CEL. The API server refuses other values with the message.
 
     In the expression, `self` is the value, and `oldSelf` what it was before an update. So a rule can compare fields:
     `Annotated[Replicas, rule("self.min <= self.max", "min must be less than or equal to max")]`. Annotate an optional
     struct as a whole: `Annotated[Replicas | None, rule(...)]`.
+
+    :param expression: true for valid values; becomes an entry of ``x-kubernetes-validations``
+    :param message: what the user reads after the path of the field
     """
     return msgspec.Meta(extra_json_schema={"x-kubernetes-validations": [{"rule": expression, "message": message}]})
 
@@ -97,7 +111,7 @@ def rule(expression: str, message: str) -> msgspec.Meta:
 def structural_schema(type_: type[msgspec.Struct]) -> dict[str, Any]:
     """Return the structural schema of a type.
 
-    :raises TypeError: it has none; the message names the member
+    :raises TypeError: it has none; the message names the field
     """
     for part in _parts(inspect.type_info(type_), set()):
         if isinstance(part, inspect.Field) and isinstance(part.type, inspect.UnionType):
@@ -118,7 +132,7 @@ def _parts(node: object, seen: set[int]) -> Iterator[object]:
             yield from _parts(getattr(node, name), seen)
 
 
-def _check_choices(member: str, union: inspect.UnionType) -> None:
+def _check_choices(field: str, union: inspect.UnionType) -> None:
     """Raise TypeError for a rule that msgspec leaves out of the schema."""
     for choice in union.types:
         if (
@@ -127,7 +141,7 @@ def _check_choices(member: str, union: inspect.UnionType) -> None:
             and choice.extra_json_schema
         ):
             name = choice.type.cls.__name__
-            raise TypeError(f"{member}: write Annotated[{name} | None, ...] instead of Annotated[{name}, ...] | None")
+            raise TypeError(f"{field}: write Annotated[{name} | None, ...] instead of Annotated[{name}, ...] | None")
 
 
 def _plural(noun: str) -> str:

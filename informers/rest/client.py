@@ -51,6 +51,18 @@ class Client:
 
     `resource` returns access to a kind. All objects read through a client share one bounded cache of decoded members.
     After `close`, requests in flight raise ClientClosed.
+
+    It corresponds to client-go's dynamic client with a REST mapper.
+
+    >>> from pysedna.localcluster import LocalCluster
+    >>> with LocalCluster() as cluster, Client.from_kubeconfig(cluster.kubeconfig) as client:
+    ...     client.resource("v1", "Namespace").get("default")["status"]["phase"]
+    'Active'
+
+    :param backend: executes the requests
+    :param timeout: the default total time of a call, in seconds; None means no limit
+    :param managed_fields: keep metadata.managedFields, which are removed from all objects by default
+    :param compress: let informers compress the objects in their caches
     """
 
     def __init__(
@@ -66,13 +78,16 @@ class Client:
     def from_kubeconfig(
         cls, path: str | os.PathLike[str] | None = None, context: str | None = None, **options: Unpack[ClientOptions]
     ) -> Self:
-        """Create a client from a kubeconfig, by default $KUBECONFIG or ~/.kube/config, as kubectl does. Raises
-        ConfigError.
+        """Create a client from a kubeconfig, by default $KUBECONFIG or ~/.kube/config, as kubectl does.
 
         Runs the credential plugin that the kubeconfig names (for at most 60 s), but does not contact the server.
         The files are read again while the client is in use, as described in ``docs/howto/kubeconfig.md``.
 
-        :param timeout: the default total time of a call, in seconds; None means no limit
+        :param path: the kubeconfig file
+        :param context: the name of one of its contexts; by default its current-context
+        :param options: the following keywords, which the other constructors take too
+        :param user_agent: by default the name of the program
+        :param timeout: the default total time of a call, in seconds (30); None means no limit
         :param qps: limits the requests per second, with bursts of `burst` (by default twice `qps`); None: no limit
         :param impersonate: a user name, or an `Impersonation`; replaces all ``as`` fields of the kubeconfig
         :param managed_fields: keep metadata.managedFields, which are removed from all objects by default
@@ -81,15 +96,18 @@ class Client:
             must not block
         :param on_warning: called in the same way with the text of each warning from the server, such as an unknown
             field or a deprecated version; by default, each different warning is logged once
+        :raises ConfigError: the kubeconfig is missing or invalid, or its credential plugin fails
         """
         return cls._from_source(KubeconfigSource(path, context), **options)
 
     @classmethod
     def from_environment(cls, **options: Unpack[ClientOptions]) -> Self:
-        """Create a client from what the environment offers: $KUBECONFIG, the pod's service account, or ~/.kube/config.
+        """Create a client from the first that exists of $KUBECONFIG, the pod's service account, and ~/.kube/config.
 
-        The first of them that exists is used. `pysedna manager` and `pysedna run` find their cluster in this way.
-        Raises ConfigError.
+        This is the order of controller-runtime's ``config.GetConfig``. `pysedna manager` and `pysedna run` use it.
+
+        :param options: see `from_kubeconfig`
+        :raises ConfigError: none of them exists, or the first one is invalid
         """
         if not os.environ.get("KUBECONFIG") and os.environ.get("KUBERNETES_SERVICE_HOST"):
             return cls.in_cluster(**options)
@@ -97,27 +115,37 @@ class Client:
 
     @classmethod
     def in_cluster(cls, **options: Unpack[ClientOptions]) -> Self:
-        """Create a client from the pod's service account, whose files are read again when they change. Raises
-        ConfigError.
+        """Create a client from the pod's service account, like client-go's ``rest.InClusterConfig``.
+
+        Its files are read again when they change.
+
+        :param options: see `from_kubeconfig`
+        :raises ConfigError: the process is not in a pod with a service account
         """
         return cls._from_source(InClusterSource(), **options)
 
     @classmethod
     def from_url(cls, url: str, **options: Unpack[ClientOptions]) -> Self:
-        """Create a client without credentials, for a server such as ``http://127.0.0.1:8001`` (kubectl proxy, a local
-        cluster).
+        """Create a client without credentials, for ``kubectl proxy`` or a local cluster.
+
+        :param url: such as ``http://127.0.0.1:8001``
+        :param options: see `from_kubeconfig`
         """
         return cls._from_source(UrlSource(url), **options)
 
     @classmethod
     def from_api_client(cls, api_client: ApiClient, **options: Unpack[ClientOptions]) -> Self:
-        """Create a client from the configuration of an official client, which is only read. Raises ConfigError.
+        """Create a client from the configuration of an official client, which is only read.
 
         It opens its own connections. Only the certificate files are read again later, because the source of the other
         settings is unknown; the token is refreshed by the configuration's own hook.
 
         The official client discards the ``as`` fields and the namespace of a kubeconfig, so requests have the user's
         own rights. To impersonate, use `from_kubeconfig` or pass `impersonate`.
+
+        :param api_client: a ``kubernetes.client.ApiClient``
+        :param options: see `from_kubeconfig`
+        :raises ConfigError: its configuration cannot be used
         """
         return cls._from_source(ApiClientSource(api_client), **options)
 
@@ -163,12 +191,20 @@ class Client:
         return self._backend.namespace
 
     def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> Resource:
-        """Return access to a kind. Does no I/O: the first call asks the server how it serves the kind."""
+        """Return access to a kind. Does no I/O: the first call asks the server how it serves the kind.
+
+        :param api_version: such as "apps/v1"; or the API version and the kind as a pair
+        :param kind: such as "Deployment"; omit it after a pair
+        """
         api_version, kind = as_kind(api_version, kind)
         return self._resource(api_version, kind=kind)
 
     def resource_by_plural(self, api_version: str, plural: str) -> Resource:
-        """Return access to a resource by its plural, as used in URL paths and RBAC rules. Does no I/O."""
+        """Return access to a resource by its plural, as used in URL paths and RBAC rules. Does no I/O.
+
+        :param api_version: such as "apps/v1"
+        :param plural: such as "deployments"
+        """
         return self._resource(api_version, plural=plural)
 
     def _resource(self, api_version: str, *, kind: str = "", plural: str = "") -> Resource:
@@ -190,6 +226,8 @@ class Client:
         """Return all resources that the server serves, each once, in the preferred version of its group.
 
         API groups that do not respond (of aggregated API servers) are logged and skipped. The result is not cached.
+
+        :param timeout: the total time in seconds; by default the client's
         """
         return self._backend.resources(self._timeout if timeout is None else timeout)
 
@@ -205,8 +243,15 @@ class Client:
     ) -> bytes:
         """Send an arbitrary request (``/version``, ``/readyz``, ``/openapi/v3``) and return the response body.
 
-        Raises the same errors as the methods of `Resource`, but a plain `ApiError` with status 404 for a path that is
-        not served. `headers` are added to those of the client.
+        It raises the same errors as the methods of `Resource`.
+
+        :param method: the HTTP method, in upper case
+        :param path: begins with a slash, and has no query
+        :param query: the query parameters, not yet URL-encoded
+        :param body: sent as it is; name its Content-Type in `headers`
+        :param headers: added to those of the client
+        :param timeout: the total time in seconds; by default the client's
+        :raises ApiError: with status 404, and not a NotFoundError, for a path that is not served
         """
         return self._backend.raw(
             method,

@@ -111,7 +111,7 @@ class ObjectDecoder:
         unreadable: list[ObjectKey | None] = []
         for _ in range(len(page.items or ()) - len(items)):
             unreadable.append(self._unreadable(None, KeyError("name")))
-        return _listed(page, items, unreadable, len(body))
+        return _object_list(page, items, unreadable, len(body))
 
     def _uneven_page(self, body: bytes) -> ObjectList:
         """Decode a list whose objects have unknown members or are invalid."""
@@ -135,7 +135,7 @@ class ObjectDecoder:
             else:
                 unreadable.append(self._unreadable(None, KeyError("name")))
         self._shape = self._shape.with_members(seen)
-        return _listed(page, items, unreadable, len(body))
+        return _object_list(page, items, unreadable, len(body))
 
     def _loose_page(self, body: bytes) -> ObjectList:
         """Decode a list with items that are not JSON objects or are nested too deeply."""
@@ -154,7 +154,7 @@ class ObjectDecoder:
                 unreadable.append(self._unreadable(_key_of_item(raw), error))
             else:
                 items.append(obj)
-        return _listed(page, items, unreadable, len(body))
+        return _object_list(page, items, unreadable, len(body))
 
     def _unreadable(self, key: ObjectKey | None, error: Exception) -> ObjectKey | None:
         where = f"{self.source.kind} {key}" if key else f"a {self.source.kind} with an unreadable key"
@@ -231,7 +231,7 @@ def _split_members(raw: msgspec.Raw) -> _Members:
         return {name: msgspec.Raw(value) for name, value in deep_json.members(bytes(raw)).items()}
 
 
-def _listed(
+def _object_list(
     page: PageOf | _Page | _LoosePage, items: list[Object], unreadable: list[ObjectKey | None], size: int
 ) -> ObjectList:
     if not page.items and not page.kind:  # an API server always sends a kind; a proxy may return any JSON object

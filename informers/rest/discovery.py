@@ -128,7 +128,7 @@ class Discovery:
             return
         for group in self._decode(root, _GroupList, timeout).groups or ():
             preferred = [] if group.preferredVersion is None else [group.preferredVersion]
-            yield from dict.fromkeys(one.groupVersion for one in [*preferred, *(group.versions or ())])
+            yield from dict.fromkeys(version.groupVersion for version in [*preferred, *(group.versions or ())])
 
     def _group_version(self, api_version: str, timeout: float | None) -> list[ResourceInfo]:
         deadline = Deadline(timeout)
@@ -142,23 +142,23 @@ class Discovery:
             message = f"status 404 for {api_version}, which discovery does not confirm: {error.message}"
             raise ServiceUnavailableError(message, verb=error.verb, resource=error.resource) from error
         subresources: dict[str, set[str]] = {}
-        for one in listed:
-            plural, slash, subresource = one.name.partition("/")
+        for resource in listed:
+            plural, slash, subresource = resource.name.partition("/")
             if slash:
                 subresources.setdefault(plural, set()).add(subresource)
         return [
             ResourceInfo(
                 api_version,
-                one.kind,
-                one.name,
-                one.namespaced,
-                one.singularName,
-                tuple(one.verbs or ()),
-                tuple(one.shortNames or ()),
-                frozenset(subresources.get(one.name, ())),
+                resource.kind,
+                resource.name,
+                resource.namespaced,
+                resource.singularName,
+                tuple(resource.verbs or ()),
+                tuple(resource.shortNames or ()),
+                frozenset(subresources.get(resource.name, ())),
             )
-            for one in listed
-            if "/" not in one.name
+            for resource in listed
+            if "/" not in resource.name
         ]
 
     def _is_absent(self, api_version: str, timeout: float | None) -> bool:

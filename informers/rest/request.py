@@ -30,7 +30,7 @@ __all__ = [
     "body_of",
     "check_scope",
     "delete_options",
-    "given",
+    "query_of",
     "key_of",
     "metadata_of",
     "scope",
@@ -191,7 +191,7 @@ class Backend(Protocol):
 _encode = msgspec.json.Encoder(enc_hook=plain).encode
 
 
-def given(**values: Any) -> dict[str, str]:
+def query_of(**values: Any) -> dict[str, str]:
     """Return the values that are not None as query parameters."""
     return {
         name: ("true" if value else "false") if isinstance(value, bool) else str(value)
@@ -209,14 +209,14 @@ def selector_text(selector: str | LabelSelector | FieldSelector | None) -> str |
 
 def selection(label_selector: str | LabelSelector | None, field_selector: str | FieldSelector | None) -> dict[str, str]:
     """Return the query parameters for the two selectors."""
-    return given(labelSelector=selector_text(label_selector), fieldSelector=selector_text(field_selector))
+    return query_of(labelSelector=selector_text(label_selector), fieldSelector=selector_text(field_selector))
 
 
 def write_options(dry_run: bool, field_manager: str | None, field_validation: str | None) -> dict[str, str]:
     """Return the query parameters that create, update, patch and apply have in common."""
     if field_validation not in (None, "Strict", "Warn", "Ignore"):
         raise ValueError(f"field_validation: expected 'Strict', 'Warn' or 'Ignore', got {field_validation!r}")
-    return given(
+    return query_of(
         dryRun="All" if dry_run else None, fieldManager=field_manager or None, fieldValidation=field_validation
     )
 
@@ -283,11 +283,11 @@ def body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str | None)
     if subresource not in (None, "", "status"):
         return obj.to_json() if isinstance(obj, Object) else _encode(dict(obj))
     own = {"apiVersion": info.api_version, "kind": info.kind}
-    for member, expected in own.items():
-        found = obj.get(member)
+    for name, expected in own.items():
+        found = obj.get(name)
         if found and found != expected:
-            raise ValueError(f"{member}: expected {expected!r}, got {found!r}")
-    if isinstance(obj, Object) and all(obj.get(member) for member in own):
+            raise ValueError(f"{name}: expected {expected!r}, got {found!r}")
+    if isinstance(obj, Object) and all(obj.get(name) for name in own):
         return obj.to_json()
     return _encode({**obj, **own})
 

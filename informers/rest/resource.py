@@ -30,9 +30,9 @@ from informers.rest.request import (
     body_of,
     check_scope,
     delete_options,
-    given,
     key_of,
     metadata_of,
+    query_of,
     scope,
     selection,
     selector_text,
@@ -71,7 +71,20 @@ class Resource:
     `MalformedResponseError` if the response is invalid. For writes, `maybe_applied` of the error says whether the write
     may have taken effect.
 
-    Writes take `dry_run`, `field_manager` (the owner of the fields that are set) and `field_validation`.
+    >>> from pysedna.testing import FakeClient
+    >>> maps = FakeClient().resource("v1", "ConfigMap")
+    >>> created = maps.create({"metadata": {"name": "settings", "namespace": "default"}})
+    >>> maps.patch(created.key, {"data": {"mode": "fast"}})["data"]["mode"]
+    'fast'
+
+    :param backend: executes the requests
+    :param api_version: such as "apps/v1"
+    :param kind: such as "Deployment"
+    :param plural: such as "deployments"; used if `kind` is empty
+    :param timeout: the default total time of a call, in seconds; None means no limit
+    :param cache: holds the decoded fields of objects; shared by all resources of a client
+    :param compression: compresses objects for the caches of informers
+    :param managed_fields: keep metadata.managedFields
     """
 
     def __init__(
@@ -110,7 +123,11 @@ class Resource:
         return f"{self.api_version} {next(iter(self._wanted.values()))}"
 
     def info(self, *, timeout: float | None = None) -> ResourceInfo:
-        """Return what discovery says about the resource. The first call asks the server. Raises KindNotFoundError."""
+        """Return what discovery says about the resource. The first call asks the server.
+
+        :param timeout: the total time in seconds; by default the client's
+        :raises KindNotFoundError: the server does not serve the kind
+        """
         info = self._info
         if info is None:
             info = self._backend.resolve(self.api_version, **self._wanted, timeout=self._time(timeout))
@@ -124,7 +141,13 @@ class Resource:
     # --- reads
 
     def get(self, key: ObjectKey | str, *, subresource: str | None = None, timeout: float | None = None) -> Object:
-        """Return the latest state of an object. Raises NotFoundError."""
+        """Return the latest state of an object.
+
+        :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
+        :param subresource: such as "status" or "scale"
+        :param timeout: the total time in seconds; by default the client's
+        :raises NotFoundError: it does not exist
+        """
         deadline = self._deadline(timeout)
         return self._send(self._request("get", key, subresource, deadline), deadline)
 
@@ -141,16 +164,22 @@ class Resource:
         metadata_only: bool = False,
         timeout: float | None = None,
     ) -> ObjectList:
-        """Return a list of objects, or one page of it if `limit` is set; `continue_` is the token from the previous
-        page.
+        """Return a list of objects, or one page of it.
 
-        Without a namespace, objects of all namespaces are listed. `resource_version` and `resource_version_match` have
-        the meaning that the Kubernetes API defines; without them the latest state is returned. With `metadata_only`
-        the objects have only their metadata. Raises ExpiredError if the version or token is too old.
+        :param namespace: None means all namespaces
+        :param label_selector: such as "app=web,tier!=cache"
+        :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
+        :param limit: the most objects in a page; None returns all
+        :param continue_: the token from the previous page
+        :param resource_version: None returns the latest state, "0" any state that the server has cached
+        :param resource_version_match: "Exact" or "NotOlderThan"; see "Resource versions" in the Kubernetes API concepts
+        :param metadata_only: fetch the objects without spec, data and status
+        :param timeout: the total time in seconds; by default the client's
+        :raises ExpiredError: the version or token is too old
         """
         deadline = self._deadline(timeout)
         query = selection(label_selector, field_selector)
-        query |= given(
+        query |= query_of(
             limit=limit, **{"continue": continue_}, resourceVersion=resource_version,
             resourceVersionMatch=resource_version_match,
         )  # fmt: skip
@@ -169,10 +198,16 @@ class Resource:
         metadata_only: bool = False,
         timeout: float | None = None,
     ) -> Iterator[Object]:
-        """Iterate over a list, fetching each page when it is needed. `timeout` applies to each page.
+        """Iterate over a list, fetching each page when it is needed, like client-go's ``ListPager``.
 
-        Raises ExpiredError if the iteration takes so long that the server no longer has the remaining pages (five
-        minutes by default), and MalformedResponseError if the server returns the same continue token twice.
+        :param page_size: the most objects per request
+        :param namespace: None means all namespaces
+        :param label_selector: such as "app=web,tier!=cache"
+        :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
+        :param metadata_only: fetch the objects without spec, data and status
+        :param timeout: seconds for each page; by default the client's
+        :raises ExpiredError: the server no longer has the remaining pages, by default after five minutes
+        :raises MalformedResponseError: the server returned the same continue token twice
         """
         token: str | None = None
         while True:
@@ -207,19 +242,29 @@ class Resource:
         metadata_only: bool = False,
         timeout: float | None = None,
     ) -> WatchStream:
-        """Watch for changes after `resource_version`; without one, the stream begins with the current objects.
+        """Open a stream of changes. ERROR events are raised.
 
-        `timeout` limits opening the watch. `timeout_seconds` asks the server to end the stream after that time; if
-        it has not done so 30 s later, the connection is considered dead. Bookmarks are returned as events of type
-        BOOKMARK, and ERROR events are raised. The stream is a context manager. Close it, or its connection stays open
-        until the stream is garbage-collected; `close()` may be called from any thread and ends a blocked read.
+        The stream is a context manager. Close it, or its connection stays open until it is garbage-collected; `close()`
+        may be called from any thread and ends a blocked read.
+
+        :param namespace: None means all namespaces
+        :param label_selector: such as "app=web,tier!=cache"
+        :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
+        :param resource_version: watch for changes after this version; None begins with the current objects
+        :param timeout_seconds: asks the server to end the stream after that time; 30 s later, the connection counts as
+            dead
+        :param allow_bookmarks: let the server send BOOKMARK events, which carry only a version
+        :param send_initial_events: begin with the current objects, and mark their end with a bookmark (KEP-3157)
+        :param resource_version_match: only with `send_initial_events`, for which it is "NotOlderThan" by default
+        :param metadata_only: fetch the objects without spec, data and status
+        :param timeout: seconds to open the watch; by default the client's
         """
         deadline = self._deadline(timeout)
         if send_initial_events and resource_version_match is None:
             resource_version_match = "NotOlderThan"
         seconds = None if timeout_seconds is None else max(1, round(timeout_seconds))
         query = {"watch": "true", **selection(label_selector, field_selector)}
-        query |= given(
+        query |= query_of(
             resourceVersion=resource_version, timeoutSeconds=seconds, allowWatchBookmarks=allow_bookmarks or None,
             sendInitialEvents=send_initial_events, resourceVersionMatch=resource_version_match,
         )  # fmt: skip
@@ -244,8 +289,11 @@ class Resource:
     ) -> ResourceListWatch:
         """Return a source for a `Reflector` or `SharedInformer`: this resource in one scope.
 
-        With `metadata_only` the objects have only their metadata. `managed_fields` keeps metadata.managedFields, which
-        are removed by default (or as configured in the client).
+        :param namespace: None means all namespaces
+        :param label_selector: such as "app=web,tier!=cache"
+        :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
+        :param managed_fields: keep metadata.managedFields; by default as the client does
+        :param metadata_only: fetch the objects without spec, data and status
         """
         resource = self
         if managed_fields is not None and managed_fields != self._managed_fields:
@@ -269,14 +317,18 @@ class Resource:
         predicate: Callable[[Object | None], bool],
         timeout: float | None = None,
     ) -> Object | None:
-        """Wait until the predicate is true for the object's state (None if it does not exist), and return that state.
+        """Wait until an object reaches a state, and return that state.
 
-        Lists and then watches this one object; does not poll. Temporary failures are retried. Raises Timeout after
-        `timeout` seconds (None: never), with the last failure if there was one.
+        Lists and then watches this one object, like client-go's ``UntilWithSync``. Temporary failures are retried.
+
+        :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
+        :param predicate: called with each state of the object, or None while it does not exist
+        :param timeout: in seconds; None means no limit
+        :raises Timeout: the predicate did not hold in time; the message has the last failure, if any
         """
         key = as_key(key)
-        one: dict[str, Any] = {"namespace": key.namespace or None, "field_selector": f"metadata.name={key.name}"}
-        read, open_watch = partial(self.list, **one), partial(self.watch, **one)
+        selected: dict[str, Any] = {"namespace": key.namespace or None, "field_selector": f"metadata.name={key.name}"}
+        read, open_watch = partial(self.list, **selected), partial(self.watch, **selected)
         return ObjectWait(read, open_watch, key, predicate, timeout, description=self.description).run()
 
     # --- writes
@@ -291,10 +343,18 @@ class Resource:
         field_validation: FieldValidation | None = None,
         timeout: float | None = None,
     ) -> Object:
-        """Create an object, or a subresource such as ``binding`` of the object that `obj` names.
+        """Create an object, and return it as stored.
 
-        Raises AlreadyExistsError and InvalidError. If metadata.generateName is set instead of a name, the server
-        generates the name.
+        :param obj: has metadata.name, or metadata.generateName to let the server choose; apiVersion and kind are
+            optional
+        :param subresource: create this subresource, such as "binding" or "eviction", of the object that `obj` names
+        :param dry_run: let the server check the request and respond as usual, but store nothing
+        :param field_manager: recorded as the owner of the fields that are set; by default the program's name
+        :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
+        :param timeout: the total time in seconds; by default the client's
+        :raises AlreadyExistsError: the name is taken
+        :raises InvalidError: the server's validation failed
+        :raises ValueError: the namespace or kind of `obj` does not fit, or a subresource has no name
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
@@ -324,10 +384,19 @@ class Resource:
         field_validation: FieldValidation | None = None,
         timeout: float | None = None,
     ) -> Object:
-        """Replace an object if it has not changed since it was read. Raises ConflictError and NotFoundError.
+        """Replace an object if it has not changed since it was read, and return it as stored.
 
-        The object must have the resourceVersion that was read, otherwise ValueError is raised. `unconditional=True`
-        sends no resourceVersion and overwrites any changes (the server rejects that for custom resources).
+        :param obj: the whole object, with the resourceVersion that was read
+        :param subresource: such as "status" or "scale"
+        :param unconditional: send no resourceVersion and overwrite any changes; the server rejects that for custom
+            resources
+        :param dry_run: let the server check the request and respond as usual, but store nothing
+        :param field_manager: recorded as the owner of the fields that are set; by default the program's name
+        :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
+        :param timeout: the total time in seconds; by default the client's
+        :raises ConflictError: the object has changed
+        :raises NotFoundError: it does not exist
+        :raises ValueError: `obj` lacks its name, namespace or resourceVersion
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
@@ -354,11 +423,20 @@ class Resource:
         field_validation: FieldValidation | None = None,
         timeout: float | None = None,
     ) -> Object:
-        """Change parts of an object. Raises NotFoundError, InvalidError, and ConflictError if the patch has a
-        resourceVersion.
+        """Change parts of an object, and return it as stored.
 
-        `type` is ``merge`` for a merge patch (RFC 7386), ``json`` for a JSON patch (RFC 6902), or ``strategic`` for a
-        strategic merge patch, which only built-in kinds support.
+        :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
+        :param patch: a list of operations for a JSON patch, otherwise a mapping
+        :param type: "merge" (RFC 7386), "json" (RFC 6902), or "strategic", which only built-in kinds support
+        :param subresource: such as "status" or "scale"
+        :param dry_run: let the server check the request and respond as usual, but store nothing
+        :param field_manager: recorded as the owner of the fields that are set; by default the program's name
+        :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
+        :param timeout: the total time in seconds; by default the client's
+        :raises ConflictError: the patch has a resourceVersion that is not the current one
+        :raises InvalidError: the result is invalid
+        :raises NotFoundError: the object does not exist
+        :raises ValueError: `patch` does not fit `type`
         """
         if type not in ("merge", "json", "strategic"):
             raise ValueError(f"type: expected 'merge', 'json' or 'strategic', got {type!r}")
@@ -382,8 +460,15 @@ class Resource:
     ) -> Object:
         """Set the fields that this manager owns (server-side apply). Creates the object if it does not exist.
 
-        Raises ConflictError if another manager owns one of the fields with a different value; `force` takes ownership
-        of it.
+        :param obj: name, namespace, and all fields that the manager wants; those that it no longer names are removed
+        :param field_manager: the name under which the server records these fields; keep it stable
+        :param force: take over fields of other managers, as controllers should
+        :param subresource: such as "status" or "scale"
+        :param dry_run: let the server check the request and respond as usual, but store nothing
+        :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
+        :param timeout: the total time in seconds; by default the client's
+        :raises ConflictError: another manager owns one of the fields with a different value
+        :raises ValueError: the name, the namespace or `field_manager` is missing
         """
         if not field_manager:
             raise ValueError("field_manager is required")
@@ -412,15 +497,24 @@ class Resource:
         dry_run: bool = False,
         timeout: float | None = None,
     ) -> Object | None:
-        """Delete an object. Raises NotFoundError, and ConflictError if it does not have the given uid or
-        resource_version.
+        """Delete an object.
 
         Returns the object's state if the server sends it, and always if the object is only marked for deletion because
-        it has finalizers or a grace period (in seconds). Returns None if the server only confirms that the object
-        is gone.
+        it has finalizers or a grace period. Returns None if the server only confirms that the object is gone.
+
+        :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
+        :param propagation: whether dependents are deleted afterwards, first, or not at all; the default depends on the
+            kind
+        :param grace_period: seconds that a pod gets to terminate; by default those of its spec
+        :param uid: delete only the object with this uid, not a later one of the same name
+        :param resource_version: delete it only if it still has this version
+        :param dry_run: let the server check the request and respond as usual, but store nothing
+        :param timeout: the total time in seconds; by default the client's
+        :raises ConflictError: it has another uid or version
+        :raises NotFoundError: it does not exist
         """
         deadline = self._deadline(timeout)
-        preconditions = given(uid=uid, resourceVersion=resource_version)
+        preconditions = query_of(uid=uid, resourceVersion=resource_version)
         body = delete_options(propagation, grace_period, preconditions, dry_run)
         deleted = self._send(self._request("delete", key, None, deadline, body=body), deadline)
         return None if deleted.get("kind") == "Status" else deleted
@@ -436,7 +530,18 @@ class Resource:
         dry_run: bool = False,
         timeout: float | None = None,
     ) -> None:
-        """Delete all objects that the selectors match, one by one; a failure may leave some of them deleted."""
+        """Delete all objects that the selectors match, one by one; a failure may leave some of them deleted.
+
+        :param namespace: required, unless the kind is cluster-scoped
+        :param label_selector: such as "app=web,tier!=cache"
+        :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
+        :param propagation: whether dependents are deleted afterwards, first, or not at all; the default depends on the
+            kind
+        :param grace_period: seconds that a pod gets to terminate; by default those of its spec
+        :param dry_run: let the server check the request and respond as usual, but store nothing
+        :param timeout: the total time in seconds; by default the client's
+        :raises ValueError: `namespace` is missing
+        """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
         if info.namespaced and not namespace:

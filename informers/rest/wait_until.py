@@ -56,7 +56,7 @@ class ObjectWait:
         while True:
             try:
                 # Each watch starts from a new read, because the server may have been restored to an older version.
-                while (version := self._look()) is not None:
+                while (version := self._read_state()) is not None:
                     retries = 0
                     if self._follow(version):
                         break
@@ -72,7 +72,7 @@ class ObjectWait:
                 self._sleep(max(asked, pause * random.uniform(1.0, 1.5)))
                 retries += 1
 
-    def _look(self) -> str | None:
+    def _read_state(self) -> str | None:
         """Read the current state. Return None if the predicate is true for it, else its resourceVersion."""
         found = self._read(timeout=self._left())
         self._state = next((obj for obj in found.items if obj.key == self._key), None)
@@ -122,11 +122,15 @@ class ObjectWait:
 def retry_on_conflict(
     fn: Callable[[], T], *, attempts: int = 5, delay: float = 0.01, factor: float = 2.0, clock: Clock | None = None
 ) -> T:
-    """Call `fn` until it succeeds without a ConflictError, at most `attempts` times, and return its result.
+    """Call `fn` until it raises no ConflictError, and return its result, like client-go's ``retry.RetryOnConflict``.
 
-    `fn` must read the object again each time before changing it. Waits `delay` seconds (plus up to 50% jitter) before
-    the second call, and `factor` times longer before each further one. If all attempts fail, the last ConflictError
-    is raised.
+    :param fn: reads the object, changes it and writes it; it must read again in each call
+    :param attempts: the most calls
+    :param delay: seconds before the second call, plus up to 50% jitter
+    :param factor: by which the delay grows with each further call
+    :param clock: measures the delays; real time by default
+    :raises ConflictError: that of the last attempt
+    :raises ValueError: `attempts` is below 1
     """
     if attempts < 1:
         raise ValueError(f"attempts must be at least 1, not {attempts}")

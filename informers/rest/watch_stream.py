@@ -193,7 +193,7 @@ class HttpWatchStream(WatchStream):
             self._reading = True
         try:
             if not self._read_piece():
-                self._ended()
+                self._on_end()
         except Exception as error:
             if self.closed:
                 return
@@ -238,7 +238,7 @@ class HttpWatchStream(WatchStream):
             gunzip.feed(*pieces)
         return [data]
 
-    def _ended(self) -> None:
+    def _on_end(self) -> None:
         cut = (self._chunks is not None and not self._chunks.finished) or self._left or self._lines.pending
         if cut or (self._gunzip is not None and self._gunzip.incomplete):
             raise ConnectionResetError("the watch response was truncated")

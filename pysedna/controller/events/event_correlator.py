@@ -77,47 +77,47 @@ class _Bucket:
 
 
 class Correlator:
-    """Turns occurrences into writes. Not thread-safe."""
+    """Turns recorded events into writes. Not thread-safe."""
 
     def __init__(self, *, memory: int = MEMORY) -> None:
         self._written: LRUCache[tuple[object, ...], _Written] = LRUCache(memory)
         self._groups: LRUCache[tuple[object, ...], _Group] = LRUCache(memory)
         self._buckets: LRUCache[tuple[object, ...], _Bucket] = LRUCache(memory)
 
-    def correlate(self, what: EventRecord, *, now: float, stamp: str, suffix: str) -> Write | None:
-        """Return what to write for `what`, or None if its source is rate limited for this object and type.
+    def correlate(self, event: EventRecord, *, now: float, stamp: str, suffix: str) -> Write | None:
+        """Return what to write for `event`, or None if its source is rate limited for this object and type.
 
         `stamp` is the current time in the API's format; `suffix` makes the name of a new event unique.
         """
-        message, key = self._aggregate(what, now)
-        if not self._admit(what, now):
+        message, key = self._aggregate(event, now)
+        if not self._admit(event, now):
             return None
         written = self._written.get(key)
         if written is None:
-            written = _Written(event_name(dict(what.involved)["name"], suffix), stamp, 0)
+            written = _Written(event_name(dict(event.involved)["name"], suffix), stamp, 0)
             self._written[key] = written
         written.count += 1
-        body = _body(what, message, written, stamp)
+        body = _body(event, message, written, stamp)
         if written.count == 1:
-            return Write(what.namespace, written.name, body, None)
+            return Write(event.namespace, written.name, body, None)
         patch = {"count": written.count, "lastTimestamp": stamp, "message": body["message"]}
-        return Write(what.namespace, written.name, body, patch)
+        return Write(event.namespace, written.name, body, patch)
 
-    def _aggregate(self, what: EventRecord, now: float) -> tuple[str, tuple[object, ...]]:
-        group_key = (what.component, what.involved, what.type, what.reason)
+    def _aggregate(self, event: EventRecord, now: float) -> tuple[str, tuple[object, ...]]:
+        group_key = (event.component, event.involved, event.type, event.reason)
         group = self._groups.get(group_key)
         if group is None or now - group.last > SIMILAR_WINDOW:
             group = _Group(set(), now)
             self._groups[group_key] = group
         group.last = now
         if len(group.messages) < SIMILAR_LIMIT:
-            group.messages.add(what.message)
+            group.messages.add(event.message)
         if len(group.messages) < SIMILAR_LIMIT:
-            return what.message, (*group_key, what.message)
-        return COMBINED + what.message, group_key
+            return event.message, (*group_key, event.message)
+        return COMBINED + event.message, group_key
 
-    def _admit(self, what: EventRecord, now: float) -> bool:
-        key = (what.component, what.involved, what.type)
+    def _admit(self, event: EventRecord, now: float) -> bool:
+        key = (event.component, event.involved, event.type)
         bucket = self._buckets.get(key)
         if bucket is None:
             bucket = _Bucket(SPAM_BURST, now)
@@ -160,17 +160,17 @@ def event_name(name: str, suffix: str) -> str:
     return f"{stem}.{suffix}"
 
 
-def _body(what: EventRecord, message: str, written: _Written, stamp: str) -> dict[str, Any]:
+def _body(event: EventRecord, message: str, written: _Written, stamp: str) -> dict[str, Any]:
     return {
         "apiVersion": "v1",
         "kind": "Event",
-        "metadata": {"name": written.name, "namespace": what.namespace},
-        "involvedObject": dict(what.involved),
-        "type": what.type,
-        "reason": what.reason,
+        "metadata": {"name": written.name, "namespace": event.namespace},
+        "involvedObject": dict(event.involved),
+        "type": event.type,
+        "reason": event.reason,
         "message": message[:MESSAGE_LIMIT],
-        "source": {"component": what.component},
-        "reportingComponent": what.component,
+        "source": {"component": event.component},
+        "reportingComponent": event.component,
         "reportingInstance": "",
         "firstTimestamp": written.first,
         "lastTimestamp": stamp,

@@ -39,9 +39,10 @@ TYPES = ("Normal", "Warning")
 
 
 class EventRecorder:
-    """Records events for one component. Thread-safe.
+    """Records events, like client-go's ``record.EventRecorder``. Get one from `Manager.recorder`. Thread-safe.
 
-    `submit` is called with each occurrence and must not block. `Manager.recorder` returns one for its broadcaster.
+    :param component: the source of the events
+    :param submit: called with each event; must not block
     """
 
     def __init__(self, component: str, submit: Callable[[EventRecord], None]) -> None:
@@ -49,11 +50,13 @@ class EventRecorder:
         self._submit = submit
 
     def event(self, obj: Mapping[str, Any], type: str, reason: str, message: str) -> None:
-        """Record an event about `obj`: an `informers.Object`, or a dict with apiVersion, kind and metadata.
+        """Record an event about an object. Never blocks.
 
-        Never blocks. `type` is "Normal" or "Warning", `reason` a CamelCase word for programs, `message` a sentence for
-        people, from which credentials are removed (`informers.redaction`). Raises ValueError for any other type, and
-        for an object without kind or name.
+        :param obj: an `informers.Object`, or a dict with apiVersion, kind and metadata
+        :param type: "Normal" or "Warning"
+        :param reason: a CamelCase word for programs
+        :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
+        :raises ValueError: `type` is another one, or `obj` has no kind or name
         """
         expect(isinstance(obj, Mapping), "obj", "an informers.Object or a dict", obj)
         if type not in TYPES:
@@ -105,22 +108,22 @@ class EventBroadcaster:
     def _after_fork(self) -> None:
         self._inherited = self._thread.ident is not None
 
-    def submit(self, what: EventRecord) -> None:
+    def submit(self, event: EventRecord) -> None:
         """Queue an event. If the queue is full or the broadcaster is stopping, drop it, which is counted and logged."""
-        message = what.message[:MESSAGE_LIMIT]
-        self._recent.append((time.time(), replace(what, message=message) if message != what.message else what))
+        message = event.message[:MESSAGE_LIMIT]
+        self._recent.append((time.time(), replace(event, message=message) if message != event.message else event))
         if self._inherited:
-            _log.warning("dropped the event %s: a forked child of the manager cannot record events", what.reason)
+            _log.warning("dropped the event %s: a forked child of the manager cannot record events", event.reason)
             return
         if self._stopping.is_set():
-            self._drop(what, "the recorder is stopping")
+            self._drop(event, "the recorder is stopping")
             return
         if self._queue.empty():
             self._dropping = False
-        if self._slots[what.type].acquire(blocking=False):
-            self._queue.put(what)
+        if self._slots[event.type].acquire(blocking=False):
+            self._queue.put(event)
         else:
-            self._drop(what, "the queue is full")
+            self._drop(event, "the queue is full")
 
     def recent(self) -> list[tuple[float, EventRecord]]:
         """Return the last `RECENT` events with their Unix times, written or not, oldest first."""
@@ -143,23 +146,23 @@ class EventBroadcaster:
         while True:
             if self._stopping.is_set() and (self._queue.empty() or time.monotonic() >= self._flush_until):
                 return
-            what = self._queue.get()
-            if what is None:
+            event = self._queue.get()
+            if event is None:
                 continue
-            self._slots[what.type].release()
+            self._slots[event.type].release()
             try:
-                self._handle(what)
+                self._handle(event)
             except Exception:  # noqa: BLE001 - one bad event must not end all later ones
                 _log.exception("could not record an event")
                 self._count("failed")
 
-    def _handle(self, what: EventRecord) -> None:
+    def _handle(self, event: EventRecord) -> None:
         stamp = rfc3339(time.time())
-        write = self._correlator.correlate(what, now=time.monotonic(), stamp=stamp, suffix=f"{time.time_ns():x}")
+        write = self._correlator.correlate(event, now=time.monotonic(), stamp=stamp, suffix=f"{time.time_ns():x}")
         if write is None:
             self._count("held_back")
             return
-        _log_event(what, repeated=write.patch is not None)
+        _log_event(event, repeated=write.patch is not None)
         for attempt in range(TRIES):
             try:
                 self._count(self._write(write))
@@ -197,23 +200,23 @@ class EventBroadcaster:
         level = logging.DEBUG if ending else logging.WARNING
         _log.log(level, "could not write event %s/%s: %s", write.namespace, write.name, error)
 
-    def _drop(self, what: EventRecord, why: str) -> None:
+    def _drop(self, event: EventRecord, why: str) -> None:
         self._count("dropped")
         # One warning is enough: thousands of new objects can fill the queue for minutes.
         level = logging.DEBUG if self._dropping else logging.WARNING
         self._dropping = True
-        name = dict(what.involved).get("name")
-        _log.log(level, "dropped an event, %s: %s %s %s", why, name, what.reason, what.message)
+        name = dict(event.involved).get("name")
+        _log.log(level, "dropped an event, %s: %s %s %s", why, name, event.reason, event.message)
 
     def _count(self, result: str) -> None:
         if self._metrics is not None:
             self._metrics.count(result)
 
 
-def _log_event(what: EventRecord, *, repeated: bool) -> None:
+def _log_event(event: EventRecord, *, repeated: bool) -> None:
     """Log an event, so that the log of a controller tells what happened to its objects."""
-    involved = dict(what.involved)
+    involved = dict(event.involved)
     kind, key = involved["kind"], "/".join(filter(None, (involved.get("namespace"), involved["name"])))
-    level = logging.DEBUG if repeated else logging.WARNING if what.type == "Warning" else logging.INFO
-    extra = {"kind": kind, "key": key, "reason": what.reason}
-    _log.log(level, "%s %s: %s: %s", kind, key, what.reason, what.message, extra=extra)
+    level = logging.DEBUG if repeated else logging.WARNING if event.type == "Warning" else logging.INFO
+    extra = {"kind": kind, "key": key, "reason": event.reason}
+    _log.log(level, "%s %s: %s: %s", kind, key, event.reason, event.message, extra=extra)

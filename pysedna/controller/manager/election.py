@@ -38,8 +38,10 @@ _LOOKUP_TIMEOUT = 0.25  # to name the next leader; the process should exit soon
 class LeaderElection:
     """The leader election settings of a manager.
 
-    `lock`: the Lease, as a key or "namespace/name". `identity`: the unique name of this process; None generates one
-    from host name, process ID and random digits, so that a restarted process is not mistaken for its predecessor.
+    :param lock: the Lease, as a key or "namespace/name"
+    :param config: the durations of the election
+    :param identity: the unique name of this process; None generates one from host name, process ID and random digits,
+        so that a restarted process is not mistaken for its predecessor
     """
 
     lock: ObjectKey | str
@@ -156,13 +158,13 @@ class Campaign:
         leadership.stop.wait()
         if not self._cancel.is_set():
             self._leaders.request_stop()
-            self._lost(leadership)
+            self._report_loss(leadership)
         # The lease must not be released while workers are still running; the elector does so when this returns.
         self._leaders.join()
         if not leadership.lost:
             self._record(leadership, "Normal", "stopped leading")
 
-    def _lost(self, leadership: leaderelection.Leadership) -> None:
+    def _report_loss(self, leadership: leaderelection.Leadership) -> None:
         try:
             lease = self._lease.get(_LOOKUP_TIMEOUT)
         except Exception as error:  # noqa: BLE001 - the manager must end in any case

@@ -34,7 +34,7 @@ _LIMITS = Limits(connections=256, buffered_bytes=8 << 20, request_seconds=5.0, g
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
+class Response:
     """An HTTP response."""
 
     status: int
@@ -43,11 +43,11 @@ class Answer:
     headers: Mapping[str, str] = field(default_factory=dict)
 
 
-Page = Callable[[Message], Answer]
+Page = Callable[[Message], Response]
 """Answers a GET request, given its headers. Called on an HTTP thread."""
 
 
-def answer(target: str, groups: Mapping[str, Mapping[str, Check]]) -> Answer | None:
+def answer(target: str, groups: Mapping[str, Mapping[str, Check]]) -> Response | None:
     """Run the checks for `target` (path and query) and return the response, or None if there is no such path.
 
     `groups` maps "healthz" and "readyz" to their checks by name.
@@ -66,7 +66,7 @@ def answer(target: str, groups: Mapping[str, Mapping[str, Check]]) -> Answer | N
     return _run(group, checks, frozenset(query.get("exclude", ())), verbose)
 
 
-def _run(title: str, checks: Mapping[str, Check], excluded: frozenset[str], verbose: bool) -> Answer:
+def _run(title: str, checks: Mapping[str, Check], excluded: frozenset[str], verbose: bool) -> Response:
     lines: list[str] = []
     failed = False
     for name, check in checks.items():
@@ -85,9 +85,9 @@ def _run(title: str, checks: Mapping[str, Check], excluded: frozenset[str], verb
         for name in sorted(excluded - checks.keys())
     ]
     if not failed and not verbose:
-        return Answer(200, b"ok")
+        return Response(200, b"ok")
     lines.append(f"{title} check {'failed' if failed else 'passed'}")
-    return Answer(500 if failed else 200, ("\n".join(lines) + "\n").encode())
+    return Response(500 if failed else 200, ("\n".join(lines) + "\n").encode())
 
 
 class HealthServer:
@@ -137,18 +137,18 @@ class HealthServer:
             self._thread.join()
             self._server = self._thread = None
 
-    def respond(self, target: str, headers: Message) -> Answer:
+    def respond(self, target: str, headers: Message) -> Response:
         """Return the response to a GET request for `target`."""
         path = urlsplit(target).path
         if path == "/metrics":
-            return Answer(200, *exposition(self._registry, headers.get("Accept", "")))
+            return Response(200, *exposition(self._registry, headers.get("Accept", "")))
         if path in self._pages:
             try:
                 return self._pages[path](headers)
             except Exception:  # noqa: BLE001 - whatever fails, the browser gets an answer and the log the reason
                 _log.exception("cannot serve %s", path)
-                return Answer(500, b"This page cannot be served now. The log of the process says why.\n")
-        return answer(target, self._groups) or Answer(404, b"404 page not found\n")
+                return Response(500, b"This page cannot be served now. The log of the process says why.\n")
+        return answer(target, self._groups) or Response(404, b"404 page not found\n")
 
     def _is_page(self, target: str) -> bool:
         path = urlsplit(target).path
@@ -162,7 +162,7 @@ class _Server(ThreadingTCPServer):
     block_on_close = False  # a check that hangs must not delay the shutdown
 
     def __init__(
-        self, listener: socket.socket, respond: Callable[[str, Message], Answer], is_page: Callable[[str], bool]
+        self, listener: socket.socket, respond: Callable[[str, Message], Response], is_page: Callable[[str], bool]
     ) -> None:
         super().__init__(listener.getsockname(), _Handler, bind_and_activate=False)
         self.socket.close()
@@ -172,7 +172,7 @@ class _Server(ThreadingTCPServer):
         self._connections: Connections[socket.socket] = Connections(_LIMITS)
         self._rendering = threading.Semaphore(2)  # pages and metrics are expensive, and must not crowd out probes
 
-    def respond(self, client: socket.socket, target: str, headers: Message) -> Answer:
+    def respond(self, client: socket.socket, target: str, headers: Message) -> Response:
         """Return the response. Raises ConnectionError if the client is evicted while it waits for its turn."""
         is_page = self._is_page(target)
         while is_page and not self._rendering.acquire(timeout=0.1):

@@ -58,15 +58,30 @@ class _Stop(Exception):
 
 
 class Manager:
-    """Runs controllers and other runnables on one client and one set of caches.
+    """Runs controllers and other runnables on one client and one set of caches, like controller-runtime's manager.
 
-    `name` labels logs and threads. `namespaces`: the namespaces to cache (None: all). `leader_election`: without it the
-    manager acts at once. `http`: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables
-    them. `graceful_timeout`: seconds to wait for runnables on shutdown; 0 does not wait, a negative number waits
-    without limit. `registry`: the Prometheus registry, by default a new one; two managers cannot share one.
-    `reflector_config`: how the caches list, watch and retry.
+    They may be added before `run` or while it runs.
 
-    Controllers and runnables may be added before `run` or while it runs. The manager does not close the client.
+    >>> import threading
+    >>> from pysedna.testing import FakeClient
+    >>> client = FakeClient({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a", "namespace": "default"}})
+    >>> manager, stop = Manager(client, name="example", http=None), threading.Event()
+    >>> def reconcile(key, context):
+    ...     print("reconciling", key)
+    ...     stop.set()
+    >>> controller = manager.controller("secrets", ("v1", "Secret"), reconcile)
+    >>> manager.run(stop)
+    reconciling default/a
+
+    :param client: used for all requests; the manager does not close it
+    :param name: labels logs and threads
+    :param namespaces: the namespaces to cache; None means all
+    :param leader_election: without it, the manager acts at once
+    :param http: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables them
+    :param graceful_timeout: seconds to wait for runnables on shutdown; 0 does not wait, a negative number has no limit
+    :param registry: for Prometheus metrics, by default a new one; two managers cannot share one
+    :param reflector_config: how the caches list, watch and retry
+    :param clock: for queues and the deadlines of reconciles; monotonic time by default
     """
 
     def __init__(
@@ -158,22 +173,26 @@ class Manager:
         min_interval: float = 0.0,
         needs_leadership: bool = True,
     ) -> Controller:
-        """Add a controller for the objects of `kind`, given as (api_version, kind).
+        """Add a controller. Its workers start when the caches have synced and the election is won.
 
-        Each worker calls `reconcile(key, context)` for one key at a time; it never runs twice at once for the same key.
-        It may be `async`; all its coroutines share one event loop, so use `context.async_client`, and
-        `asyncio.to_thread` for other blocking calls.
-        `owns`: kinds of children; their events reconcile the controlling owner if it is of this kind. `watches`:
-        further kinds, each with its own mapping to keys. `predicates`: filter the events of `kind` itself. `timeout`:
-        seconds that a reconcile may take; cooperative, see `Context`. `rate_limiter`: the backoff of failed keys.
-        `min_interval`: the least seconds between two runs for the same object, however often it changes or fails.
-
-        The workers start when the caches have synced and the election is won; without `needs_leadership`, they run on
-        every replica. Raises DuplicateName, ManagerStopped.
+        :param name: labels logs, metrics and threads
+        :param kind: (api_version, kind) of the objects to reconcile
+        :param reconcile: a function of (key, context), see `Reconciler`. If it is `async`, all its coroutines share one
+            event loop: use `context.async_client`, and `asyncio.to_thread` for other blocking calls
+        :param owns: kinds of children; their events reconcile the controlling owner if it is of `kind`
+        :param watches: further kinds, each with its own mapping to keys
+        :param predicates: filter the events of `kind` itself
+        :param workers: how many keys are reconciled at once
+        :param timeout: seconds that a reconcile may take; cooperative, see `Context.check`
+        :param rate_limiter: the backoff of failed keys; by default from 5 ms to 1000 s
+        :param min_interval: the least seconds between two reconciles of an object, however often it changes or fails
+        :param needs_leadership: False runs it on every replica
+        :raises DuplicateName: another controller has this name
+        :raises ManagerStopped: the manager is stopping or has stopped
         """
         expect(is_kind(kind), "kind", KIND, kind)
         expect(is_collection(owns, is_kind), "owns", "a list of pairs (api_version, kind)", owns)
-        expect(is_collection(watches, lambda one: isinstance(one, Watch)), "watches", "a list of Watch", watches)
+        expect(is_collection(watches, lambda watch: isinstance(watch, Watch)), "watches", "a list of Watch", watches)
         sources = [Watch(kind, own_key, predicates), *(self._watch_children(child, kind) for child in owns), *watches]
         group = self._leaders if needs_leadership else self._others
         if group.stop.is_set():
@@ -201,30 +220,47 @@ class Manager:
         return controller
 
     def recorder(self, component: str) -> EventRecorder:
-        """Return a recorder of events with the source `component`. Events are written while the manager runs."""
+        """Return a recorder of Kubernetes events. They are written while the manager runs.
+
+        :param component: their source, which `kubectl describe` shows under "From"
+        """
         return EventRecorder(component, self._events.submit)
 
     def add(self, runnable: Runnable, *, needs_leadership: bool = True) -> None:
-        """Add a runnable: `runnable.run(stop)` is called on its own thread and blocks until `stop` is set.
+        """Add a background task that starts and stops with the manager.
 
-        If it raises, the manager stops. Raises ManagerStopped if the manager is stopping or has stopped.
+        :param runnable: gets a thread of its own; if it raises, the manager stops
+        :param needs_leadership: False runs it on every replica
+        :raises ManagerStopped: the manager is stopping or has stopped
         """
         valid = callable(getattr(runnable, "run", None)) and not isinstance(runnable, type)
         expect(valid, "runnable", "an object with a method run(stop)", runnable)
         (self._leaders if needs_leadership else self._others).add(runnable)
 
     def add_health_check(self, name: str, check: Check) -> None:
-        """Add a check to /healthz; it fails by raising. Called on an HTTP thread; must not block for long."""
+        """Add a check to /healthz, the endpoint for a liveness probe.
+
+        :param name: also serves it as /healthz/<name>; replaces a check of the same name
+        :param check: fails by raising; called on an HTTP thread, and must not block for long
+        """
         expect(callable(check), "check", "a function", check)
         self._checks["healthz"] = {**self._checks["healthz"], name: check}
 
     def add_ready_check(self, name: str, check: Check) -> None:
-        """Add a check to /readyz; otherwise like `add_health_check`."""
+        """Add a check to /readyz, the endpoint for a readiness probe.
+
+        :param name: also serves it as /readyz/<name>; replaces a check of the same name
+        :param check: fails by raising; called on an HTTP thread, and must not block for long
+        """
         expect(callable(check), "check", "a function", check)
         self._checks["readyz"] = {**self._checks["readyz"], name: check}
 
     def add_page(self, path: str, page: Page) -> None:
-        """Serve `page` under `path`, beside /healthz, on every replica and from before the caches have synced."""
+        """Serve `page` under `path`, beside /healthz, on every replica and from before the caches have synced.
+
+        :param path: begins with a slash
+        :param page: takes the headers of a GET request and returns the response; called on an HTTP thread
+        """
         valid = isinstance(path, str) and path.startswith("/")
         expect(valid, "path", "a path that begins with /", path)
         expect(callable(page), "page", "a function", page)
@@ -268,11 +304,16 @@ class Manager:
     def run(self, stop: threading.Event | None = None) -> None:
         """Start everything, run until `stop` is set, then stop everything. Blocks; call it only once.
 
-        In the main thread, SIGTERM and SIGINT stop it too. If the API server is unreachable, it waits for its caches:
-        it logs the reason, and /readyz fails. Raises, after everything was told to stop: RunnableFailed if a runnable
-        raised, LeadershipLost if the lease was lost (without waiting for the workers), ShutdownTimeout if something was
-        still running after `graceful_timeout`, AddressUnavailable. After LeadershipLost and ShutdownTimeout, code of
-        this manager may still be running: exit the process.
+        If the API server is unreachable, it waits for its caches: it logs the reason, and /readyz fails. Errors are
+        raised after everything was told to stop. After LeadershipLost and ShutdownTimeout, code of this manager may
+        still be running: exit the process.
+
+        :param stop: may be omitted in the main thread, where SIGTERM and SIGINT stop the manager too
+        :raises AddressUnavailable: it cannot listen on `http`
+        :raises LeadershipLost: the lease was lost; the workers were not waited for
+        :raises ManagerStopped: it has been run before
+        :raises RunnableFailed: a runnable raised
+        :raises ShutdownTimeout: something was still running after `graceful_timeout`
         """
         with self._lock:
             if self._begun:
@@ -336,7 +377,7 @@ class Manager:
             raise ControllerError(text)
         # A cache that has synced but can no longer be updated may be stale.
         informers = [informer.status() for informer in self.informers.informers()]
-        if text := by_reason((each.name, each.last_error) for each in informers if each.last_error):
+        if text := by_reason((status.name, status.last_error) for status in informers if status.last_error):
             raise ControllerError(text)
 
     def _pause(self, stop: threading.Event | None, seconds: float) -> None:

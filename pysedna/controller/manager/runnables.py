@@ -18,7 +18,11 @@ _log.addFilter(redact_record)
 class Runnable(Protocol):
     """An object whose `run` blocks until `stop` is set. It may return earlier; an exception stops the manager."""
 
-    def run(self, stop: threading.Event) -> None: ...
+    def run(self, stop: threading.Event) -> None:
+        """Do the work, on a thread of its own.
+
+        :param stop: set when the manager stops; return within its `graceful_timeout` then
+        """
 
 
 def runnable_name(runnable: Runnable) -> str:

@@ -1,6 +1,6 @@
-"""`Context`, the second argument of a reconcile: its client, deadline, priority and log for one run.
+"""`Context`, the second argument of a reconcile: its client, deadline, priority and log for one reconcile.
 
-The context's client limits each request to the time left and refuses to send any once the run may no longer act:
+The context's client limits each request to the time left and refuses to send any once the reconcile may no longer act:
 after its deadline, or when the manager no longer leads.
 """
 
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 Gate = Callable[[], None]
 
 
-class RunLog(logging.LoggerAdapter[logging.Logger]):
-    """The log of one run: adds the controller and the key to each message, and to the record as attributes."""
+class ReconcileLog(logging.LoggerAdapter[logging.Logger]):
+    """The log of one reconcile: adds the controller and the key to each message, and to the record as attributes."""
 
     def __init__(self, logger: logging.Logger, controller: str, key: ObjectKey, reconcile_id: str) -> None:
         super().__init__(logger, {"controller": controller, "key": str(key), "reconcile_id": reconcile_id})
@@ -38,11 +38,26 @@ class RunLog(logging.LoggerAdapter[logging.Logger]):
 
 
 class Context:
-    """The context of one run of a reconcile. Use it only in that run, and in threads that the run starts and joins.
+    """The second argument of a reconcile. Use it only during that call, and in threads that it starts and joins.
 
-    `stop`: set when the manager begins to stop. `deadline`: when the run times out, on the controller's clock (None:
-    never). `log`: a logger that adds controller, key and reconcile_id. `priority`: the priority of the key in the
-    queue. `reconcile_id`: unique for each run. `on_write`: called after each write of the client.
+    The controller creates it. To call a reconcile in a test, create one from a client:
+
+    >>> from pysedna.testing import FakeClient
+    >>> client = FakeClient()
+    >>> context = Context(client)
+    >>> _ = context.client.resource("v1", "Secret").create({"metadata": {"name": "a", "namespace": "default"}})
+    >>> [action.verb for action in client.writes]
+    ['create']
+
+    :param client: sends the requests of `Context.client`
+    :param stop: set when the manager begins to stop
+    :param clock: the clock of `deadline`; monotonic time by default
+    :param gate: called before each request; raises `NotLeading` or `Cancelled` to forbid it
+    :param deadline: when the reconcile times out, in seconds on `clock`; None means never
+    :param priority: the priority that the key had in the queue
+    :param reconcile_id: unique for each reconcile
+    :param log: the controller's logger adds controller, key and reconcile_id to each record
+    :param on_write: called after each write of a single object
     """
 
     def __init__(
@@ -69,10 +84,15 @@ class Context:
         self._on_write = on_write
         self._writes = WritesInFlight()
 
-    # Created on first use: many runs need no client, and it forms a reference cycle with the context.
+    # Created on first use: many reconciles need no client, and it forms a reference cycle with the context.
     @cached_property
     def client(self) -> Client:
-        """The manager's client, bound to this run."""
+        """The manager's client, restricted to this reconcile.
+
+        Requests and watches end at the deadline. Once the reconcile may no longer act, they raise `Cancelled` or
+        `NotLeading` and send nothing. The next reconcile of the key waits until the controller's caches show what this
+        client wrote, except with `delete_collection` and `raw`. Closing it has no effect.
+        """
         return self._client.wrap(lambda backend: GuardedBackend(backend, self, self._writes, self._on_write))
 
     @cached_property
@@ -81,9 +101,9 @@ class Context:
         return AsyncClient(self.client)
 
     def close(self) -> None:
-        """Refuse further writes, and block until those under way have returned. The controller calls it after the run.
+        """Refuse further writes, and block until those under way have returned. Called after the reconcile.
 
-        A cancelled coroutine may leave a write behind on a thread. The next run for the same key must not overtake it.
+        A cancelled coroutine may leave a write behind on a thread. The next reconcile of the key must not overtake it.
         """
         self._writes.close()
 
@@ -92,18 +112,22 @@ class Context:
         return None if self.deadline is None else max(0.0, self.deadline - self._clock.now())
 
     def check(self) -> None:
-        """Raise `Cancelled` or `NotLeading` if the run should end. Call it in loops.
+        """Raise if the reconcile should end. Call it in long loops.
 
-        `Cancelled`: the manager is stopping, or the run has timed out. `NotLeading`: the manager is not the leader.
+        :raises Cancelled: the manager is stopping, or the deadline has passed
+        :raises NotLeading: the manager is no longer the leader
         """
         if self.stop.is_set():
             raise Cancelled("the manager is stopping")
         self.check_may_act()
 
     def check_may_act(self) -> None:
-        """Like `check`, but ignore that the manager is stopping, since a run may finish what it began.
+        """Like `check`, but ignore that the manager is stopping, since a reconcile may finish what it began.
 
         The context's client calls this before each request.
+
+        :raises Cancelled: the deadline has passed, or the manager no longer waits for this reconcile
+        :raises NotLeading: the manager is no longer the leader
         """
         if self.remaining() == 0.0:
             raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)

@@ -1,6 +1,6 @@
 """A controller: watches kinds, queues the keys of changed objects, and reconciles them on its workers.
 
-This is the shell around two pure parts: `watches` maps events to keys, `result.decide` maps the outcome of a run to
+This is the shell around two pure parts: `watches` maps events to keys, `result.decide` maps a reconcile's outcome to
 what happens next. A manager creates and runs controllers; the queue guarantees that two workers never reconcile the
 same key at once.
 """
@@ -25,7 +25,7 @@ from informers.redaction import redact_record
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
-from pysedna.controller.reconcile.context import Context, Gate, RunLog
+from pysedna.controller.reconcile.context import Context, Gate, ReconcileLog
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.controller.reconcile.result import Decision, Requeue, Result, Verdict, decide
@@ -49,9 +49,26 @@ ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]
 
 
 class Reconciler(Protocol):
-    """An object with a method `reconcile`, which may be `async`."""
+    """Brings the world into the state that an object asks for, like controller-runtime's ``reconcile.Reconciler``.
 
-    def reconcile(self, key: ObjectKey, context: Context, /) -> ReconcileResult: ...
+    A reconcile gets a key, not an event: several changes may lead to one call, and a call may come without a change. So
+    read the current state, compare it with the desired one, and write the difference. Running it twice must do no harm.
+
+    A key is never reconciled twice at once; a change during a reconcile leads to another one. With several workers,
+    different keys are reconciled at the same time. A plain function of (key, context) works as well as this protocol,
+    and either may be `async`.
+    """
+
+    def reconcile(self, key: ObjectKey, context: Context, /) -> ReconcileResult:
+        """Reconcile one object. Return None to wait for its next change, or a `Result` to be called again earlier.
+
+        After an exception, the key is retried with backoff.
+
+        :param key: namespace and name of the object, which may no longer exist
+        :param context: the client, deadline and log for this call
+        :raises TemporaryError: to be retried without a traceback in the log
+        :raises TerminalError: not to be retried before the object changes
+        """
 
 
 Reconcile = ReconcileFunction | Reconciler
@@ -61,7 +78,7 @@ Reconcile = ReconcileFunction | Reconciler
 class ControllerStatus:
     """A snapshot of a controller. `last_error` is the latest failure.
 
-    `runs`, `failures` and `seconds`, the total duration of the runs, count from its creation.
+    `runs`, `failures` and `seconds`, the total duration of the reconciles, count from its creation.
     """
 
     name: str
@@ -77,8 +94,18 @@ class ControllerStatus:
 class Controller:
     """Reconciles the objects of one kind. Created by `Manager.controller` and run by the manager.
 
-    `name` labels logs, metrics and threads. `reconciler` is what was given as `reconcile`. `gate` raises `NotLeading`
-    while no reconcile may start or continue.
+    :param name: labels logs, metrics and threads
+    :param reconcile: see `Reconciler`; kept as the attribute `reconciler`
+    :param sources: each watch with its informer; the first one is that of the controller's own kind
+    :param client: the client behind `Context.client`
+    :param queue: holds the keys; the controller shuts it down
+    :param clock: measures deadlines and durations
+    :param gate: raises `NotLeading` or `Cancelled` while no reconcile may start or continue
+    :param metrics: shared by the controllers of a manager
+    :param workers: how many keys are reconciled at once
+    :param timeout: seconds that a reconcile may take; None means no limit
+    :param min_interval: the least seconds between the starts of two reconciles of a key
+    :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
     """
 
     def __init__(
@@ -124,7 +151,7 @@ class Controller:
         self._tracebacks = TracebackLog()
         self._fatal: BaseException | None = None
         self._event_loop: EventLoop | None = None
-        # IDs count up from a random one. Reading random bytes for each run would hand the interpreter to other threads.
+        # IDs count up from a random one. Reading random bytes each time would hand the interpreter to other threads.
         self._id_prefix = str(uuid.uuid4())[:-12]
         self._metrics = metrics.register(name, workers, lambda: self._active)
 
@@ -134,7 +161,12 @@ class Controller:
         return self._sources[0][0].kind
 
     def enqueue(self, key: ObjectKey, *, after: float = 0.0, priority: int | None = None) -> None:
-        """Queue `key` for reconciliation in `after` seconds. Thread-safe; never blocks."""
+        """Queue a key, for example after an event outside the cluster. Thread-safe; never blocks.
+
+        :param key: the object to reconcile
+        :param after: seconds to wait first
+        :param priority: higher ones come first; changes have 0, initial objects `LOW_PRIORITY`
+        """
         expect(isinstance(key, ObjectKey), "key", "an ObjectKey", key)
         _log.debug("%s %s: queued by enqueue(), due in %g s", self.name, key, after)
         self.queue.add_after(key, after, priority=priority)
@@ -158,6 +190,8 @@ class Controller:
 
         The workers start after every handler has received the initial objects of its cache, so all caches have synced
         and all initial keys are queued before the first reconcile.
+
+        :param stop: passed on to each reconcile as `Context.stop`
         """
         registrations: list[Registration] = []
         workers: list[threading.Thread] = []
@@ -170,7 +204,7 @@ class Controller:
             workers = [self._worker(number, stop) for number in range(self._workers)]
             while not stop.wait(0.25):
                 if self._fatal is not None:
-                    stop.set()  # a failure stops the manager anyway, and the other runs must end before this returns
+                    stop.set()  # a failure stops the manager anyway, and the other reconciles must end first
                     raise self._fatal
         finally:
             for registration in registrations:
@@ -203,14 +237,14 @@ class Controller:
                 return
             try:
                 if not stop.is_set():  # a queue that shuts down still hands out what was ready
-                    self._run_once(key, stop)
+                    self._process(key, stop)
             except BaseException as error:  # noqa: BLE001 - not an Exception: the controller ends, and says why
                 self._fatal = error
                 return
             finally:
                 self.queue.done(key)
 
-    def _run_once(self, key: ObjectKey, stop: threading.Event) -> None:
+    def _process(self, key: ObjectKey, stop: threading.Event) -> None:
         if not self._may_start(key):
             return
         with self._lock:
@@ -228,7 +262,7 @@ class Controller:
             context.close()
             took = self._clock.now() - began
             timed_out = decision.timed_out or (self._timeout is not None and took > self._timeout)
-            self._metrics.finished(decision, took, timed_out=timed_out)
+            self._metrics.observe(decision, took, timed_out=timed_out)
             with self._lock:
                 self._active -= 1
                 self._runs += 1
@@ -269,7 +303,7 @@ class Controller:
             deadline=None if self._timeout is None else self._clock.now() + self._timeout,
             priority=self.queue.priority(key),
             reconcile_id=reconcile_id,
-            log=RunLog(_log, self.name, key, reconcile_id),
+            log=ReconcileLog(_log, self.name, key, reconcile_id),
             on_write=partial(self._own_writes.record, key),
         )
 
@@ -342,14 +376,14 @@ def _takes_two_arguments(function: Callable[..., object]) -> bool:
 
 
 class Throttle:
-    """Keeps `interval` seconds between the runs of each key. Remembers only keys that have to wait."""
+    """Keeps `interval` seconds between the reconciles of each key. Remembers only keys that have to wait."""
 
     def __init__(self, interval: float) -> None:
         self._interval = interval
-        self._starts: OrderedDict[ObjectKey, float] = OrderedDict()  # the last run of each key, the oldest first
+        self._starts: OrderedDict[ObjectKey, float] = OrderedDict()  # the last reconcile of each key, the oldest first
 
     def start(self, key: ObjectKey, now: float) -> float:
-        """Return 0 and remember the run if `key` may run now; else return the seconds until it may."""
+        """Return 0 and remember the reconcile if `key` may run now; else return the seconds until it may."""
         while self._starts and now - next(iter(self._starts.values())) >= self._interval:
             self._starts.popitem(last=False)
         if key in self._starts:

@@ -93,7 +93,7 @@ class RunMetrics:
     timeouts: Counter
     observe_seconds: Callable[[float], None]
 
-    def finished(self, decision: Decision, seconds: float, *, timed_out: bool) -> None:
+    def observe(self, decision: Decision, seconds: float, *, timed_out: bool) -> None:
         """Count a reconcile that ended. `timed_out`: it exceeded its timeout."""
         self.observe_seconds(seconds)
         if timed_out:

@@ -1,6 +1,6 @@
-"""Lets a controller read its own writes: a key is reconciled when the caches show what its earlier runs wrote.
+"""Lets a controller read its own writes: a key is reconciled when the caches show what its earlier reconciles wrote.
 
-A run on an older cache would repeat what the last one did, for example create another pod with a generated name. Kinds
+A reconcile on a stale cache would repeat what the last one did, such as create another pod with a generated name. Kinds
 that the controller does not watch are not waited for, nor are writes that a restore of etcd has undone.
 """
 
@@ -26,7 +26,7 @@ Wait = Callable[[float], None]
 class OwnWrites:
     """The writes for each key that the caches may not show yet. `caches`: with the kind of each. Thread-safe.
 
-    `wait` forgets the writes for a key when it has seen them, and `record` those for keys that do not run again.
+    `wait` forgets the writes for a key once it has seen them, `record` those for keys that are not reconciled again.
     """
 
     def __init__(self, caches: Iterable[tuple[Kind, SharedInformer]]) -> None:
@@ -44,7 +44,7 @@ class OwnWrites:
         return len(self._waits)
 
     def record(self, key: ObjectKey, kind: Kind, target: ObjectKey, stored: Object | None, *, uid: str = "") -> None:
-        """Record that a run for `key` wrote `target`, an object of that kind.
+        """Record that a reconcile for `key` wrote `target`, an object of that kind.
 
         `stored`: the state that the server returned; None if the object, whose `uid` may be given, is gone.
         """
@@ -57,23 +57,25 @@ class OwnWrites:
             self._waits.setdefault(key, []).extend(waits)
         for other in oldest:
             with suppress(Timeout, InformerStopped):
-                self._see(other, 0.0)
+                self._wait_for_caches(other, 0.0)
 
     def wait(self, key: ObjectKey, timeout: float) -> None:
         """Block until the caches show all writes for `key`; raises informers.Timeout, or InformerStopped.
 
-        After a time-out, it does not block until a cache has caught up, so that a watch that has failed does not keep
+        After a timeout, it does not block until a cache has caught up, so that a watch that has failed does not keep
         the workers from other keys.
         """
         try:
-            self._see(key, 0.0 if self._late else timeout)
+            self._wait_for_caches(key, 0.0 if self._late else timeout)
         except Timeout as error:
             if not self._late:
-                _log.warning("%s is not reconciled before the cache shows what its last run wrote: %s", key, error)
+                _log.warning(
+                    "%s is not reconciled before the cache shows what its last reconcile wrote: %s", key, error
+                )
             self._late = True
             raise
 
-    def _see(self, key: ObjectKey, timeout: float) -> None:
+    def _wait_for_caches(self, key: ObjectKey, timeout: float) -> None:
         with self._lock:
             waits = list(self._waits.get(key, ()))
         if not waits:

@@ -29,27 +29,46 @@ def _changed(event: Event, read: Callable[[Object], Any]) -> bool:
 
 
 def resource_version_changed(event: Event) -> bool:
-    """Drop updates that change nothing, such as those of a resync or a relist."""
+    """Drop updates that change nothing, such as those of a resync or a relist.
+
+    It is controller-runtime's ``ResourceVersionChangedPredicate``.
+
+    :param event: passes in any case if it is an addition, a deletion, or the start of one
+    """
     return _changed(event, lambda obj: (obj.uid, obj.resource_version))
 
 
 def generation_changed(event: Event) -> bool:
-    """Drop updates that do not change the spec, only status, labels, annotations, finalizers or owners."""
+    """Drop updates that do not change the spec, only status, labels, annotations, finalizers or owners.
+
+    It is controller-runtime's ``GenerationChangedPredicate``. Some kinds, such as ConfigMap, have no generation.
+
+    :param event: passes in any case if it is an addition, a deletion, or the start of one
+    """
     return _changed(event, lambda obj: (obj.uid, obj.generation))
 
 
 def label_changed(event: Event) -> bool:
-    """Drop updates that do not change the labels."""
+    """Drop updates that do not change the labels, like controller-runtime's ``LabelChangedPredicate``.
+
+    :param event: passes in any case if it is an addition, a deletion, or the start of one
+    """
     return _changed(event, lambda obj: (obj.uid, obj.labels))
 
 
 def annotation_changed(event: Event) -> bool:
-    """Drop updates that do not change the annotations."""
+    """Drop updates that do not change the annotations, like controller-runtime's ``AnnotationChangedPredicate``.
+
+    :param event: passes in any case if it is an addition, a deletion, or the start of one
+    """
     return _changed(event, lambda obj: (obj.uid, obj.annotations))
 
 
 def field_changed(path: str) -> Predicate:
-    """Drop updates that do not change the field at a dotted path, such as `status.phase`. Missing counts as null."""
+    """Drop updates that do not change a field. A missing field counts as null.
+
+    :param path: names joined by dots, such as "status.phase"
+    """
     expect(isinstance(path, str) and all(path.split(".")), "path", 'names joined by dots, such as "spec.size"', path)
     names = path.split(".")
 
@@ -65,17 +84,18 @@ def field_changed(path: str) -> Predicate:
 def label_selector(selector: str | Mapping[str, Any] | LabelSelector) -> Predicate:
     """Pass events of objects that match the selector; for an update, the new state counts.
 
-    `selector` is a string (`app in (a,b),!x`), a mapping with matchLabels and matchExpressions, or a `LabelSelector`.
-    Raises ValueError if it is invalid.
+    :param selector: a string such as "app in (a,b),!x", or a mapping with matchLabels and matchExpressions
+    :raises ValueError: it is invalid
     """
     parsed = parse_label_selector(selector)
     return lambda event: parsed.matches(event.object.labels)
 
 
 def field_selector(selector: str | FieldSelector) -> Predicate:
-    """Pass events of objects whose fields match, such as `spec.nodeName=node-1`; for an update, the new state counts.
+    """Pass events of objects whose fields match; for an update, the new state counts.
 
-    Any field can be used, also those by which the API server cannot select. Raises ValueError if it is invalid.
+    :param selector: such as "spec.nodeName=node-1"; also fields by which the API server cannot select
+    :raises ValueError: it is invalid
     """
     parsed = FieldSelector.parse(selector) if isinstance(selector, str) else selector
     expect(isinstance(parsed, FieldSelector), "selector", "a string or a FieldSelector", selector)
@@ -83,9 +103,9 @@ def field_selector(selector: str | FieldSelector) -> Predicate:
 
 
 def owned_by(kind: tuple[str, str]) -> Predicate:
-    """Pass events of objects that an object of that (api_version, kind) controls, or did before an update.
+    """Pass events of objects that an object of that kind controls, or did before an update.
 
-    Compares group and kind, not the version.
+    :param kind: (api_version, kind) of the owner; the version is ignored
     """
     to_owners = owners(kind)
     return lambda event: any(to_owners(obj) for obj in (event.old, event.new) if obj is not None)
@@ -102,19 +122,28 @@ def parse_label_selector(selector: str | Mapping[str, Any] | LabelSelector) -> L
 
 
 def any_of(*predicates: Predicate) -> Predicate:
-    """Pass events that at least one of the predicates passes; without predicates, none."""
+    """Pass events that at least one of the predicates passes; without predicates, none.
+
+    :param predicates: called in order, until the result is certain
+    """
     check_predicates(predicates, "one function per argument")
     return lambda event: any(predicate(event) for predicate in predicates)
 
 
 def all_of(*predicates: Predicate) -> Predicate:
-    """Pass events that all of the predicates pass; without predicates, all."""
+    """Pass events that all of the predicates pass; without predicates, all.
+
+    :param predicates: called in order, until the result is certain
+    """
     check_predicates(predicates, "one function per argument")
     return lambda event: all(predicate(event) for predicate in predicates)
 
 
 def negate(predicate: Predicate) -> Predicate:
-    """Pass events that the predicate drops."""
+    """Pass events that the predicate drops.
+
+    :param predicate: inverted for all events, including additions and deletions
+    """
     expect(callable(predicate), "predicate", "a function", predicate)
     return lambda event: not predicate(event)
 
@@ -122,10 +151,11 @@ def negate(predicate: Predicate) -> Predicate:
 def owners(
     kind: tuple[str, str], *, cluster_scoped: bool = False, controller_only: bool = True
 ) -> Callable[[Object], Iterable[ObjectKey]]:
-    """Return a mapping for `Watch`: from an object to the keys of its owners of that (api_version, kind).
+    """Return a mapping for `Watch` from an object to its owners, like controller-runtime's ``EnqueueRequestForOwner``.
 
-    Compares group and kind, not the version. `cluster_scoped`: the owner has no namespace. `controller_only`: return
-    only the controlling owner.
+    :param kind: (api_version, kind) of the owner; the version is ignored
+    :param cluster_scoped: the owner has no namespace
+    :param controller_only: ignore owners that are not the object's controller
     """
     expect(is_kind(kind), "kind", KIND, kind)
     group, wanted = api_group(kind[0]), kind[1]

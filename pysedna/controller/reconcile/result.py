@@ -27,10 +27,11 @@ PROGRAMMING_ERRORS = (
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """What happens after a successful reconcile.
+    """What happens after a successful reconcile, like controller-runtime's ``reconcile.Result``.
 
-    `requeue_after`: seconds until the key is reconciled again; 0 means at once, None means at the next change.
-    `priority`: the priority of that next run; None keeps the current one.
+    :param requeue_after: seconds until the key is reconciled again; 0 means at once, None at the next change
+    :param priority: the priority of that reconcile; None keeps the current one
+    :raises ValueError: `requeue_after` is negative or not finite
     """
 
     requeue_after: float | None = None
@@ -65,7 +66,7 @@ class Requeue(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """Whether and when to queue the key again, whether to forget its failures, and how to count the run."""
+    """Whether and when to queue the key again, whether to forget its failures, and how to count the reconcile."""
 
     verdict: Verdict
     requeue: Requeue = Requeue.NO
@@ -78,9 +79,9 @@ class Decision:
 
     def __str__(self) -> str:
         if self.requeue is Requeue.AFTER:
-            return f"{self.verdict.value}, next run in {self.delay:g} s"
+            return f"{self.verdict.value}, next reconcile in {self.delay:g} s"
         if self.requeue is Requeue.RATE_LIMITED:
-            return f"{self.verdict.value}, next run after the backoff"
+            return f"{self.verdict.value}, next reconcile after the backoff"
         return self.verdict.value
 
 

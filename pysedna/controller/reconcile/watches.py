@@ -19,12 +19,22 @@ Map = Callable[[Object], Iterable[ObjectKey]]
 
 @dataclass(frozen=True, slots=True)
 class Watch:
-    """A further kind whose events make a controller reconcile.
+    """A further kind whose events make a controller reconcile, like ``Watches`` of controller-runtime's builder.
 
-    `kind`: (api_version, kind). `map`: returns the keys to reconcile for an object of that kind; called for the old and
-    the new state of an update. `predicates`: filter events; all of them must pass. `metadata_only`: fetch and cache the
-    objects without spec, data and status. `cluster_scoped`: the kind has no namespace, so the `namespaces` of the
-    manager do not apply to it.
+    To reconcile the object that a label of a Secret names:
+
+    >>> from informers import ObjectKey
+    >>> secrets = Watch(
+    ...     ("v1", "Secret"),
+    ...     lambda secret: [ObjectKey(secret.namespace, secret.labels["app"])] if "app" in secret.labels else [],
+    ...     metadata_only=True,
+    ... )
+
+    :param kind: (api_version, kind)
+    :param map: returns the keys to reconcile for an object; called for the old and the new state of an update
+    :param predicates: filter events; all of them must pass
+    :param metadata_only: fetch and cache the objects without spec, data and status
+    :param cluster_scoped: the kind has no namespace, so the `namespaces` of the manager do not apply to it
     """
 
     kind: tuple[str, str]

@@ -1,7 +1,7 @@
 """`ControllerRefManager`: decides which objects belong to a controlling object, and writes their owner references.
 
 The selector of a ReplicaSet, say, and the owner references of the pods can disagree: someone changed the labels of a
-pod, or created one by hand. Then the object is adopted or released. `judge` has the rules; it is pure.
+pod, or created one by hand. Then the object is adopted or released. `decide_claim` has the rules; it is pure.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Claim(enum.Enum):
     RELEASE = "the owner controls it, but the selector does not match"
 
 
-def judge(owner: Object, selector: LabelSelector, obj: Object) -> Claim:
+def decide_claim(owner: Object, selector: LabelSelector, obj: Object) -> Claim:
     """Decide what `owner` does with `obj`. An owner that is being deleted changes nothing."""
     matches, deleting = selector.matches(obj.labels), owner.deletion_timestamp is not None
     controller = obj.controller
@@ -48,9 +48,13 @@ def judge(owner: Object, selector: LabelSelector, obj: Object) -> Claim:
 class ControllerRefManager:
     """Adopts and releases objects of one kind for `owner`. Create one per reconcile.
 
-    `client`: in a reconcile, `context.client`. `selector`: the owner's, in a form that `label_selector` takes. `kind`:
-    (api_version, kind) of the objects. Before the first adoption, the owner is read from the server: the cache may
-    still have it although it has been deleted.
+    It follows ``PodControllerRefManager`` of Kubernetes. Before the first adoption, the owner is read from the server:
+    the cache may still have it although it has been deleted.
+
+    :param client: in a reconcile, `context.client`
+    :param owner: as read from the server or a cache
+    :param selector: the owner's, in a form that `label_selector` takes
+    :param kind: (api_version, kind) of the objects
     """
 
     def __init__(
@@ -70,13 +74,14 @@ class ControllerRefManager:
     def claim(self, objects: Iterable[Object]) -> list[Object]:
         """Return the objects that belong to the owner, after adopting and releasing some of them.
 
-        Pass the objects that the owner controls and those without a controller; others are ignored. Before a write, the
-        current state of the object is read and decided on, again after a conflict. Blocks only then. Raises the first
-        error of the client, except that an object may be gone already.
+        Before a write, the current state of the object is read and decided on, again after a conflict. Blocks only
+        then. Raises the first error of the client, except that an object may be gone already.
+
+        :param objects: those that the owner controls and those without a controller; others are ignored
         """
         claimed = []
         for obj in objects:
-            claim = judge(self._owner, self._selector, obj)
+            claim = decide_claim(self._owner, self._selector, obj)
             found = obj if claim is Claim.KEEP else None if claim is Claim.IGNORE else self._write(obj)
             if found is not None:
                 claimed.append(found)
@@ -97,7 +102,7 @@ class ControllerRefManager:
 
         def attempt() -> Object | None:
             live = self._objects.get(obj.key)
-            claim = judge(self._owner, self._selector, live)
+            claim = decide_claim(self._owner, self._selector, live)
             if claim is Claim.KEEP:
                 return live
             if live.uid != obj.uid or claim is Claim.IGNORE or (claim is Claim.ADOPT and not self._owner_exists()):

@@ -23,8 +23,19 @@ def set_condition(
 ) -> list[dict[str, Any]]:
     """Return a copy of `conditions` in which the condition `type` is set. The others keep their order.
 
-    `now` (see `rfc3339`) becomes lastTransitionTime only if the status changes, so setting the same condition again
-    leaves it equal and causes no write. Credentials are removed from `message` (`informers.redaction`).
+    As with apimachinery's ``meta.SetStatusCondition``, setting the same condition again changes nothing:
+
+    >>> ready = set_condition([], "Ready", True, reason="Deployed", now=rfc3339(0))
+    >>> set_condition(ready, "Ready", True, reason="Deployed", now=rfc3339(60)) == ready
+    True
+
+    :param conditions: the current status.conditions
+    :param type: a CamelCase name, such as "Ready"
+    :param status: a bool is written as "True" or "False"
+    :param reason: a CamelCase word for programs
+    :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
+    :param observed_generation: the metadata.generation that the condition is based on
+    :param now: from `rfc3339`; becomes lastTransitionTime if the status changes
     """
     expect(isinstance(conditions, Sequence), "conditions", "a list", conditions)
     text = str(status) if isinstance(status, bool) else status

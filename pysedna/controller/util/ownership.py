@@ -28,7 +28,10 @@ def owner_reference(owner: Object, *, controller: bool = True, block_owner_delet
     It does not see the child, so it checks nothing about it. Prefer `apply_child`, `create_or_update` or
     `set_controller_reference`.
 
-    Raises ValueError if `owner` lacks a field that a reference needs; only an object read from a server has a uid.
+    :param owner: as read from the server or a cache
+    :param controller: whether the owner manages the child; only one owner can
+    :param block_owner_deletion: whether a foreground deletion of the owner waits for the child
+    :raises ValueError: `owner` has no apiVersion, kind, name or uid
     """
     expect(isinstance(owner, Object), "owner", "an informers.Object", owner)
     fields = {"apiVersion": owner.api_version, "kind": owner.kind, "name": owner.name, "uid": owner.uid}
@@ -136,7 +139,17 @@ def create_or_update(
     """Create an object or update the existing one; returns the stored object and what was done.
 
     Sends one read, and one write if something changed. Without `owner`, the owner references that `desired` has or
-    that `mutate` sets are checked against the existing object.
+    that `mutate` sets are checked against the existing object. It follows controller-runtime's ``CreateOrUpdate``.
+
+    >>> from pysedna.testing import FakeClient
+    >>> maps = FakeClient().resource("v1", "ConfigMap")
+    >>> desired = {"metadata": {"name": "settings", "namespace": "default"}}
+    >>> for mode in ("fast", "fast", "safe"):
+    ...     stored, outcome = create_or_update(maps, desired, lambda draft: draft.update(data={"mode": mode}))
+    ...     print(outcome)
+    created
+    unchanged
+    updated
 
     :param resource: the kind of the object; in a reconcile, from `context.client`
     :param desired: names the object (metadata.name and namespace), and is the template for a new one
@@ -192,8 +205,18 @@ def _mutate(draft: dict[str, Any], mutate: Callable[[dict[str, Any]], object]) -
 def add_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object:
     """Add the finalizer to `obj` if it is missing; returns the current object.
 
-    Sends one patch if needed, and raises ConflictError if the object has changed since `obj` was read. The server
-    rejects new finalizers on an object that is being deleted.
+    A deleted object stays, with a `deletion_timestamp`, until its last finalizer is removed. So add the finalizer
+    before you create anything that needs cleaning up. When the timestamp appears, clean up and then call
+    `remove_finalizer`. The cleanup may be repeated after a crash, and the object cannot disappear while the controller
+    is down.
+
+    Unlike controller-runtime's ``AddFinalizer``, it sends the patch itself. The server rejects new finalizers on an
+    object that is being deleted.
+
+    :param resource: the kind of the object; in a reconcile, from `context.client`
+    :param obj: as read from the server or a cache
+    :param finalizer: a name with a domain, such as "example.com/cleanup"
+    :raises ConflictError: the object has changed since it was read; let the reconcile be retried
     """
     _expect_finalizer(resource, obj, finalizer)
     if finalizer in obj.finalizers:
@@ -204,7 +227,12 @@ def add_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object:
 def remove_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object | None:
     """Remove the finalizer from `obj`; returns the current object, or None if it no longer exists.
 
-    Sends one patch if needed, and raises ConflictError if the object has changed since `obj` was read.
+    Call it after the cleanup has succeeded, see `add_finalizer`. It sends one patch if needed.
+
+    :param resource: the kind of the object; in a reconcile, from `context.client`
+    :param obj: as read from the server or a cache
+    :param finalizer: a name with a domain, such as "example.com/cleanup"
+    :raises ConflictError: the object has changed since it was read; let the reconcile be retried
     """
     _expect_finalizer(resource, obj, finalizer)
     if finalizer not in obj.finalizers:

@@ -26,9 +26,12 @@ _PHASES = {"Pending": 0, "Unknown": 1, "Running": 2}
 class PodControl:
     """Creates, changes and deletes the pods of one owner, and records events about it.
 
-    `client`: in a reconcile, `context.client`. `owner`: the object that the pods belong to, as read from the server.
-    The methods block like those of the client and raise its errors. Thread-safe, so it can be used with
-    `slow_start_batch`.
+    It follows ``RealPodControl`` of Kubernetes. The methods block like those of the client and raise its errors.
+    Thread-safe, so it can be used with `slow_start_batch`.
+
+    :param client: in a reconcile, `context.client`
+    :param recorder: records the events, on the owner
+    :param owner: the controller of the pods, as read from the server or a cache
     """
 
     def __init__(self, client: Client, recorder: EventRecorder, owner: Object) -> None:
@@ -38,10 +41,12 @@ class PodControl:
         self._owner = owner
 
     def create(self, template: Mapping[str, Any], *, prefix: str | None = None) -> Object:
-        """Create a pod with the labels, annotations, finalizers and spec of a pod template; returns the created pod.
+        """Create a pod that the owner controls, and return it.
 
-        The owner controls it. The server generates its name from `prefix`, by default the name of the owner. Records
-        SuccessfulCreate or FailedCreate, but no event if the namespace is being deleted.
+        Records SuccessfulCreate or FailedCreate, but no event if the namespace is being deleted.
+
+        :param template: a pod template, whose labels, annotations, finalizers and spec are used
+        :param prefix: the start of the generated name; by default the name of the owner
         """
         try:
             created = self._pods.create(pod_from_template(template, self._owner, prefix=prefix))
@@ -55,7 +60,9 @@ class PodControl:
     def patch(self, pod: Mapping[str, Any], patch: Mapping[str, Any]) -> Object:
         """Apply a merge patch to `pod`; returns the changed pod. Records no event.
 
-        Raises ConflictError if another pod has the same name now.
+        :param pod: as read from the server or a cache, with its uid
+        :param patch: the fields to change; None removes a field
+        :raises ConflictError: another pod has the same name now
         """
         found = Object.from_dict(pod)
         metadata = {**(patch.get("metadata") or {}), "uid": found.uid}
@@ -65,6 +72,8 @@ class PodControl:
         """Delete `pod`, but not another one of the same name. Does nothing if it no longer exists.
 
         Records SuccessfulDelete or FailedDelete.
+
+        :param pod: as read from the server or a cache, with its uid
         """
         found = Object.from_dict(pod)
         try:
@@ -100,7 +109,10 @@ def pod_from_template(template: Mapping[str, Any], owner: Object, *, prefix: str
 
 
 def is_pod_active(pod: Mapping[str, Any]) -> bool:
-    """Return True unless the pod has finished or is being deleted."""
+    """Return True unless the pod has finished or is being deleted, like ``IsPodActive`` of Kubernetes.
+
+    :param pod: an `informers.Object` or a dict
+    """
     phase = (pod.get("status") or {}).get("phase")
     return phase not in ("Succeeded", "Failed") and pod["metadata"].get("deletionTimestamp") is None
 
@@ -121,9 +133,13 @@ def rank_for_deletion(
 ) -> list[Pod]:
     """Return the pods in the order in which Kubernetes deletes them: delete the first ones.
 
-    First come pods without a node; then those that are pending; not ready; with a lower deletion cost (an annotation);
-    on a node with more related pods; ready for a shorter time; restarted more often; younger. Times are compared in
-    powers of two. `now`: `time.time()`. `related`: the pods to spread over nodes, by default `pods` themselves.
+    As in ``ActivePodsWithRanks``, first come pods without a node; then those that are pending; not ready; with a lower
+    deletion cost (an annotation); on a node with more related pods; ready for a shorter time; restarted more often;
+    younger. Times are compared in powers of two.
+
+    :param pods: the candidates
+    :param now: Unix time in seconds
+    :param related: the pods to spread over nodes; by default `pods`
     """
     pods = list(pods)
     neighbours: dict[str, int] = {}
@@ -135,7 +151,7 @@ def rank_for_deletion(
     def rank(pod: Mapping[str, Any]) -> tuple[Any, ...]:
         status = pod.get("status") or {}
         since = ready_since(pod, now)
-        restarts = sum(int(one.get("restartCount", 0)) for one in status.get("containerStatuses") or ())
+        restarts = sum(int(container.get("restartCount", 0)) for container in status.get("containerStatuses") or ())
         created = unix_time(pod["metadata"].get("creationTimestamp"), now)
         return (
             bool(_node(pod)),
@@ -168,10 +184,15 @@ def _cost(pod: Mapping[str, Any]) -> int:
 
 
 def slow_start_batch(count: int, fn: Callable[[], object], *, initial: int = 1) -> tuple[int, Exception | None]:
-    """Call `fn` `count` times, in batches that begin with `initial` calls and double; blocks until all have returned.
+    """Call `fn` in batches that double in size, until one has a failure, like ``slowStartBatch`` of Kubernetes.
 
-    The calls of a batch run at the same time, on up to 16 threads. If some of them raise, no further batch starts.
-    Returns the number of successful calls, and the first exception or None. Raises ValueError if `initial` is below 1.
+    A namespace without quota refuses every new pod; this finds that out without hundreds of requests. Returns the
+    number of successful calls, and the first exception or None.
+
+    :param count: the number of calls if all succeed
+    :param fn: called on up to 16 threads at once
+    :param initial: the size of the first batch
+    :raises ValueError: `initial` is below 1
     """
     if initial < 1:
         raise ValueError(f"initial must be at least 1, not {initial}")

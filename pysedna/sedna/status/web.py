@@ -19,7 +19,7 @@ from importlib.resources import files
 from string import Template
 from urllib.parse import urlsplit
 
-from pysedna.controller.manager.health import Answer
+from pysedna.controller.manager.health import Response
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.snapshot import Snapshot, to_json
 
@@ -38,16 +38,16 @@ class StatusPage:
         self._made = -MAX_AGE
         self._state, self._zipped, self._tag = b"", b"", ""
 
-    def page(self, headers: Message) -> Answer:
-        """Answer a request for the page."""
+    def page(self, headers: Message) -> Response:
+        """Response a request for the page."""
         if not is_local(headers.get("Host", "")):
             return _FOREIGN
-        return Answer(
+        return Response(
             200, self._html, "text/html; charset=utf-8", {**_HEADERS, "Content-Security-Policy": self._policy}
         )
 
-    def state(self, headers: Message) -> Answer:
-        """Answer a request for the state: with 304 if it is still the one that the page has."""
+    def state(self, headers: Message) -> Response:
+        """Response a request for the state: with 304 if it is still the one that the page has."""
         if not is_local(headers.get("Host", "")):
             return _FOREIGN
         with self._lock:
@@ -56,10 +56,10 @@ class StatusPage:
             plain, zipped, tag = self._state, self._zipped, self._tag
         found = {**_HEADERS, "ETag": tag, "Vary": "Accept-Encoding"}
         if headers.get("If-None-Match") == tag:
-            return Answer(304, b"", headers=found)
+            return Response(304, b"", headers=found)
         if "gzip" in headers.get("Accept-Encoding", ""):
-            return Answer(200, zipped, "application/json", {**found, "Content-Encoding": "gzip"})
-        return Answer(200, plain, "application/json", found)
+            return Response(200, zipped, "application/json", {**found, "Content-Encoding": "gzip"})
+        return Response(200, plain, "application/json", found)
 
     def _renew(self) -> None:
         snapshot = self._snapshot()
@@ -70,7 +70,7 @@ class StatusPage:
         self._made = time.monotonic()
 
 
-_FOREIGN = Answer(403, b"Open this page by its IP address or as localhost.\n")
+_FOREIGN = Response(403, b"Open this page by its IP address or as localhost.\n")
 
 
 def is_local(host: str) -> bool:

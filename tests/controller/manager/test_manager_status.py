@@ -12,7 +12,7 @@ from informers.errors import ForbiddenError
 from leaderelection import Config
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.events.recorder import MESSAGE_LIMIT, RECENT
-from pysedna.controller.manager.health import Answer, HealthServer
+from pysedna.controller.manager.health import HealthServer, Response
 from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import Cluster, FakeClient
 from tests.support.http import http_get
@@ -76,7 +76,7 @@ def test_a_controller_tells_what_it_reconciles_and_how_long_that_has_taken(
 
 def test_a_manager_serves_further_pages(run: RunManager) -> None:
     manager = Manager(FakeClient(), name="m")
-    manager.add_page("/", lambda headers: Answer(200, headers["Host"].encode(), headers={"ETag": '"1"'}))
+    manager.add_page("/", lambda headers: Response(200, headers["Host"].encode(), headers={"ETag": '"1"'}))
     run(manager)
     address = eventually(lambda: manager.http_address)
     assert http_get(f"http://{address}/?a=b") == (200, address)
@@ -84,7 +84,7 @@ def test_a_manager_serves_further_pages(run: RunManager) -> None:
 
 
 def test_a_page_that_fails_is_answered_and_logged(caplog: pytest.LogCaptureFixture) -> None:
-    def broken(headers: Message) -> Answer:
+    def broken(headers: Message) -> Response:
         raise ForbiddenError("no")
 
     server = HealthServer("127.0.0.1:0", {}, CollectorRegistry(), {"/": broken})

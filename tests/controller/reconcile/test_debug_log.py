@@ -39,6 +39,6 @@ def test_the_debug_log_follows_a_key(run: RunManager, caplog: pytest.LogCaptureF
         "maps ns/one: 50% done",
         "maps ns/one: create v1 Pod ns/child",
         "maps ns/one: patch v1 Pod/status ns/child",
-        "maps ns/one: reconcile took 0.000 s: requeue_after, next run in 60 s",
+        "maps ns/one: reconcile took 0.000 s: requeue_after, next reconcile in 60 s",
         "maps ns/two: queued by enqueue(), due in 5 s",
     ]

@@ -1,4 +1,4 @@
-"""A controller reads its own writes: a key does not run before the caches show what its last run wrote."""
+"""A controller reads its own writes: a key does not run before the caches show what its last reconcile wrote."""
 
 from __future__ import annotations
 

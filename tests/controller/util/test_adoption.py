@@ -10,7 +10,7 @@ import pytest
 from informers import LabelSelector, Object
 from informers.errors import ConflictError
 from pysedna.controller import ControllerRefManager, owner_reference
-from pysedna.controller.util.adoption import Claim, judge
+from pysedna.controller.util.adoption import Claim, decide_claim
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
 
@@ -58,7 +58,7 @@ GUEST = {"ownerReferences": [{**MINE["ownerReferences"][0], "controller": False}
 def test_the_selector_and_the_owner_references_decide(owner: Json, obj: Json, claim: Claim) -> None:
     me = make_object("o", uid="me", metadata=owner)
     found = make_object("x", namespace=obj.get("namespace", "ns"), metadata=obj)
-    assert judge(me, LabelSelector.from_dict(SELECTOR), found) is claim
+    assert decide_claim(me, LabelSelector.from_dict(SELECTOR), found) is claim
 
 
 class World:

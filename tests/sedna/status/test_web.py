@@ -11,7 +11,7 @@ from email.message import Message
 
 import pytest
 
-from pysedna.controller.manager.health import Answer
+from pysedna.controller.manager.health import Response
 from pysedna.sedna.status import web
 from pysedna.sedna.status.web import StatusPage
 from tests.sedna.status import snapshots
@@ -81,5 +81,5 @@ def test_a_foreign_name_that_leads_to_this_address_is_refused(host: str) -> None
 def asked_as(host: str) -> list[int]:
     page, message = StatusPage(lambda: snapshots.plant(10)), Message()
     message["Host"] = host
-    answers: list[Answer] = [page.page(message), page.state(message)]
+    answers: list[Response] = [page.page(message), page.state(message)]
     return [answer.status for answer in answers]
