@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from informers.cache.event import Event, EventType, Reason
-from informers.cache.pending_events import SYNCED, Batch, Pending
+from informers.cache.pending_events import Batch, Pending
 from informers.errors import SyncError, SyncTimeout, describe_exception
 from informers.objects.object import Object
 from informers.redaction import redact_record
@@ -30,7 +30,6 @@ OTHER_HANDLERS_TIMEOUT = 1.0
 # The most events that a handler thread takes at once. They cannot be merged, so a low `max_pending` means fewer.
 _CHUNK = 64
 
-_ADD, _UPDATE, _INITIAL = EventType.ADD, EventType.UPDATE, Reason.INITIAL
 
 OnAdd = Callable[[Object, bool], object]
 OnUpdate = Callable[[Object, Object], object]
@@ -84,14 +83,13 @@ class EventHandler:
             if shown is None:
                 return
             event = shown
-        kind = event.type
         try:
-            if kind is _UPDATE:
+            if event.type is EventType.UPDATE:
                 if self.on_update is not None:
                     self.on_update(event.old, event.new)  # type: ignore[arg-type]  # an update has both
-            elif kind is _ADD:
+            elif event.type is EventType.ADD:
                 if self.on_add is not None:
-                    self.on_add(event.new, event.reason is _INITIAL)  # type: ignore[arg-type]
+                    self.on_add(event.new, event.reason is Reason.INITIAL)  # type: ignore[arg-type]
             elif self.on_delete is not None:
                 self.on_delete(event.old, event.final_state_unknown)  # type: ignore[arg-type]
         except BaseException as error:  # noqa: BLE001 - as above; includes SystemExit, which would end this thread
@@ -105,15 +103,6 @@ class EventHandler:
 
 class _HandlerThread(threading.Thread):
     """A thread that delivers events to a handler."""
-
-
-def pause_after(changes: int, handlers: int) -> float:
-    """Return for how many seconds an informer should collect further changes after it passed on a batch.
-
-    Each batch wakes the informer's thread, every handler and its workers, so larger batches save CPU time in a flood.
-    A small batch means that there is no flood, and a very large one that the informer is already behind.
-    """
-    return 0.001 * min(4 + handlers, 20) if 8 <= changes < 500 else 0.0
 
 
 def in_handler() -> bool:
@@ -284,11 +273,11 @@ class Registration:
             for event in events:
                 if self._stop_reason:
                     return  # type: ignore[unreachable]  # another thread sets it
-                if event is SYNCED:
+                if not isinstance(event, Event):  # SYNCED
                     self._set_synced()
                 else:
                     self._delivered += 1
-                    self._handler.deliver(event, self._count_failure)  # type: ignore[arg-type]  # it is not SYNCED
+                    self._handler.deliver(event, self._count_failure)
                 self._in_flight -= 1
 
     def _count_failure(self, event: Event, error: BaseException) -> None:

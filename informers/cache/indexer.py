@@ -15,7 +15,7 @@ from typing import Protocol, cast
 import msgspec
 
 from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
-from informers.key import ObjectKey
+from informers.key import ObjectKey, as_key
 from informers.objects.field import Field
 from informers.objects.object import Object, prefetched_values, share_key
 from informers.redaction import brief_repr
@@ -229,10 +229,9 @@ class Indexer:
 
     def get(self, key: ObjectKey | str) -> Object | None:
         """Return the object with this key, or None."""
-        if self._disowned:  # `_check_owned`, inlined for speed
-            raise InformerInherited(self._disowned)
+        self._check_owned()
         # A single dict lookup is atomic, so readers need not wait while a batch is applied.
-        return self._items.get(ObjectKey.parse(key) if isinstance(key, str) else key)
+        return self._items.get(as_key(key))
 
     def list(self) -> Objects:
         """Return all objects, in the order in which their keys were added."""

@@ -25,7 +25,6 @@ from informers.cache.handlers import (
     OnUpdate,
     Registration,
     in_handler,
-    pause_after,
 )
 from informers.cache.indexer import NAMESPACE_INDEX, Indexer, IndexFunction, namespace_index
 from informers.cache.lister import Lister
@@ -479,9 +478,8 @@ class SharedInformer:
 
     def _drain(self) -> None:
         while True:
-            changes = 0
             try:
-                changes = self._fifo.pop_batch(self._process, timeout=self._until_due())
+                self._fifo.pop_batch(self._process, timeout=self._until_due())
             except Timeout:
                 pass  # a resync is due
             except FIFOClosed:
@@ -492,8 +490,6 @@ class SharedInformer:
             self._check_synced()
             self._changed.notify()
             self._resync_due()
-            if pause := pause_after(changes, len(self._registrations)):
-                self._changed.pause(pause)
 
     def _process(self, batch: Sequence[Deltas], is_initial: bool) -> None:
         events: list[Event] = []

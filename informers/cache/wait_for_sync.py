@@ -98,7 +98,6 @@ class ChangeSignal:
         self._clock = clock
         self._condition = threading.Condition()
         self._waiters = 0
-        self._wanted = threading.Event()
 
     @property
     def waiters(self) -> int:
@@ -112,12 +111,6 @@ class ChangeSignal:
             with self._condition:
                 self._condition.notify_all()
 
-    def pause(self, seconds: float) -> None:
-        """Sleep in real time, but only while no thread waits. For the one thread that makes the changes."""
-        self._wanted.clear()
-        if not self._waiters:
-            self._wanted.wait(seconds)
-
     def wait(self, done: Callable[[], bool], timeout: float | None) -> None:
         """Wait until `done()` returns True; it may raise to stop waiting. Raises `Timeout` after `timeout` seconds."""
         deadline = Deadline(timeout, self._clock)
@@ -128,7 +121,6 @@ class ChangeSignal:
                     left = deadline.left()
                     if left == 0:
                         raise Timeout(f"timed out after {timeout:g} s")
-                    self._wanted.set()
                     self._clock.wait(self._condition, left)
             finally:
                 self._waiters -= 1

@@ -1,7 +1,7 @@
 """`Field`: reads the strings in one field of an object's JSON, and skips everything else.
 
 Indexes read the same field of every object. The decoder reads it while it has the object in parts, with a `PartField`,
-and each object remembers what was found. So an index need not search, or even decompress, the object again.
+and each object refields what was found. So an index need not search, or even decompress, the object again.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ _UNREADABLE = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 class Field:
     """The field at `path`: a string, a list of strings, or null."""
 
-    __slots__ = ("_decode", "_one", "path")
+    __slots__ = ("_decode", "_intern", "path")
 
     def __init__(self, path: Sequence[str]) -> None:
         self.path = tuple(path)
         # Many objects have the same value, such as their node, and share the tuple to save memory.
-        self._one = lru_cache(_MOST_SHARED)(_tuple)
+        self._intern = lru_cache(_MOST_SHARED)(_tuple)
         type_: Any = str | list[str] | None
         for name in reversed(self.path):
             # A struct with one field skips all others without creating objects for them.
@@ -47,7 +47,7 @@ class Field:
                 return ()
             found = found.value
         if type(found) is str:
-            return self._one(found)
+            return self._intern(found)
         return () if found is None else tuple(dict.fromkeys(found))
 
 
@@ -55,40 +55,30 @@ def _tuple(text: str) -> tuple[str, ...]:
     return (text,)
 
 
-def attribute(member: str) -> str:
-    """Return the attribute of a split object (`informers.rest.fast_decoder.Item`) that has this member."""
-    return member if member in ("apiVersion", "kind", "metadata") else f"member_{member.encode().hex()}"
+def attribute(field: str) -> str:
+    """Return the attribute of a split object (`informers.rest.fast_decoder.Item`) that has this field."""
+    return field if field in ("apiVersion", "kind", "metadata") else f"member_{field.encode().hex()}"
 
 
 class PartField:
     """A field that is read from the part of a split object that contains it."""
 
-    __slots__ = ("_field", "_name", "_part", "path")
+    __slots__ = ("_field", "_part", "path")
 
     def __init__(self, path: Sequence[str]) -> None:
         self.path = tuple(path)
         depth = 2 if path[0] == "metadata" else 1
         self._part: Callable[[Any], object] = attrgetter(".".join((attribute(path[0]), *path[1:depth])))
         self._field = Field(path[depth:])
-        self._name = b",%s:" % msgspec.json.encode(path[depth]) if path[depth:] else None
 
     def values(self, item: object) -> tuple[str, ...] | None:
         """Return what `Field.values` returns for the whole object, or None if it has to be asked."""
         try:
             part = self._part(item)
-        except AttributeError:  # a member that the objects of this kind do not have
+        except AttributeError:  # a field that the objects of this kind do not have
             return ()
         if not isinstance(part, msgspec.Raw):
             return None
-        # The members before the field, such as the containers before nodeName, need not be parsed again. If the name
-        # that is found belongs to a nested object, the rest has too many closing braces and is refused.
-        if self._name is not None:
-            _, name, rest = bytes(part).rpartition(self._name)
-            try:
-                if name:
-                    return self._field.values(b"{" + name[1:] + rest)
-            except _UNREADABLE:
-                pass  # parse the whole part below
         try:
             return self._field.values(part) if part else ()
         except _UNREADABLE:

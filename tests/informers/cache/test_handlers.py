@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from informers import Event, EventType, Reason
-from informers.cache.handlers import EventHandler, pause_after
+from informers.cache.handlers import EventHandler
 from tests.informers.events import pod
 
 ADD, UPDATE, DELETE = EventType.ADD, EventType.UPDATE, EventType.DELETE
@@ -90,17 +90,3 @@ def test_a_handler_is_named_after_its_functions():
         "test_a_handler_is_named_after_its_functions.Queue,test_a_handler_is_named_after_its_functions.on_add"
     )
     assert EventHandler().name == ""
-
-
-PAUSES = {
-    "a single change": (1, 20, 0),
-    "one handler": (40, 1, 0.005),
-    "a backlog": (1000, 20, 0),
-    "more handlers": (40, 10, 0.014),
-    "never long": (40, 500, 0.02),
-}
-
-
-@pytest.mark.parametrize(("changes", "handlers", "seconds"), PAUSES.values(), ids=PAUSES)
-def test_changes_are_delayed_only_in_a_flood(changes, handlers, seconds):
-    assert pause_after(changes, handlers) == pytest.approx(seconds)

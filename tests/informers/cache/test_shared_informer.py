@@ -414,13 +414,3 @@ def test_a_cluster_scoped_kind_by_namespaces_is_said_to_be_a_mistake(informers):
         with pytest.raises(SyncTimeout) as caught:
             informer.wait_for_sync(0.01)
         message = str(caught.value)
-
-
-def test_a_pause_in_a_flood_ends_for_a_thread_that_waits_for_a_write(source, informers, monkeypatch):
-    pauses = iter([3600.0])
-    monkeypatch.setattr("informers.cache.shared_informer.pause_after", lambda changes, handlers: next(pauses, 0.0))
-    informer = informers(source)
-    registration = informer.add_event_handler(on_event=lambda event: None)
-    informer.start()
-    registration.wait_for_sync(10)
-    informer.wait_for(source.add(pod("c")), 10)
