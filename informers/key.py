@@ -12,7 +12,13 @@ __all__ = ["ObjectKey", "as_key"]
 
 
 class ObjectKey(NamedTuple):
-    """A namespace (empty for cluster-scoped objects) and a name. Hashable, sortable, equal to a tuple."""
+    """A namespace (empty for cluster-scoped objects) and a name. Hashable, sortable, equal to a tuple.
+
+    >>> ObjectKey.parse("shop/web")
+    ObjectKey(namespace='shop', name='web')
+    >>> str(ObjectKey("", "edge-1"))
+    'edge-1'
+    """
 
     namespace: str
     name: str
@@ -22,9 +28,10 @@ class ObjectKey(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> ObjectKey:
-        """Parse ``namespace/name`` or ``name``; the inverse of ``str(key)``.
+        """The inverse of ``str(key)``, like client-go's ``SplitMetaNamespaceKey``.
 
-        Raises ValueError for more than one slash, an empty name, or an empty namespace before a slash.
+        :param text: ``namespace/name`` or ``name``
+        :raises ValueError: more than one slash, an empty name, or an empty namespace before a slash
         """
         namespace, slash, name = text.partition("/")
         if not slash:

@@ -69,7 +69,8 @@ class WatchStream(Protocol):
     def __next__(self) -> WatchEvent: ...
 
     @abstractmethod
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """End the watch, and any read that is blocked. Idempotent; may be called from any thread."""
 
     def read_batch(self) -> list[WatchEvent]:
         """Wait for the first event and return all that have arrived, or an empty list at the end."""
@@ -149,12 +150,18 @@ class ListWatch(Protocol):
         continue_: str | None = None,
         timeout: float | None = None,
     ) -> ObjectList:
-        """Return the objects, or a page of at most `limit`; `continue_` is the token from the previous page. Blocks.
+        """Return the objects, or one page of them. Blocks. The options are those of ``metav1.ListOptions``.
 
-        `resource_version` "" requests the latest state, "0" any state, and any other value a state that is not older
-        (or, with `resource_version_match`, exactly that one). Raises `ApiError` for an error response (`ExpiredError`
-        if the version or token is too old) and `TransportError` if no complete response arrives. `KindNotFoundError`
-        means that the kind is not served; the cache keeps its objects.
+        :param resource_version: "" for the latest state, "0" for any state, any other value for a state that is not
+            older
+        :param resource_version_match: "NotOlderThan", or "Exact" for exactly that version
+        :param limit: the maximum number of objects in the page; None for all
+        :param continue_: the token from the previous page
+        :param timeout: seconds that the request may take
+        :raises ApiError: an error response: `ExpiredError` if the version or token is too old, `KindNotFoundError` if
+            the kind is not served (a cache then keeps its objects)
+        :raises TransportError: no complete response arrived
+        :raises MalformedResponseError: the response is not a list
         """
         ...
 
@@ -169,11 +176,15 @@ class ListWatch(Protocol):
         resource_version_match: str | None = None,
         timeout: float | None = None,
     ) -> WatchStream:
-        """Watch for changes after `resource_version`. Blocks until the source accepts the request.
+        """Open a watch. Blocks until the source accepts the request. Raises the errors of `list`.
 
-        `timeout_seconds` is how long the source should keep the stream open. `send_initial_events` requests the current
-        objects as ADDED events first, followed by a bookmark. Raises as `list` does; a source that cannot send initial
-        events raises `InvalidError`, and the reflector lists instead.
+        :param resource_version: the stream has the changes after this version
+        :param timeout_seconds: how long the source should keep the stream open
+        :param allow_bookmarks: ask for BOOKMARK events, which only advance the version
+        :param send_initial_events: begin with the current objects as ADDED events, followed by a bookmark (KEP-3157)
+        :param resource_version_match: "NotOlderThan" with `send_initial_events`, otherwise None
+        :param timeout: seconds that opening the watch may take
+        :raises InvalidError: the source cannot send initial events; a reflector then lists instead
         """
         ...
 

@@ -94,7 +94,7 @@ _SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")
 def redact_url(url: str) -> str:
     """Return a URL without its user, password, query and fragment, for use in a message.
 
-    The URL need not be valid. If it is unclear where the password ends, more than the password is removed.
+    :param url: need not be valid. If it is unclear where the password ends, more than the password is removed.
     """
     scheme = match[0] if (match := _SCHEME.match(url)) else ""
     rest = url.removeprefix(scheme)
@@ -109,8 +109,7 @@ def redact_url(url: str) -> str:
 def redact(text: str, secrets: Iterable[str] = ()) -> str:
     """Return a text without credentials in URLs, bearer tokens, private keys and the data of printed Secrets.
 
-    Shorten a text after this call, not before: a URL that is cut off in its password cannot be recognized.
-
+    :param text: the whole text. Shorten it afterwards: a URL that is cut off in its password cannot be recognized.
     :param secrets: further values to remove, such as the token of a request; ignored if shorter than 6 characters
     """
     for secret in sorted(secrets, key=len, reverse=True):
@@ -130,12 +129,18 @@ def _redact_url_in_text(match: re.Match[str]) -> str:
 
 
 def is_secret_path(path: str) -> bool:
-    """Whether the requests or responses at this URL path of the API contain Secrets or tokens."""
+    """Whether the requests or responses at this URL path of the API contain Secrets or tokens.
+
+    :param path: such as ``/api/v1/namespaces/shop/secrets``
+    """
     return _SECRET_PATH.match(path) is not None
 
 
 def redact_secret_message(message: str) -> str:
-    """Return an error or warning about a Secret with only the API server's own phrases: which field, and which rule."""
+    """Return an error or warning about a Secret with only the API server's own phrases: which field, and which rule.
+
+    :param message: the server's text, which may quote a value
+    """
     parts = _HARMLESS.split(message)
     for index in range(0, len(parts), 2):  # the text between the phrases
         if not _SEPARATORS.fullmatch(parts[index]):
@@ -145,7 +150,11 @@ def redact_secret_message(message: str) -> str:
 
 
 def redact_status(status: Mapping[str, Any], redact_message: Callable[[str], str]) -> dict[str, Any]:
-    """Return a copy of a `Status` with `redact_message` applied to its free text and to that of its causes."""
+    """Return a copy of a `Status` with `redact_message` applied to its free text and to that of its causes.
+
+    :param status: the decoded body of an error response
+    :param redact_message: such as `redact` or `redact_secret_message`
+    """
 
     def redact_fields(fields: Mapping[str, Any]) -> dict[str, Any]:
         result = dict(fields)
@@ -168,6 +177,8 @@ def redact_record(record: logging.LogRecord) -> bool:
     """Apply `redact` to the message and traceback of a log record. Pass it to `addFilter` of a handler or logger.
 
     A record without secrets is not changed. One with a secret in its traceback gets `exc_text` instead of `exc_info`.
+
+    :param record: changed in place, and never filtered out
     """
     try:
         message = record.getMessage()
@@ -183,7 +194,10 @@ def redact_record(record: logging.LogRecord) -> bool:
 
 
 def brief_repr(value: object) -> str:
-    """Return a short `repr` of a wrong argument. A mapping may be a Secret, so only its keys are shown."""
+    """Return a short `repr` of a wrong argument.
+
+    :param value: anything. A mapping may be a Secret, so only its keys are shown.
+    """
     return _BriefRepr().repr(value)
 
 

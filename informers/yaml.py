@@ -59,14 +59,21 @@ class Document:
     lines: Mapping[FieldPath, int]
 
     def line(self, *path: str | int) -> int:
-        """Return the line, counted from 1, of a field such as `"spec", "ports", 0`, or else of its nearest parent."""
+        """Return the line, counted from 1, of a field, or else of its nearest parent.
+
+        :param path: names and list indexes, such as ``"spec", "ports", 0``
+        """
         while path not in self.lines:
             path = path[:-1]
         return self.lines[path]
 
 
 def load(text: str | bytes) -> Any:
-    """Return the first document of `text`, or None if it has none. See `load_all`."""
+    """Return the first document of `text`, or None if it has none. See `load_all`.
+
+    :param text: YAML or JSON
+    :raises YAMLError: the text is invalid
+    """
     return next((document.value for document in load_documents(text)), None)
 
 
@@ -82,7 +89,9 @@ def load_all(text: str | bytes) -> list[Any]:
 def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Document]:
     """Like `load_all`, but yield the documents of `text` one by one, with the lines of their fields.
 
+    :param text: YAML or JSON
     :param strict: refuse a key that occurs twice in a mapping. Otherwise the last value wins, as in kubectl.
+    :raises YAMLError: the text is invalid
     """
     try:
         yield from _Reader(yaml.parse(text, _LOADER), strict).documents()
@@ -104,7 +113,10 @@ def dump(document: object) -> str:
 
 
 def dump_all(documents: Iterable[object]) -> str:
-    """Return `documents` as one file, with `---` before each. See `dump`."""
+    """Return `documents` as one file, with `---` before each. See `dump`.
+
+    :param documents: values that `dump` accepts
+    """
     return "".join(f"---\n{dump(document)}" for document in documents)
 
 

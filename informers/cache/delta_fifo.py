@@ -75,17 +75,20 @@ class KnownObjects(Protocol):
 
 
 class DeltaFIFO:
-    """Queue of `Deltas`, one entry per object. Thread-safe.
-
-    `known` is the store that the consumer updates. Deletes of objects that are neither known nor queued are dropped,
-    and `replace` uses it to find deleted objects. `transform` is applied once to every incoming object, but not to
-    tombstones or SYNC. If it raises, `add`, `update`, `delete` and `extend` raise before anything has changed; with
-    `on_poison`, that hook gets the key and the error instead and the change is skipped. `replace` always skips such an
-    item and keeps the known object. With `namespaces`, one source per namespace feeds the queue: `replace` must name
-    the namespace that it lists, and `has_synced` waits for all of them.
+    """A queue of `Deltas` with one entry per object, like client-go's ``cache.DeltaFIFO``. Thread-safe.
 
     At most about a thousand deltas per key are kept: beyond that, intermediate changes of an object are dropped. After
     `close`, queued entries can still be removed, and writes are still accepted.
+
+    :param known: the store that the consumer updates. Deletes of objects that are neither known nor queued are dropped,
+        and `replace` uses it to find deleted objects.
+    :param transform: applied once to every incoming object, but not to tombstones or SYNC. If it raises, `add`,
+        `update`, `delete` and `extend` raise before anything has changed; `replace` keeps the known object.
+    :param on_poison: receives the key and the error of a failed transform; the change is then skipped and nothing is
+        raised
+    :param namespaces: for one source per namespace: `replace` must name the namespace that it lists, and `has_synced`
+        waits for all of them
+    :param clock: measures the timeout of `pop`
     """
 
     def __init__(
@@ -117,19 +120,31 @@ class DeltaFIFO:
     # ---- writing
 
     def add(self, obj: Object) -> None:
-        """Queue an added object."""
+        """Queue an added object.
+
+        :param obj: its first state
+        """
         self.extend([Delta(DeltaType.ADDED, obj)])
 
     def update(self, obj: Object) -> None:
-        """Queue a changed object."""
+        """Queue a changed object.
+
+        :param obj: its new state
+        """
         self.extend([Delta(DeltaType.UPDATED, obj)])
 
     def delete(self, obj: Object | Tombstone) -> None:
-        """Queue a deleted object. Ignored if its key is neither queued nor known."""
+        """Queue a deleted object. Ignored if its key is neither queued nor known.
+
+        :param obj: its final state, or a `Tombstone` if that is unknown
+        """
         self.extend([Delta(DeltaType.DELETED, obj)])
 
     def extend(self, changes: Iterable[Delta]) -> None:
-        """Queue several changes in one atomic step, in order."""
+        """Queue several changes in one atomic step, in order.
+
+        :param changes: deltas of any objects, oldest first
+        """
         if self._transform is None:
             prepared = [*changes]
         else:
@@ -150,12 +165,12 @@ class DeltaFIFO:
         namespace: str | None = None,
         keep: Iterable[ObjectKey] = (),
     ) -> None:
-        """Queue the changes that lead to exactly `objs`: DELETED tombstones for missing objects, then REPLACED in list
-        order.
+        """Queue the changes that lead to exactly `objs`: tombstones for missing objects, then REPLACED in list order.
 
-        `keep` has keys that are in the list but whose objects could not be decoded: they are neither deleted
-        nor changed. `namespace` limits the operation to that namespace. If a key occurs twice, the last object
-        wins. `resource_version`, the version of the list, is accepted for symmetry with `Indexer.replace` and not used.
+        :param objs: the complete list; if a key occurs twice, the last object wins
+        :param resource_version: not used; accepted because this is a `Sink`
+        :param namespace: replace only the objects of this namespace
+        :param keep: keys of objects that exist but could not be decoded; they are neither deleted nor changed
         """
         kept = set(keep)
         if self._transform is not None:
@@ -204,11 +219,14 @@ class DeltaFIFO:
     # ---- reading
 
     def pop(self, process: Callable[[Deltas, bool], None], timeout: float | None = None) -> Deltas:
-        """Wait for an entry, pass it to `process(deltas, is_initial)` while holding the queue's lock, and return it.
+        """Wait for the oldest entry, process it while holding the queue's lock, and return it.
 
-        `is_initial` is True until the first list has been processed. Exceptions of `process` are propagated; the deltas
-        are lost then. `process` may add to the queue, but popping raises RuntimeError. Raises `FIFOClosed` if the queue
-        is closed and empty, and `Timeout` after `timeout` seconds (0: does not wait).
+        :param process: called as ``process(deltas, is_initial)``; `is_initial` is True for entries of the first list.
+            It may add to the queue. Its exceptions are propagated, and the deltas are lost then.
+        :param timeout: seconds to wait in total; None for no limit
+        :raises FIFOClosed: the queue is closed and empty
+        :raises Timeout: no entry arrived in time
+        :raises RuntimeError: called from `process`
         """
         result: list[Deltas] = []
 
@@ -225,6 +243,10 @@ class DeltaFIFO:
         """Like `pop`, for up to `limit` entries in one call of `process`. Waits for the first entry only.
 
         A batch never extends beyond the end of the first list. Returns the number of entries.
+
+        :param process: called as ``process(entries, is_initial)``
+        :param limit: the maximum number of entries
+        :param timeout: seconds to wait in total; None for no limit
         """
         with self._condition:
             self._wait(timeout)

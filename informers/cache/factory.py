@@ -64,10 +64,27 @@ class _Key(NamedTuple):
 
 
 class SharedInformerFactory:
-    """Creates, shares, starts and stops informers. Thread-safe; a context manager that starts and stops them.
+    """Creates informers and shares them, like client-go's ``DynamicSharedInformerFactory``.
 
-    `namespace` (one, several, or None for all), the selectors and `resync` (seconds, 0: never) are the defaults for new
-    informers. `metrics`, `reflector_config` and `clock` are passed to all of them.
+    Thread-safe. As a context manager, it starts and stops them.
+
+    >>> from pysedna.testing import FakeClient
+    >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})
+    >>> with SharedInformerFactory(client, namespace="shop") as factory:
+    ...     config_maps = factory.informer("v1", "ConfigMap").lister
+    ...     factory.wait_for_sync(timeout=10)
+    ...     config_maps.get("shop/a").name
+    'a'
+
+    :param client: a `Client`; the factory does not close it
+    :param namespace: the default for informers: one, several, or None for all
+    :param label_selector: the default for informers, such as ``"app=web"``
+    :param field_selector: the default for informers, such as ``"spec.nodeName=edge-1"``
+    :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
+        never
+    :param metrics: exports the status, such as `informers.metrics.PrometheusMetricsProvider`
+    :param reflector_config: page size, watch timeouts and backoff
+    :param clock: measures resyncs and waits; for tests
     """
 
     def __init__(
@@ -114,9 +131,19 @@ class SharedInformerFactory:
     ) -> SharedInformer:
         """Return the informer for this kind and scope. It is created on the first call, and started if the factory is.
 
-        Does no I/O. With several namespaces, one cache is filled by one watch per namespace. `metadata_only` requests
-        only the metadata of the objects. Later calls add missing `indexers`; a `transform` that differs from the first
-        call's raises ValueError, because both would share one cache. Raises `InformerStopped` after `stop`.
+        Does no I/O.
+
+        :param api_version: a `GroupVersionKind` or plain pair; or an API version such as "apps/v1", followed by `kind`
+        :param kind: such as "Deployment"; omitted after a pair
+        :param namespace: one, several (one watch each, into one cache), or None for all; by default the factory's
+        :param label_selector: replaces the factory's; None for all objects
+        :param field_selector: replaces the factory's; None for all objects
+        :param metadata_only: request only the metadata of the objects
+        :param transform: applied to each object before it is cached; must be fast and keep the key
+        :param indexers: index functions by name; an existing informer gets those that it lacks
+        :raises ValueError: the informer exists with another transform
+        :raises SelectorError: a selector is invalid
+        :raises InformerStopped: the factory was stopped
         """
         api_version, kind = as_kind(api_version, kind)
         key = _Key(
@@ -147,7 +174,10 @@ class SharedInformerFactory:
             return [*self._informers.values()]
 
     def start(self) -> None:
-        """Start all informers created so far; later ones start when they are created. Idempotent; does not block."""
+        """Start all informers created so far; later ones start when they are created. Idempotent; does not block.
+
+        :raises InformerStopped: the factory was stopped
+        """
         with self._lock:
             if self._stopped:
                 raise InformerStopped("the factory was stopped and cannot be started again")
@@ -156,12 +186,18 @@ class SharedInformerFactory:
                 informer.start()
 
     def wait_for_sync(self, timeout: float | None = None) -> None:
-        """Wait until all informers created so far have synced. Raises `SyncError` naming those that have not."""
+        """Wait until all informers created so far have synced.
+
+        :param timeout: seconds to wait in total; None for no limit
+        :raises SyncError: names each informer that has not synced, and why; a `SyncTimeout` if they only ran out of
+            time
+        """
         wait_for_sync(*self.informers(), timeout=timeout)
 
     def stop(self, timeout: float | None = None) -> bool:
-        """Stop all informers and wait for their threads. Return False if some are still running after `timeout`
-        seconds.
+        """Stop all informers and wait for their threads. Return False if some are still running.
+
+        :param timeout: seconds to wait in total; None for no limit
         """
         with self._lock:
             self._stopped = True

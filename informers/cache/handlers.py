@@ -128,7 +128,16 @@ class HandlerStatistics:
 
 
 class Registration:
-    """One handler of one informer. Created by `SharedInformer.add_event_handler`. Thread-safe."""
+    """One handler of one informer. Created by `SharedInformer.add_event_handler`. Thread-safe.
+
+    :param handler: the functions to call
+    :param name: for messages and the thread
+    :param resync: seconds between resyncs; 0 for never
+    :param max_pending: if more events are waiting, those of the same object are merged; None for never
+    :param clock: measures the timeout of `wait_for_sync`
+    :param on_remove: tells the informer that `remove` was called
+    :raises ValueError: `max_pending` is less than 1
+    """
 
     def __init__(
         self,
@@ -167,7 +176,12 @@ class Registration:
         return self._synced
 
     def wait_for_sync(self, timeout: float | None = None) -> None:
-        """Wait for `has_synced`. Raises `SyncError` (which is also TimeoutError when time ran out)."""
+        """Wait for `has_synced`.
+
+        :param timeout: seconds to wait in total; None for no limit
+        :raises SyncTimeout: the time ran out
+        :raises SyncError: the handler was removed, or the informer stopped
+        """
         with self._condition:
             deadline = Deadline(timeout, self._clock)
             while not self._synced:
@@ -182,9 +196,8 @@ class Registration:
     def remove(self, wait: bool = False) -> None:
         """Remove this handler. Its pending events are dropped; a running call is not interrupted. Idempotent.
 
-        With `wait`, returns when that call has finished, however long it takes. Called from the handler itself, it
-        returns at once; called from another handler, after at most a second, because the running call may be waiting
-        for that handler.
+        :param wait: return only when that call has finished. The handler itself does not wait, and another handler at
+            most a second, because the running call may be waiting for it.
         """
         self._on_remove(self)
         self.request_stop("it was removed")
@@ -209,7 +222,10 @@ class Registration:
     # ---- for the informer
 
     def offer(self, batch: Batch) -> None:
-        """Queue a batch of events. Never blocks on the handler."""
+        """Queue a batch of events. Never blocks on the handler.
+
+        :param batch: shared with the informer's other handlers
+        """
         with self._condition:
             if not self._stop_reason:
                 self._pending.extend(batch)
@@ -229,14 +245,20 @@ class Registration:
                 self._thread.start()
 
     def request_stop(self, reason: str) -> None:
-        """Drop pending events and let the thread end after the current call. `reason` is for error messages."""
+        """Drop pending events and let the thread end after the current call.
+
+        :param reason: for the error of `wait_for_sync`
+        """
         with self._condition:
             self._stop_reason = self._stop_reason or reason
             self._pending.clear()
             self._condition.notify_all()
 
     def disown(self, reason: str) -> None:
-        """Like `request_stop`, in a forked child."""
+        """Like `request_stop`, in a forked child.
+
+        :param reason: for the error of `wait_for_sync`
+        """
         self._condition = threading.Condition()
         self._synced = False
         self.request_stop(reason)
@@ -251,7 +273,10 @@ class Registration:
         return self._thread is not None and self._thread.is_alive()
 
     def join(self, timeout: float | None) -> bool:
-        """Wait for the thread. Return True if it has ended, or if it is the current thread."""
+        """Wait for the thread. Return True if it has ended, or if it is the current thread.
+
+        :param timeout: seconds to wait in total; None for no limit
+        """
         thread = self._thread
         if thread is None or thread is threading.current_thread():
             return True

@@ -149,12 +149,14 @@ def _index(name: str, fn: IndexFunction) -> _Index:
 
 
 class Indexer:
-    """Thread-safe store of objects by key, with any number of indexes.
+    """A thread-safe store of objects by key, with any number of indexes, like client-go's ``cache.Indexer``.
 
-    Objects are shared, not copied. No method blocks longer than the operation itself takes. A value that is not an
-    `Object` raises TypeError, and exceptions of index functions are propagated, both before anything has changed. With
-    `on_index_error`, that hook gets the index name, the key and the exception instead; the object is stored, but
-    missing from that index.
+    Objects are shared, not copied. A value that is not an `Object` raises TypeError, and exceptions of index functions
+    are propagated, both before anything has changed. The store of an informer is read through its `Lister`.
+
+    :param indexers: index functions by name; each returns the strings under which an object is found
+    :param on_index_error: receives the index name, the key and the exception of an index function, which is then not
+        propagated; the object is stored, but missing from that index
     """
 
     def __init__(
@@ -178,20 +180,29 @@ class Indexer:
     # ---- writing
 
     def add(self, obj: Object) -> None:
-        """Store an object, replacing the one with the same key."""
+        """Store an object, replacing the one with the same key.
+
+        :param obj: its version becomes `resource_version`
+        """
         self.apply([(_check_object(obj).key, obj)])
         self._version = obj.resource_version
 
     update = add
 
     def delete(self, obj: Keyed) -> None:
-        """Remove the object with the key of `obj` (an object or a tombstone), if there is one."""
+        """Remove an object, if it is stored.
+
+        :param obj: an object or a tombstone with its key
+        """
         self.apply([(obj.key, None)])
         if isinstance(obj, Object):
             self._version = obj.resource_version
 
     def apply(self, changes: Sequence[Change]) -> None:
-        """Apply several changes in one atomic step: (key, object) stores an object, (key, None) removes it."""
+        """Apply several changes in one atomic step.
+
+        :param changes: ``(key, object)`` stores an object, ``(key, None)`` removes it
+        """
         with self._lock:
             indices = [*self._indices.values()]
             columns = [self._column(index, changes) for index in indices]
@@ -209,8 +220,11 @@ class Indexer:
                 index.apply(changes, column, olds)
 
     def replace(self, objs: Iterable[Object], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()) -> None:
-        """Replace the whole content in one atomic step. If a key occurs twice, the last object wins. Keys in `keep`
-        are unchanged.
+        """Replace the whole content in one atomic step.
+
+        :param objs: the complete list; if a key occurs twice, the last object wins
+        :param resource_version: the version of the list
+        :param keep: keys of objects that exist but could not be decoded; they are neither deleted nor changed
         """
         items = {_check_object(obj).key: obj for obj in objs}
         with self._lock:
@@ -221,14 +235,21 @@ class Indexer:
             self._items, self._indices, self._version = items, indices, resource_version
 
     def disown(self, message: str) -> None:
-        """In a forked child, make reads raise `InformerInherited`: the content is frozen, and may be half updated."""
+        """In a forked child, make reads raise `InformerInherited`: the content is frozen, and may be half updated.
+
+        :param message: the text of that error
+        """
         self._lock = threading.RLock()
         self._disowned = message
 
     # ---- reading
 
     def get(self, key: ObjectKey | str) -> Object | None:
-        """Return the object with this key, or None."""
+        """Return the object with this key, or None.
+
+        :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
+        :raises InformerInherited: the store belongs to an informer of the parent process
+        """
         self._check_owned()
         # A single dict lookup is atomic, so readers need not wait while a batch is applied.
         return self._items.get(as_key(key))
@@ -255,7 +276,12 @@ class Indexer:
     # ---- indexes
 
     def add_index(self, name: str, fn: IndexFunction) -> None:
-        """Add an index, including the objects already stored. Raises ValueError if the name is taken."""
+        """Add an index, including the objects already stored.
+
+        :param name: what `by_index` is called with
+        :param fn: returns the strings under which an object is found; runs while the store is locked
+        :raises ValueError: the name is taken
+        """
         with self._lock:
             if name in self._indices:
                 raise ValueError(f"index {name!r} already exists")
@@ -271,18 +297,32 @@ class Indexer:
         return [index.fn.path for index in self._indices.values() if isinstance(index.fn, FieldIndex)]
 
     def by_index(self, name: str, value: str) -> Objects:
-        """Return the objects for which the index function returns `value`. Raises `UnknownIndex`."""
+        """Return the objects for which the index function returns `value`.
+
+        :param name: the name of the index
+        :param value: compared for equality
+        :raises UnknownIndex: there is no such index
+        """
         with self._lock:
             items = self._items
             return [items[key] for key in self._index(name).entries.get(value, ())]
 
     def index_keys(self, name: str, value: str) -> Keys:
-        """Return the sorted keys of the objects for which the index function returns `value`. Raises `UnknownIndex`."""
+        """Return the sorted keys of the objects for which the index function returns `value`.
+
+        :param name: the name of the index
+        :param value: compared for equality
+        :raises UnknownIndex: there is no such index
+        """
         with self._lock:
             return sorted(self._index(name).entries.get(value, ()))
 
     def index_values(self, name: str) -> Strings:
-        """Return all values that are currently in the index. Raises `UnknownIndex`."""
+        """Return all values that are currently in the index.
+
+        :param name: the name of the index
+        :raises UnknownIndex: there is no such index
+        """
         with self._lock:
             return [*self._index(name).entries]
 
@@ -329,7 +369,10 @@ def _check_object(obj: Object) -> Object:
 
 
 class FieldIndex:
-    """An index function for one field. Created by `field_index`."""
+    """An index function for one field. Created by `field_index`.
+
+    :param path: the field's names, outermost first
+    """
 
     __slots__ = ("_field", "path")
 
@@ -342,7 +385,11 @@ class FieldIndex:
         return self.read(obj) if found is None else found
 
     def read(self, obj: Object) -> tuple[str, ...]:
-        """Return the values from the object's JSON."""
+        """Return the values from the object's JSON.
+
+        :param obj: the object to index
+        :raises MalformedObjectError: the field is not a string, a list of strings or null
+        """
         try:
             return self._field.values(obj.raw)
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
@@ -359,8 +406,13 @@ def field_index(path: str | Sequence[str]) -> FieldIndex:
     has a list of strings, the object is indexed under each of them; if it is missing or null, the object is not in the
     index. Any other value raises MalformedObjectError, which an informer counts and reports.
 
+    >>> pod = Object.from_dict({"metadata": {"name": "a"}, "spec": {"nodeName": "edge-1"}})
+    >>> field_index("spec.nodeName")(pod)
+    ('edge-1',)
+
     :param path: the names from the outermost one, joined by dots; or a sequence, for names that contain dots, such as
         ``("metadata", "labels", "app.kubernetes.io/name")``
+    :raises ValueError: the path or one of its names is empty
     """
     names = tuple(path.split(".")) if isinstance(path, str) else tuple(path)
     if not names or not all(names):

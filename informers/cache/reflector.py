@@ -34,14 +34,21 @@ _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
 
 class Reflector:
-    """Keeps `sink` up to date with `source`: lists, then watches, until it is stopped. See `reflector_core` for the
-    rules.
+    """Keeps a sink up to date: lists, then watches, until it is stopped. Like client-go's ``cache.Reflector``.
 
-    `resync` > 0 calls `sink.resync()` periodically, with 10% jitter. `reflector_config` configures how to list and
-    watch. `request_timeout` limits one page of a list, or opening a watch (over HTTP, a page may take longer while it
-    makes progress). `on_change` is called on the requesting thread after each failure, list and bookmark; all changes
-    up to `resource_version` are in the sink by then. `on_arrival` receives the objects of each page and of each batch
-    of events, before the sink does.
+    :param source: usually from `Resource.list_watch`
+    :param sink: receives the lists and changes, such as a `DeltaFIFO` or an `Indexer`
+    :param resync: seconds between calls of ``sink.resync()``, with 10% jitter; 0 for never
+    :param reflector_config: page size, watch timeouts and backoff
+    :param clock: measures resyncs and waits; for tests
+    :param request_timeout: seconds for opening a watch or for one page of a list, which may take longer while it makes
+        progress
+    :param random: returns numbers from [0, 1) for jitter; for tests
+    :param name: for messages and threads
+    :param on_change: called on the requesting thread after each failure, list and bookmark; all changes up to
+        `resource_version` are in the sink by then
+    :param on_arrival: receives the objects of each page and of each batch of events, before the sink does
+    :raises ValueError: `resync` is negative
     """
 
     def __init__(
@@ -88,7 +95,10 @@ class Reflector:
     # ---- life
 
     def start(self) -> None:
-        """Start the threads. Idempotent. Raises RuntimeError after `stop`."""
+        """Start the threads. Idempotent.
+
+        :raises RuntimeError: the reflector was stopped
+        """
         with self._condition:
             if self._stopped:
                 raise RuntimeError(f"the reflector for {self.name} was stopped")
@@ -102,7 +112,10 @@ class Reflector:
                 thread.start()
 
     def run(self, stop: threading.Event) -> None:
-        """Run until `stop` is set or `stop()` is called. Blocks the calling thread."""
+        """Run until `stop` is set or `stop()` is called. Blocks the calling thread.
+
+        :param stop: set it from another thread or a signal handler
+        """
         if not stop.is_set():  # otherwise no request is sent at all
             self.start()
         while not stop.wait(0.2) and not self._stopped:
@@ -110,7 +123,10 @@ class Reflector:
         self.stop()
 
     def stop(self, timeout: float | None = None) -> bool:
-        """Stop the threads and wait for them. Return False if one is still in a request after `timeout` seconds."""
+        """Stop the threads and wait for them. Return False if one is still in a request.
+
+        :param timeout: seconds to wait in total; None for no limit
+        """
         self.request_stop()
         return self.join(timeout)
 
@@ -125,7 +141,10 @@ class Reflector:
         self._source.interrupt()
 
     def join(self, timeout: float | None = None) -> bool:
-        """Wait for the threads, at most `timeout` seconds in total. Return whether they have ended."""
+        """Wait for the threads. Return whether they have ended.
+
+        :param timeout: seconds to wait in total; None for no limit
+        """
         deadline = Deadline(timeout)  # in real time, even if the reflector uses a fake clock
         for thread in self._threads:
             if thread is not threading.current_thread():

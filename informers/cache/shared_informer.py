@@ -62,16 +62,35 @@ _MIN_RESYNC = 1.0
 
 
 class SharedInformer:
-    """A cache of one kind that notifies handlers of changes. Thread-safe. It cannot be started again after `stop`.
+    """A cache of one kind that notifies handlers of changes, like client-go's ``SharedIndexInformer``.
 
-    `source` is a `ListWatch`, or a mapping from namespaces to several that fill one cache. `resync` is the default
-    period in seconds after which handlers receive every object again (0: never). `indexers` are index functions by
-    name; "namespace" always exists. They run while the cache is locked and must be fast. `transform` is applied to each
-    object before it is cached; it must be fast and keep the key.
+    Read the cache through its `lister`. Thread-safe. It cannot be started again after `stop`.
 
-    `name` is for messages, threads and `metrics`. `reflector_config` configures list and watch. `request_timeout`
-    limits one page of a list (longer while it makes progress, see `ResourceListWatch`) or opening a watch. `clock` and
-    `random` (numbers from [0, 1)) are for tests.
+    >>> from informers.testing import FakeListWatch
+    >>> informer = SharedInformer(FakeListWatch([{"metadata": {"name": "a"}}]))
+    >>> added = []
+    >>> handler = informer.add_event_handler(on_add=lambda obj, is_initial: added.append(obj.name))
+    >>> informer.start()
+    >>> handler.wait_for_sync(timeout=10)
+    >>> added
+    ['a']
+    >>> informer.stop()
+    True
+
+    :param source: a `ListWatch`, or a mapping from namespaces to several that fill one cache
+    :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
+        never
+    :param indexers: index functions by name; "namespace" always exists. They run while the cache is locked and must be
+        fast.
+    :param transform: applied to each object before it is cached; must be fast and keep the key
+    :param name: for messages, threads and metrics
+    :param metrics: exports the status, such as `informers.metrics.PrometheusMetricsProvider`
+    :param reflector_config: page size, watch timeouts and backoff
+    :param clock: measures resyncs and waits; for tests
+    :param request_timeout: seconds for opening a watch or for one page of a list, which may take longer while it makes
+        progress
+    :param random: returns numbers from [0, 1) for jitter; for tests
+    :raises ValueError: there is no source, or `resync` is negative
     """
 
     def __init__(
@@ -187,12 +206,19 @@ class SharedInformer:
     ) -> Registration:
         """Add a handler. Its functions run on a separate thread, one at a time, and in order for each object.
 
-        May be called at any time: a handler that is added later first receives the content of the cache, as adds with
-        `is_initial`, and then all changes after it. With `filter`, only matching objects are delivered: one that starts
-        to match is an add, one that no longer matches a delete. `resync` None uses the informer's period; the minimum
-        is one second. If more than `max_pending` events are waiting, events of the same object are merged (None:
-        never). Exceptions are logged and counted in `statistics()`. Does not block. Raises ValueError if no function is
-        given, and `InformerStopped` after `stop`.
+        Does not block. A handler that is added later first receives the content of the cache, as initial adds, and then
+        all changes after it. Exceptions are logged and counted in `Registration.statistics`.
+
+        :param on_add: called as ``on_add(obj, is_initial)``
+        :param on_update: called as ``on_update(old, new)``
+        :param on_delete: called as ``on_delete(obj, final_state_unknown)``
+        :param on_event: called with the `Event` of every change, after the other functions
+        :param filter: selects the objects to deliver: one that starts to match is an add, one that no longer matches a
+            delete
+        :param resync: seconds between resyncs, raised to at least 1; 0 for never, None for the informer's period
+        :param max_pending: if more events are waiting, those of the same object are merged; None for never
+        :raises ValueError: no function is given, or a number is out of range
+        :raises InformerStopped: the informer was stopped
         """
         handler = EventHandler(on_add, on_update, on_delete, on_event, filter)
         if not handler.name:
@@ -230,7 +256,11 @@ class SharedInformer:
     # ---- life
 
     def start(self) -> None:
-        """Start the threads; does not wait for the cache to sync. Idempotent. Raises `InformerStopped` after `stop`."""
+        """Start the threads; does not wait for the cache to sync. Idempotent.
+
+        :raises InformerStopped: the informer was stopped
+        :raises InformerInherited: it was started before this process was forked
+        """
         if self._inherited:
             raise InformerInherited(self._inherited)
         with self._lock:
@@ -248,7 +278,10 @@ class SharedInformer:
                 reflector.start()
 
     def run(self, stop: threading.Event) -> None:
-        """Start, block until `stop` is set or `stop()` is called, and stop."""
+        """Start, block until `stop` is set or `stop()` is called, and stop.
+
+        :param stop: set it from another thread or a signal handler
+        """
         if not stop.is_set():  # otherwise no request is sent at all
             self.start()
         while not stop.wait(0.2) and not self._stopped:
@@ -262,6 +295,8 @@ class SharedInformer:
         a handler or by a source that cannot be interrupted; `status().unfinished` names such threads. When called from
         a handler, it does not wait for that handler, and at most a second for others, because they may be waiting for
         this one.
+
+        :param timeout: seconds to wait in total; None for no limit
         """
         self.request_stop()
         deadline = Deadline(timeout)  # in real time, even if the informer uses a fake clock
@@ -298,9 +333,13 @@ class SharedInformer:
         """Wait until the informer has synced.
 
         Keeps waiting whatever errors the source returns, because they may be temporary, and logs the reason every ten
-        seconds. After `timeout` seconds, raises `SyncTimeout` (a `SyncError` and TimeoutError) with the current error
-        and how long it has lasted. With `fail_fast`, raises `SyncError` as soon as the source returns an error that
-        someone has to fix: 401, 403, an unknown kind, or a namespace for a cluster-scoped kind.
+        seconds.
+
+        :param timeout: seconds to wait in total; None for no limit
+        :param fail_fast: give up at an error that someone has to fix: 401, 403, an unknown kind, or a namespace for a
+            cluster-scoped kind
+        :raises SyncTimeout: the time ran out; the message has the current error and how long it has lasted
+        :raises SyncError: the informer was stopped, or `fail_fast` applies
         """
         deadline = Deadline(timeout, self._clock)
 
@@ -329,8 +368,13 @@ class SharedInformer:
 
         That is when the cache has the object with this uid at this version or a newer one, or has received
         everything up to a newer version (the object may have been deleted since, or may not match the
-        informer's selectors). Versions that are not numbers are only compared for equality. Raises `Timeout` and
-        `InformerStopped`.
+        informer's selectors). Versions that are not numbers are only compared for equality.
+
+        :param obj: the server's response to the write
+        :param timeout: seconds to wait in total; None for no limit
+        :raises Timeout: the time ran out
+        :raises InformerStopped: the informer was stopped
+        :raises ValueError: the object is outside the informer's namespaces
         """
         key, uid, version = obj.key, obj.uid, obj.resource_version
         sink = self._sink_of(key)
@@ -348,7 +392,13 @@ class SharedInformer:
     def wait_for_deletion(self, key: ObjectKey | str, uid: str, timeout: float | None = None) -> None:
         """Wait until the object with this uid is not in the cache. Another object with the same key does not count.
 
-        An object that is not in the cache yet counts as deleted. Raises `Timeout` and `InformerStopped`.
+        An object that is not in the cache yet counts as deleted.
+
+        :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
+        :param uid: metadata.uid of the deleted object
+        :param timeout: seconds to wait in total; None for no limit
+        :raises Timeout: the time ran out
+        :raises InformerStopped: the informer was stopped
         """
         key = as_key(key)
 

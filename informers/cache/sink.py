@@ -20,18 +20,37 @@ class Sink(Protocol):
     """The destination of a reflector's objects: a `DeltaFIFO`, an `Indexer`, or anything similar.
 
     Methods may raise: the error is counted and logged, and the reflector continues (after a failed `replace` it lists
-    again). `keep` of `replace` has the keys of objects that exist but could not be decoded.
+    again).
 
     Optional methods: `extend(changes)` receives several `Delta`s at once; if it raises, it must not have applied any
     of them. `resync()` is called periodically if the reflector has a resync period.
     """
 
-    def add(self, obj: Object) -> None: ...
-    def update(self, obj: Object) -> None: ...
-    def delete(self, obj: Object) -> None: ...
-    def replace(
-        self, objs: Iterable[Object], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()
-    ) -> None: ...
+    def add(self, obj: Object) -> None:
+        """Store an object that was created.
+
+        :param obj: the object of an ADDED event
+        """
+
+    def update(self, obj: Object) -> None:
+        """Store the new state of an object.
+
+        :param obj: the object of a MODIFIED event
+        """
+
+    def delete(self, obj: Object) -> None:
+        """Remove an object.
+
+        :param obj: its final state, from a DELETED event
+        """
+
+    def replace(self, objs: Iterable[Object], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()) -> None:
+        """Replace the whole content.
+
+        :param objs: the complete list; if a key occurs twice, the last object wins
+        :param resource_version: the version of the list
+        :param keep: keys of objects that exist but could not be decoded; they are neither deleted nor changed
+        """
 
 
 def runs(events: Iterable[WatchEvent], plain: Callable[[], bool]) -> Iterator[list[Delta] | WatchEvent]:

@@ -34,11 +34,13 @@ class Syncing(Protocol):
 
 
 def wait_for_sync(*informers: Syncing, timeout: float | None = None) -> None:
-    """Wait until all informers have synced, at most `timeout` seconds in total. Logs the missing ones every ten
-    seconds.
+    """Wait until all informers have synced, like client-go's ``WaitForCacheSync``.
 
-    Raises `SyncError` with the name and reason of each informer that has not synced, or `SyncTimeout` (also a
-    TimeoutError) if all of them only ran out of time.
+    Logs the missing ones every ten seconds.
+
+    :param informers: informers, or registrations of handlers
+    :param timeout: seconds to wait in total; None for no limit
+    :raises SyncError: names each informer that has not synced, and why; a `SyncTimeout` if they only ran out of time
     """
     deadline = Deadline(timeout)
     missing: Sequence[Syncing] = informers

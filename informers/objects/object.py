@@ -70,6 +70,12 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
 
     An object is equal to any mapping with the same content. It can be hashed, pickled and copied. Properties raise
     MalformedObjectError, naming the object, if a field does not have the type that the API defines.
+
+    >>> pod = Object.from_dict({"metadata": {"name": "a"}, "spec": {"nodeName": "edge-1"}})
+    >>> draft = pod.to_dict()
+    >>> draft["spec"]["nodeName"] = "edge-2"
+    >>> pod.name, pod["spec"]["nodeName"]
+    ('a', 'edge-1')
     """
 
     _data: bytes  # the JSON, or what the source's codec compressed it to
@@ -91,11 +97,14 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         managed_fields: bool = False,
         source: ObjectSource | None = None,
     ) -> Object:
-        """Create an object from a mapping, which is copied. Raises MalformedObjectError if it has no metadata or is
-        invalid.
+        """Create an object from a mapping, which is copied. Dates and other types are encoded as msgspec does.
 
-        `api_version` and `kind` are used if the mapping does not have them. A missing name is allowed, because the
-        server may generate it. Dates and other types are encoded as msgspec does.
+        :param d: a manifest with ``metadata``. It needs no name, because the server may generate one.
+        :param api_version: used if the manifest has none
+        :param kind: used if the manifest has none
+        :param managed_fields: keep metadata.managedFields
+        :param source: the `source` of another object, to share its kind and its cache of decoded fields
+        :raises MalformedObjectError: the manifest has no metadata or is invalid
         """
         if isinstance(d, Object):
             return d
@@ -115,9 +124,14 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         managed_fields: bool = False,
         source: ObjectSource | None = None,
     ) -> Object:
-        """Create an object from JSON. See `from_dict` for the arguments and errors.
+        """Create an object from JSON.
 
-        `source` shares the kind and the field cache with other objects; without it the object has its own.
+        :param b: a manifest with ``metadata``, in UTF-8
+        :param api_version: used if the manifest has none
+        :param kind: used if the manifest has none
+        :param managed_fields: keep metadata.managedFields
+        :param source: the `source` of another object, to share its kind and its cache of decoded fields
+        :raises MalformedObjectError: the manifest has no metadata or is invalid
         """
         if source is None:
             source = ObjectSource(api_version or "", kind or "", FieldCache(max(2 * len(b), 1024)))
@@ -223,7 +237,10 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         return data if is_json(data) else self.source.codec.json(data)  # type: ignore[union-attr]  # which made it
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the whole object as a new dict, including apiVersion and kind."""
+        """Return the whole object as a new dict, including apiVersion and kind.
+
+        :raises MalformedObjectError: the JSON cannot be decoded, for example because it is nested too deeply
+        """
         try:
             found: dict[str, Any] = _decode_any(self.raw)
         except BROKEN as error:
@@ -244,7 +261,10 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
 
         Always returns a new value. With a msgspec type, this is one pass over the JSON that skips all fields that
         the type does not have, so a small struct is the fastest way to read a nested field (in an index function, for
-        example). Raises MalformedObjectError, with the path, if the object does not match the type.
+        example).
+
+        :param type: a struct, a dataclass, a TypedDict, or a model such as ``V1Pod``
+        :raises MalformedObjectError: the object does not match the type; the message has the path
         """
         try:
             struct: Any = type

@@ -118,7 +118,11 @@ class LabelSelector:
 
     @classmethod
     def parse(cls, text: str) -> LabelSelector:
-        """Parse the text form. Raises SelectorError, which shows the text and what was expected."""
+        """Parse the text form, like apimachinery's ``labels.Parse``.
+
+        :param text: such as ``"app=web,tier in (a,b),!canary"``; empty matches everything
+        :raises SelectorError: the text is invalid; the message says what was expected
+        """
         try:
             return cls(_normalize(_Parser(text).requirements()))
         except SelectorError as error:
@@ -126,9 +130,11 @@ class LabelSelector:
 
     @classmethod
     def from_dict(cls, selector: Mapping[str, Any] | None) -> LabelSelector:
-        """Parse the structured form: a mapping with matchLabels and matchExpressions, both optional.
+        """Parse the structured form, like apimachinery's ``LabelSelectorAsSelector``.
 
-        An empty mapping matches everything and None matches nothing, as everywhere in the Kubernetes API.
+        :param selector: a mapping with matchLabels and matchExpressions, both optional. An empty one matches
+            everything, and None matches nothing.
+        :raises SelectorError: a key, value or operator is invalid
         """
         if selector is None:
             return cls.nothing()
@@ -147,7 +153,10 @@ class LabelSelector:
         return not self.requirements and not self.impossible
 
     def matches(self, labels: Mapping[str, str] | None) -> bool:
-        """Whether the selector matches these labels. None means no labels."""
+        """Whether the selector matches these labels.
+
+        :param labels: those of an object; None means that it has none
+        """
         if self.impossible:
             return False
         labels = labels or {}
@@ -278,7 +287,8 @@ class FieldSelector:
     def parse(cls, text: str) -> FieldSelector:
         r"""Parse ``field=value``, ``==`` or ``!=``, joined by commas. In values, ``\,``, ``\=`` and ``\\`` are escapes.
 
-        Raises SelectorError, which shows the text and the invalid part.
+        :param text: such as ``"status.phase!=Running"``, as for apimachinery's ``fields.ParseSelector``
+        :raises SelectorError: the text is invalid; the message shows which part
         """
         try:
             found = [_field_term(term) for term in _unescaped_split(text) if term.strip()]
@@ -297,14 +307,20 @@ class FieldSelector:
         return frozenset(requirement.field for requirement in self.requirements)
 
     def exact(self, field: str) -> str | None:
-        """Return the value that the selector requires for this field, or None (``metadata.name=x`` requires ``x``)."""
+        """Return the value that the selector requires for this field, or None (``metadata.name=x`` requires ``x``).
+
+        :param field: a dotted path
+        """
         for requirement in self.requirements:
             if requirement.field == field and requirement.equal:
                 return requirement.value
         return None
 
     def matches(self, obj: Mapping[str, Any]) -> bool:
-        """Whether the selector matches this object, a plain mapping or an `Object`."""
+        """Whether the object meets all requirements.
+
+        :param obj: a whole object, as a plain mapping or an `Object`
+        """
         return all(requirement.matches(obj) for requirement in self.requirements)
 
     def __str__(self) -> str:

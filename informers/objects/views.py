@@ -31,7 +31,10 @@ def view(value: Any) -> Any:
 
 
 def thaw(value: Any) -> Any:
-    """Return a plain copy (dicts, lists, scalars) of a view, or of a mapping or sequence that contains views."""
+    """Return a deep copy that consists of dicts, lists and scalars, and can be changed.
+
+    :param value: a view, or a mapping or sequence that contains views
+    """
     if isinstance(value, Mapping):
         return {key: thaw(item) for key, item in value.items()}
     if isinstance(value, list | tuple | ListView):
@@ -49,7 +52,10 @@ def plain(value: Any) -> Any:
 
 
 class MappingView(Mapping[str, V]):
-    """A read-only view of a decoded JSON object. Equal to any mapping with the same content; not hashable."""
+    """A read-only view of a decoded JSON object. Equal to any mapping with the same content; not hashable.
+
+    :param data: not copied, so it must not change afterwards
+    """
 
     __slots__ = ("_data",)
     __hash__ = None  # type: ignore[assignment]
@@ -63,7 +69,11 @@ class MappingView(Mapping[str, V]):
         return value if kind is str else view(value)  # type: ignore[no-any-return]
 
     def get(self, key: str, default: Any = None) -> Any:
-        """Like `dict.get`."""
+        """Return the value of a field. Objects and arrays are returned as views.
+
+        :param key: the name of the field
+        :param default: returned if the field is missing
+        """
         return view(self._data[key]) if key in self._data else default
 
     def __iter__(self) -> Iterator[str]:
@@ -122,7 +132,10 @@ class MappingView(Mapping[str, V]):
 
 
 class ListView(Sequence[Any]):
-    """A read-only view of a decoded JSON array. Equal to a list with the same content; not hashable."""
+    """A read-only view of a decoded JSON array. Equal to a list with the same content; not hashable.
+
+    :param data: not copied, so it must not change afterwards
+    """
 
     __slots__ = ("_data",)
     __hash__ = None  # type: ignore[assignment]

@@ -77,11 +77,21 @@ class Fault(Enum):
 
 
 class FakeListWatch(ListWatch):
-    """A source for a reflector, with objects in memory. Thread-safe.
+    """A source for a reflector, with objects in memory, like client-go's ``FakeControllerSource``. Thread-safe.
 
-    `objects` is the initial content. `watch_list` False rejects streamed lists, as old servers do. Pass plain mappings
-    or `Object`s to the write methods. They set resourceVersion, and a uid if there is none, and return the stored
-    object. The version increases by one with every write to any object.
+    Writes set resourceVersion, and a uid if there is none, and return the stored object. The version increases by one
+    with every write to any object.
+
+    >>> source = FakeListWatch([{"metadata": {"name": "a"}}])
+    >>> with source.watch(resource_version=source.resource_version) as watch:
+    ...     deleted = source.delete("a")
+    ...     next(watch).type
+    'DELETED'
+
+    :param objects: the initial content, as plain mappings or objects
+    :param watch_list: False rejects streamed lists, as old servers do
+    :param description: names the source in messages
+    :param clock: measures the timeouts of watches
     """
 
     def __init__(
@@ -109,15 +119,27 @@ class FakeListWatch(ListWatch):
     # ---- writing
 
     def add(self, obj: Mapping[str, Any]) -> Object:
-        """Create an object. Raises ValueError if the key exists."""
+        """Create an object.
+
+        :param obj: a manifest; only ``metadata.name`` is required
+        :raises ValueError: the key exists
+        """
         return self._write("ADDED", obj)
 
     def modify(self, obj: Mapping[str, Any]) -> Object:
-        """Replace an object, which keeps its uid. Raises NotFoundError."""
+        """Replace an object, which keeps its uid.
+
+        :param obj: the whole new state
+        :raises NotFoundError: there is no such object
+        """
         return self._write("MODIFIED", obj)
 
     def delete(self, key: ObjectKey | str) -> Object:
-        """Delete an object and return its final state (only its key, if it was poisoned). Raises NotFoundError."""
+        """Delete an object and return its final state (only its key, if it was poisoned).
+
+        :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
+        :raises NotFoundError: there is no such object
+        """
         with self._condition:
             last = self._present(key)
             return self._record("DELETED", last.key, last.data)
@@ -126,6 +148,8 @@ class FakeListWatch(ListWatch):
         """Give an object a new version that cannot be decoded. Lists contain only its key, and watches skip the event.
 
         The next `modify` or `delete` ends this.
+
+        :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
         """
         with self._condition:
             last = self._present(key)
@@ -145,7 +169,10 @@ class FakeListWatch(ListWatch):
             self._condition.notify_all()
 
     def drop_watches(self, error: Exception | None = None) -> None:
-        """End all open watches, normally or with an error."""
+        """End all open watches.
+
+        :param error: what their readers get; None ends them normally
+        """
         with self._condition:
             for stream in self._streams:
                 stream.end(error)
@@ -163,7 +190,12 @@ class FakeListWatch(ListWatch):
             self._condition.notify_all()
 
     def fail_next(self, verb: Verb, error: Exception, times: int = 1) -> None:
-        """Make the next requests with this verb raise `error`."""
+        """Make the next requests fail.
+
+        :param verb: "list" or "watch"
+        :param error: what they raise
+        :param times: how many requests fail
+        """
         with self._condition:
             self._faults.errors[verb].extend([error] * times)
 
@@ -174,7 +206,10 @@ class FakeListWatch(ListWatch):
                 errors.clear()
 
     def inject(self, fault: Fault) -> None:
-        """Simulate a fault. `Fault` describes what each one affects and how long it lasts."""
+        """Simulate a fault.
+
+        :param fault: see `Fault` for what it affects and how long it lasts
+        """
         with self._condition:
             match fault:
                 case Fault.GONE:
@@ -234,12 +269,21 @@ class FakeListWatch(ListWatch):
             return len(self._streams)
 
     def requests(self, verb: Verb | None = None) -> Sequence[Request]:
-        """Return the requests so far, including failed ones; with one verb, or all."""
+        """Return the requests so far, including failed ones.
+
+        :param verb: "list" or "watch"; None for both
+        """
         with self._condition:
             return [request for request in self._requests if verb in (None, request.verb)]
 
     def wait_for_requests(self, verb: Verb, count: int, timeout: float = 10.0) -> None:
-        """Wait until there have been `count` requests with this verb. Raises TimeoutError."""
+        """Wait until enough requests have been made.
+
+        :param verb: "list" or "watch"
+        :param count: how many, including earlier ones
+        :param timeout: seconds to wait
+        :raises TimeoutError: there were fewer
+        """
 
         def enough() -> bool:
             return sum(request.verb == verb for request in self._requests) >= count
@@ -259,7 +303,6 @@ class FakeListWatch(ListWatch):
         continue_: str | None = None,
         timeout: float | None = None,
     ) -> ObjectList:
-        """See `informers.list_watch.ListWatch`."""
         options = {
             "resource_version": resource_version,
             "resource_version_match": resource_version_match,
@@ -303,7 +346,6 @@ class FakeListWatch(ListWatch):
         resource_version_match: str | None = None,
         timeout: float | None = None,
     ) -> FakeWatch:
-        """See `informers.list_watch.ListWatch`."""
         options = {
             "resource_version": resource_version,
             "timeout_seconds": timeout_seconds,

@@ -31,8 +31,8 @@ class HistoryChecker:
     such an object may still exist and come back, for example if its kind was missing for a while. Errors are collected
     in `wrong`; no call raises.
 
-    `filtered`: the handler has a filter, or the informer a selector, so objects may disappear and reappear. `restored`:
-    the server may return to an earlier state (an etcd backup), so versions may decrease.
+    :param filtered: the handler has a filter, or the informer a selector, so objects may disappear and reappear
+    :param restored: the server may return to an earlier state (an etcd backup), so versions may decrease
     """
 
     def __init__(self, *, filtered: bool = False, restored: bool = False) -> None:
@@ -75,8 +75,9 @@ class HistoryChecker:
     def wait_for(self, objects: Callable[[], Iterable[Object]], timeout: float = 10.0) -> None:
         """Wait until the delivered objects equal `objects()` by key, uid and version, then call `check`.
 
-        Raises AssertionError with the differences after `timeout` seconds of real time; this is not added to
-        `wrong`. `objects` is called repeatedly while the checker is locked.
+        :param objects: returns the expected objects; called repeatedly while the checker is locked
+        :param timeout: seconds of real time
+        :raises AssertionError: they still differ; the message says how. This is not added to `wrong`.
         """
         clock = MonotonicClock()
         deadline = clock.now() + timeout
@@ -153,9 +154,13 @@ class _Lister(Protocol):
 def assert_cache_matches(informer: _Cached, source: ListWatch, timeout: float = 10.0) -> None:
     """Wait until an informer's cache equals a new list from its source, by key, uid and version.
 
-    `source` is the source of the informer, or an equal `Resource.list_watch`. It is listed in pages, at the latest
-    version, and must not change meanwhile. Raises AssertionError with the differences after `timeout` seconds of real
-    time. Meant for tests, and for a single check of a running program; not for continuous monitoring.
+    Meant for tests, and for a single check of a running program; not for continuous monitoring.
+
+    :param informer: a running informer
+    :param source: its source, or an equal `Resource.list_watch`. It is listed in pages, at the latest version, and must
+        not change meanwhile.
+    :param timeout: seconds of real time
+    :raises AssertionError: they still differ; the message says how
     """
     clock = MonotonicClock()
     deadline = clock.now() + timeout
