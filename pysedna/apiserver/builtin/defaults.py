@@ -13,7 +13,8 @@ from pysedna.apiserver.builtin.reading import empty
 from pysedna.apiserver.builtin.types import type_of
 from pysedna.apiserver.store.types import ResourceType
 
-_ROLLING = {"maxUnavailable": "25%", "maxSurge": "25%"}
+_Default = Json | Callable[[Json], Json]
+"""Values for missing fields, or a function that adds them."""
 _POD_SPEC = {
     "restartPolicy": "Always",
     "terminationGracePeriodSeconds": 30,
@@ -28,8 +29,9 @@ _FILES = ("configMap", "downwardAPI", "projected", "secret")
 
 def defaulted(resource: ResourceType, obj: Json) -> Json:
     """Return an object with the default values of its kind. Existing values are kept."""
-    default = _DEFAULTS.get(resource.qualified)
-    return obj if default is None else default(obj)
+    for path, default in _DEFAULTS.get(resource.qualified, {}).items():
+        obj = _default_at(obj, path, default)
+    return obj
 
 
 def completed(resource: ResourceType, obj: Json) -> Json:
@@ -39,6 +41,16 @@ def completed(resource: ResourceType, obj: Json) -> Json:
         obj = {**empty(name), **obj}  # the status of a new object was dropped
     complete = _COMPLETIONS.get(resource.qualified)
     return obj if complete is None else complete(obj)
+
+
+def _default_at(value: Any, path: str, default: _Default) -> Any:
+    """Set defaults in the object at a dotted path, if it exists. The path continues in all items of a list."""
+    if isinstance(value, list):
+        return [_default_at(item, path, default) for item in value]
+    if not path:
+        return default(value) if callable(default) else _with(value, **default)
+    name, _, rest = path.partition(".")
+    return value if value.get(name) is None else {**value, name: _default_at(value[name], rest, default)}
 
 
 def _with(obj: Any, **members: Any) -> Json:
@@ -67,7 +79,7 @@ def pod_spec(spec: Json) -> Json:
 
 def _volume(volume: Json) -> Json:
     files = {name: _with(volume[name], defaultMode=0o644) for name in _FILES if volume.get(name) is not None}
-    return {**volume, **files}
+    return _default_at({**volume, **files}, "hostPath", {"type": ""})
 
 
 def _container(container: Json) -> Json:
@@ -100,16 +112,38 @@ def _template(spec: Json) -> Json:
     return {**spec, "template": {**template, "spec": pod_spec(template.get("spec") or {})}}
 
 
-def _deployment(obj: Json) -> Json:
-    spec = _with(obj.get("spec"), replicas=1, revisionHistoryLimit=10, progressDeadlineSeconds=600)
-    strategy = _with(spec.get("strategy"), type="RollingUpdate")
-    if strategy["type"] == "RollingUpdate":
-        strategy["rollingUpdate"] = {**_ROLLING, **(strategy.get("rollingUpdate") or {})}
-    return {**obj, "spec": {**_template(spec), "strategy": strategy}}
+def _strategy(**rolling_update: Any) -> _Default:
+    def default(strategy: Json) -> Json:
+        strategy = _with(strategy, type="RollingUpdate")
+        if strategy["type"] == "RollingUpdate":
+            strategy["rollingUpdate"] = _with(strategy.get("rollingUpdate"), **rolling_update)
+        return strategy
+
+    return default
 
 
-def _replica_set(obj: Json) -> Json:
-    return {**obj, "spec": _template(_with(obj.get("spec"), replicas=1))}
+def _replication_controller(obj: Json) -> Json:
+    labels = obj["spec"].get("template", {}).get("metadata", {}).get("labels")
+    if not labels:
+        return obj
+    return {**obj, "metadata": _with(obj["metadata"], labels=labels), "spec": _with(obj["spec"], selector=labels)}
+
+
+def _role_binding(obj: Json) -> Json:
+    def set_group(reference: Json) -> Json:
+        if reference.get("apiGroup") or reference.get("kind") == "ServiceAccount":
+            return reference
+        return {**reference, "apiGroup": "rbac.authorization.k8s.io"}
+
+    return dict(_default_at(_default_at(obj, "roleRef", set_group), "subjects", set_group))
+
+
+def _device_request(request: Json) -> Json:
+    return request if request.get("allocationMode") == "All" else _with(request, allocationMode="ExactCount", count=1)
+
+
+def _complete_volume(obj: Json) -> Json:
+    return {**obj, "status": _with(obj["status"], phase="Pending")}
 
 
 def _job(obj: Json) -> Json:
@@ -195,18 +229,97 @@ def _complete_namespace(obj: Json) -> Json:
     return {**obj, "spec": spec, "status": _with(obj["status"], phase="Active")}
 
 
-_DEFAULTS: dict[str, Callable[[Json], Json]] = {
-    "deployments.apps": _deployment,
-    "horizontalpodautoscalers.autoscaling": _autoscaler,
-    "jobs.batch": _job,
-    "namespaces": _namespace,
-    "pods": _pod,
-    "replicasets.apps": _replica_set,
-    "secrets": _secret,
-    "services": _service,
+_TCP = {"protocol": "TCP"}
+_ADMISSION_POLICY: dict[str, _Default] = {
+    "spec": {"failurePolicy": "Fail"},
+    "spec.matchConstraints": {"matchPolicy": "Equivalent", "namespaceSelector": {}, "objectSelector": {}},
+    "spec.matchConstraints.resourceRules": {"scope": "*"},
 }
+_DEFAULTS: dict[str, dict[str, _Default]] = {
+    "clusterrolebindings.rbac.authorization.k8s.io": {"": _role_binding},
+    "cronjobs.batch": {
+        "spec": {
+            "concurrencyPolicy": "Allow",
+            "failedJobsHistoryLimit": 1,
+            "successfulJobsHistoryLimit": 3,
+            "suspend": False,
+        },
+        "spec.jobTemplate.spec.template.spec": pod_spec,
+    },
+    "csidrivers.storage.k8s.io": {
+        "spec": {
+            "attachRequired": True,
+            "fsGroupPolicy": "ReadWriteOnceWithFSType",
+            "preventPodSchedulingIfMissing": False,
+            "volumeLifecycleModes": ["Persistent"],
+            **dict.fromkeys(("podInfoOnMount", "requiresRepublish", "seLinuxMount", "storageCapacity"), False),
+        }
+    },
+    "daemonsets.apps": {
+        "spec": {"revisionHistoryLimit": 10},
+        "spec.template.spec": pod_spec,
+        "spec.updateStrategy": _strategy(maxUnavailable=1, maxSurge=0),
+    },
+    "deployments.apps": {
+        "spec": {"progressDeadlineSeconds": 600, "replicas": 1, "revisionHistoryLimit": 10},
+        "spec.template.spec": pod_spec,
+        "spec.strategy": _strategy(maxUnavailable="25%", maxSurge="25%"),
+    },
+    "endpoints": {"subsets.ports": _TCP},
+    "endpointslices.discovery.k8s.io": {"ports": {"name": "", **_TCP}},
+    "horizontalpodautoscalers.autoscaling": {"": _autoscaler},
+    "ingressclasses.networking.k8s.io": {"spec.parameters": {"scope": "Cluster"}},
+    "jobs.batch": {"": _job},
+    "mutatingadmissionpolicies.admissionregistration.k8s.io": _ADMISSION_POLICY,
+    "namespaces": {"": _namespace},
+    "networkpolicies.networking.k8s.io": {
+        "spec": lambda spec: _with(spec, policyTypes=["Ingress", "Egress"] if spec.get("egress") else ["Ingress"]),
+        "spec.egress.ports": _TCP,
+        "spec.ingress.ports": _TCP,
+    },
+    "persistentvolumeclaims": {"spec": {"volumeMode": "Filesystem"}},
+    "persistentvolumes": {
+        "spec": {"persistentVolumeReclaimPolicy": "Retain", "volumeMode": "Filesystem"},
+        "spec.hostPath": {"type": ""},
+    },
+    "pods": {"": _pod},
+    "podtemplates": {"template.spec": pod_spec},
+    "priorityclasses.scheduling.k8s.io": {"": {"preemptionPolicy": "PreemptLowerPriority"}},
+    "prioritylevelconfigurations.flowcontrol.apiserver.k8s.io": {
+        "spec.limited": {"lendablePercent": 0, "nominalConcurrencyShares": 30}
+    },
+    "replicasets.apps": {"spec": {"replicas": 1}, "spec.template.spec": pod_spec},
+    "replicationcontrollers": {"": _replication_controller, "spec": {"replicas": 1}, "spec.template.spec": pod_spec},
+    "resourceclaims.resource.k8s.io": {"spec.devices.requests.exactly": _device_request},
+    "resourceclaimtemplates.resource.k8s.io": {"spec.spec.devices.requests.exactly": _device_request},
+    "rolebindings.rbac.authorization.k8s.io": {"": _role_binding},
+    "secrets": {"": _secret},
+    "services": {"": _service},
+    "statefulsets.apps": {
+        "spec": {
+            "persistentVolumeClaimRetentionPolicy": {},
+            "podManagementPolicy": "OrderedReady",
+            "replicas": 1,
+            "revisionHistoryLimit": 10,
+        },
+        "spec.persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"},
+        "spec.template.spec": pod_spec,
+        "spec.updateStrategy": lambda strategy: (
+            strategy if "type" in strategy else _with(strategy, type="RollingUpdate", rollingUpdate={})
+        ),
+        "spec.updateStrategy.rollingUpdate": {"maxUnavailable": 1, "partition": 0},
+        "spec.volumeClaimTemplates": {"apiVersion": "v1", "kind": "PersistentVolumeClaim"},
+        "spec.volumeClaimTemplates.spec": {"volumeMode": "Filesystem"},
+        "spec.volumeClaimTemplates.status": {"phase": "Pending"},
+    },
+    "storageclasses.storage.k8s.io": {"": {"reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}},
+    "validatingadmissionpolicies.admissionregistration.k8s.io": _ADMISSION_POLICY,
+}
+"""For each resource, the defaults at dotted paths of a decoded object, in order (`pkg/apis/*/v1/defaults.go`)."""
 _COMPLETIONS: dict[str, Callable[[Json], Json]] = {
     "namespaces": _complete_namespace,
+    "persistentvolumeclaims": _complete_volume,
+    "persistentvolumes": _complete_volume,
     "pods": _complete_pod,
     "services": _complete_service,
 }

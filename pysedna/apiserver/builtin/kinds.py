@@ -81,7 +81,7 @@ def _parse_kind(line: str) -> BuiltIn:
         namespaced="cluster" not in words,
         subresources=frozenset({"status", "finalize"} & set(subresources)),
         generation="generation" in words,
-        annotations_generation=kind == "Deployment",
+        generation_metadata={"Deployment": "annotations", "EndpointSlice": "labels"}.get(kind),
         status_metadata=kind != "CustomResourceDefinition",
         status_keeps=_STATUS_KEEPS.get(kind, ()),
         status_at_creation=kind == "Node",

@@ -107,7 +107,7 @@ def _port_problems(ports: list[Json], path: str, field: str) -> Iterator[FieldEr
 
 def _workload(obj: Json, old: Json | None) -> Iterator[FieldError]:
     spec = obj["spec"]
-    if spec["replicas"] < 0:
+    if spec.get("replicas", 0) < 0:
         yield FieldError.invalid("spec.replicas", spec["replicas"], "must be greater than or equal to 0")
     strategy = spec.get("strategy") or {}
     if strategy.get("type") == "Recreate" and strategy.get("rollingUpdate"):
@@ -238,6 +238,7 @@ def _event(obj: Json, old: Json | None) -> Iterator[FieldError]:
 
 _CHECKS: dict[str, Callable[[Json, Json | None], Iterator[FieldError]]] = {
     "configmaps": _data,
+    "daemonsets.apps": _workload,
     "deployments.apps": _workload,
     "horizontalpodautoscalers.autoscaling": _autoscaler,
     "jobs.batch": _job,
@@ -247,4 +248,5 @@ _CHECKS: dict[str, Callable[[Json, Json | None], Iterator[FieldError]]] = {
     "replicasets.apps": _workload,
     "secrets": _data,
     "services": _service,
+    "statefulsets.apps": _workload,
 }

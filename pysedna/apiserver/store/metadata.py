@@ -88,8 +88,8 @@ def with_generation(resource: ResourceType, old: Json, new: Json) -> Json:
         return new
     ignored = dict.fromkeys({"apiVersion", "metadata"} | ({"status"} & resource.subresources))
     moved = {**old, **ignored} != {**new, **ignored}
-    if resource.annotations_generation:
-        moved = moved or old["metadata"].get("annotations") != new["metadata"].get("annotations")
+    if field := resource.generation_metadata:
+        moved = moved or old["metadata"].get(field) != new["metadata"].get(field)
     generation = (old["metadata"].get("generation") or 0) + moved
     return {**new, "metadata": {**new["metadata"], "generation": generation}}
 

@@ -68,7 +68,7 @@ def metadata_problems(resource: ResourceType, metadata: Json) -> Iterator[FieldE
 
 def _name_problem(resource: ResourceType, name: str) -> str | None:
     """Most names must be DNS subdomains, some DNS labels, and some only valid URL path segments."""
-    if resource.group in _PATH_GROUPS:
+    if resource.group in _PATH_GROUPS or resource.qualified == "ipaddresses.networking.k8s.io":
         bad = next((part for part in "/%" if part in name), None)
         return f"may not be '{name}'" if name in (".", "..") else bad and f"may not contain '{bad}'"
     if resource.qualified not in _LABEL_NAMES:

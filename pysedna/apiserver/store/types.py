@@ -32,8 +32,8 @@ class ResourceType:
     """If "status" is included, the main endpoint ignores changes to `status`, and the subresource all other changes."""
     generation: bool = False
     """Whether the server sets `metadata.generation`: 1 at creation, plus 1 per change outside metadata and status."""
-    annotations_generation: bool = False
-    """Whether changed annotations also increase the generation (Deployments)."""
+    generation_metadata: str | None = None
+    """A field of the metadata whose changes also increase the generation (the annotations of Deployments)."""
     status_metadata: bool = False
     """Whether the status subresource also updates metadata, as for most built-in kinds."""
     status_keeps: tuple[str, ...] = ()

@@ -249,7 +249,9 @@ def test_the_generation_moves_with_the_spec_only(store: Store, members: Json, mo
 
 def test_annotations_move_the_generation_where_the_type_says_so() -> None:
     store = new_store()
-    deployments = ResourceType("apps", "v1", "Deployment", "deployments", generation=True, annotations_generation=True)
+    deployments = ResourceType(
+        "apps", "v1", "Deployment", "deployments", generation=True, generation_metadata="annotations"
+    )
     store.register(deployments)
     old = add(store, "a", deployments)
     new = store.update(deployments, KEY, change(old, metadata={"annotations": {"a": "b"}})).object
