@@ -1,5 +1,6 @@
 """Without extras, every command and package either works or says in one line what to install."""
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -59,6 +60,11 @@ def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
     refused = set(result.stdout.split())
     assert refused >= {"pysedna.admission", "pysedna.localcluster", "qrm.plugin"}
     assert not refused & {"workqueue", "informers", "leaderelection", "qrm", "pysedna.controller", "pysedna.sedna.jobs"}
+
+
+def test_only_the_fake_client_of_the_test_tools_needs_an_extra(tmp_path: Path) -> None:
+    result = run_without_extras("from pysedna.testing import ControlPlane, FakeRecorder, FakeClient", [], tmp_path)
+    assert re.search(r"FakeClient needs \w+: run pip install '.\[localcluster]'", result.stderr.splitlines()[-1])
 
 
 def test_a_missing_module_of_our_own_is_not_blamed_on_an_extra() -> None:

@@ -1,14 +1,14 @@
 """Finds the mistakes in manifests, with their lines. No cluster is needed.
 
 Manifests are read as kubectl reads them (see `informers.yaml`). An object is checked by the rules of the
-API server: by `FakeClient` for built-in kinds, metadata and pod templates, and by the schemas of the CRDs for Sedna's
-kinds. Then come the rules of its controller. Custom resources of others are not checked.
+API server, with Sedna's definitions installed, and then by those of its controller. Custom resources of others are not
+checked.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cache
 from typing import Any
@@ -18,7 +18,6 @@ from informers.errors import ApiError, KindNotFoundError
 from informers.objects.views import Json
 from informers.redaction import redact
 from pysedna.apiserver.registry.rules import UNCHECKED
-from pysedna.apiserver.registry.schema import StructuralSchema
 from pysedna.sedna.api import API_VERSION, KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import read_job
@@ -27,8 +26,10 @@ from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import FakeClient
 
-ResolvedReferences = Iterator[tuple[str, str]]
+FieldErrors = Iterator[tuple[str, str]]
 """Paths of fields, and what is wrong with them."""
+# The last two are limits of our API server: features and CEL libraries that a real one has.
+_NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "undeclared reference")
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,8 +53,10 @@ def problems(text: str) -> Iterator[Mistake]:
                 yield Mistake(document.line(*start), "expected an object with apiVersion, kind and metadata")
                 continue
             what = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}".strip()
-            mistakes = {(document.line(*start, *_split(path, obj)), f"{path}: {said}") for path, said in _problems(obj)}
-            yield from (Mistake(line, f"{what}: {redact(said)}") for line, said in sorted(mistakes))
+            mistakes = {
+                (document.line(*start, *_split(path, obj)), f"{path}: {message}") for path, message in _problems(obj)
+            }
+            yield from (Mistake(line, f"{what}: {redact(message)}") for line, message in sorted(mistakes))
 
 
 def _objects(document: Any) -> list[tuple[yaml.FieldPath, Any]]:
@@ -74,7 +77,7 @@ def _split(path: str, value: Any) -> yaml.FieldPath:
     return ()
 
 
-def _problems(obj: Json) -> ResolvedReferences:
+def _problems(obj: Json) -> FieldErrors:
     api_version, kind = obj.get("apiVersion"), obj.get("kind")
     if not api_version or not kind:
         yield "apiVersion" if not api_version else "kind", "Required value"
@@ -89,24 +92,18 @@ def _problems(obj: Json) -> ResolvedReferences:
         yield from _server_problems(obj)
 
 
-def _sedna_problems(obj: Json) -> ResolvedReferences:
-    schema = _schemas()[obj["kind"]]
-    _, unknown = schema.prune(obj)
-    found = [(path, "unknown field") for path in unknown]
-    for problem in schema.problems(schema.default(obj)):
-        if problem != UNCHECKED:
-            found.append((problem.field, problem.message.replace(f"{problem.field} in body ", "")))
-    found += _server_problems(obj)
+def _sedna_problems(obj: Json) -> FieldErrors:
+    found = list(_server_problems(obj))
     ill_formed = [path for path, _ in found]
     for path, template in _templates(obj.get("spec"), "spec"):
         if not any(field.startswith(path) for field in ill_formed):
-            found += [(path + field, said) for field, said in _of_pod(template)]
+            found += [(path + field, message) for field, message in _of_pod(template)]
     yield from found
     if not found and obj["kind"] in JOB_KINDS:
         yield from _job_problems(obj)
 
 
-def _job_problems(obj: Json) -> ResolvedReferences:
+def _job_problems(obj: Json) -> FieldErrors:
     """What the controller would report as soon as the job exists."""
     kind = JOB_KINDS[obj["kind"]]
     job = read_job(Object.from_dict(obj), kind.spec)
@@ -116,8 +113,8 @@ def _job_problems(obj: Json) -> ResolvedReferences:
     workloads = workloads_of(job, kind.workers(job, JobOptions()), kind.lifecycle.workload_kind)
     problem = kind.check(job) or check(job, workloads)
     if problem is not None:
-        path, _, said = problem.message.partition(": ")
-        yield (path, said) if path.startswith("metadata.") else ("spec", problem.message)
+        path, _, message = problem.message.partition(": ")
+        yield (path, message) if path.startswith("metadata.") else ("spec", problem.message)
 
 
 def _templates(value: Any, path: str) -> Iterator[tuple[str, Json]]:
@@ -133,13 +130,13 @@ def _templates(value: Any, path: str) -> Iterator[tuple[str, Json]]:
             yield from _templates(item, f"{path}[{index}]")
 
 
-def _of_pod(template: Json) -> ResolvedReferences:
+def _of_pod(template: Json) -> FieldErrors:
     metadata = {**(template.get("metadata") or {}), "name": "pod"}
     return _server_problems({**template, "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
 
 
-def _server_problems(obj: Json) -> ResolvedReferences:
-    """What the API server says about a built-in object, or about the metadata of another."""
+def _server_problems(obj: Json) -> FieldErrors:
+    """What the API server says about an object."""
     resource = _server().resource(obj["apiVersion"], obj["kind"])
     metadata = obj.get("metadata") or {}
     try:
@@ -150,29 +147,26 @@ def _server_problems(obj: Json) -> ResolvedReferences:
         return
     if namespaced:
         metadata = {"namespace": "default", **metadata}
-    try:
-        resource.create({**obj, "metadata": metadata}, field_validation="Strict", dry_run=True)
-    except ApiError as error:
-        causes = error.details.get("causes") or ()
-        unknown = re.findall(r'unknown field "([^"]+)"', error.message)
-        yield from ((cause["field"], cause["message"]) for cause in causes)
-        yield from ((path, "unknown field") for path in unknown)
-        if not causes and not unknown:
-            field = re.search(r"Go struct field \w+\.(\S+)", error.message)
-            yield (
-                field[1] if field else "metadata",
-                error.message.partition("cannot be handled as a ")[2] or error.message,
-            )
+    for validation in ("Strict", "Ignore"):  # unknown fields hide all other mistakes
+        try:
+            resource.create({**obj, "metadata": metadata}, field_validation=validation, dry_run=True)
+            return
+        except ApiError as error:
+            yield from _field_errors(error)
+
+
+def _field_errors(error: ApiError) -> FieldErrors:
+    causes = error.details.get("causes") or ()
+    unknown = re.findall(r'unknown field "([^"]+)"', error.message)
+    for cause in causes:
+        if not any(text in cause["message"] for text in _NOT_MISTAKES):
+            yield cause["field"], cause["message"].replace(f"{cause['field']} in body ", "")
+    yield from ((path, "unknown field") for path in unknown)
+    if not causes and not unknown:
+        field = re.search(r"Go struct field \w+\.(\S+)", error.message)
+        yield field[1] if field else "metadata", error.message.partition("cannot be handled as a ")[2] or error.message
 
 
 @cache
 def _server() -> FakeClient:
     return FakeClient(kinds=crds())
-
-
-@cache
-def _schemas() -> Mapping[str, StructuralSchema]:
-    return {
-        crd["spec"]["names"]["kind"]: StructuralSchema(crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"])
-        for crd in crds()
-    }

@@ -3,6 +3,9 @@
 The pytest fixtures are in `pysedna.pytest_plugin`.
 """
 
+from typing import TYPE_CHECKING
+
+from informers.extras import needs_extra
 from pysedna.testing.certificate import self_signed
 from pysedna.testing.cluster import Cluster
 from pysedna.testing.control_plane.control_plane import ControlPlane
@@ -19,8 +22,20 @@ from pysedna.testing.errors import (
     SettingError,
     StartError,
 )
-from pysedna.testing.fake_client import Action, FakeClient
 from pysedna.testing.fake_recorder import FakeRecorder, RecordedEvent
+
+if TYPE_CHECKING:
+    from pysedna.testing.fake_client import Action, FakeClient
+else:
+
+    def __getattr__(name: str) -> object:
+        """Import the fake client on first use: it needs an extra, and pytest loads this package in every project."""
+        if name not in ("Action", "FakeClient"):
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        with needs_extra("localcluster", "FakeClient"):
+            from pysedna.testing import fake_client
+        return getattr(fake_client, name)
+
 
 __all__ = [
     "Action",

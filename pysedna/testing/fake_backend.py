@@ -1,50 +1,40 @@
-"""`FakeBackend`: answers the requests of a `FakeClient` from the store in memory.
+"""`FakeBackend`: passes the requests of a `FakeClient` to an API server in memory.
 
-The store implements the API semantics (versions, conflicts, finalizers, selectors, pages, compaction). This module adds
-a lock, injected failures, a record of all requests, and watch streams that wait for events.
+It adds a lock, injected failures, a record of all requests, and watch streams that wait for events.
 """
 
 from __future__ import annotations
 
 import itertools
 import json
+import logging
 import threading
-from collections.abc import Callable, Iterable, Mapping
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from typing import Any
 
-import msgspec
-
 from informers.errors import (
     ApiError,
-    BadRequestError,
     ClientClosed,
     KindNotFoundError,
     MethodNotAllowedError,
-    UnsupportedMediaTypeError,
 )
 from informers.key import ObjectKey
-from informers.list_watch import Outage, WatchListSupport, WatchStream
-from informers.objects.timestamps import rfc3339
+from informers.list_watch import Outage, WatchEvent, WatchListSupport, WatchStream
 from informers.objects.views import Json
 from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status
-from informers.rest.decoder import ObjectDecoder
+from informers.rest.decoder import Malformed, ObjectDecoder
 from informers.rest.request import Request, ResourceInfo
 from informers.transport.connection import Cancellation
-from pysedna.apiserver.builtin.binding import bound
-from pysedna.apiserver.builtin.defaults import completed, defaulted
-from pysedna.apiserver.builtin.kinds import BUILT_IN
-from pysedna.apiserver.builtin.reading import read
-from pysedna.apiserver.builtin.rules import hooks
-from pysedna.apiserver.builtin.shapes import shape_of
-from pysedna.apiserver.registry.managed_fields import Writer, server_side_apply, update_managed_fields, with_managers
-from pysedna.apiserver.registry.patches import merge_patch
-from pysedna.apiserver.registry.strategic_merge import strategic_merge
-from pysedna.apiserver.store import DeleteOptions, Event, ResourceType, Store, Stored, invalid
-from pysedna.apiserver.store.failures import unknown_fields, unreadable_patch
+from pysedna.apiserver.builtin.defaults import completed
+from pysedna.apiserver.endpoints import ApiRequest, ApiResponse, Endpoints, Target
+from pysedna.apiserver.registry.backend import SUFFIX_ALPHABET, Registry, WriteOptions
+from pysedna.apiserver.registry.kinds import Kind
+from pysedna.apiserver.representations import View
+from pysedna.apiserver.store import Watch, WatchItem, invalid
 from pysedna.apiserver.store.naming import metadata_problems
-from pysedna.testing.fake_stream import FakeStream
 from workqueue.clock import Clock
 from workqueue.fork import after_fork
 
@@ -52,11 +42,8 @@ __all__ = ["Action", "FakeBackend"]
 
 SERVER = "fake://store"
 _VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
-_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
-_ACCEPTED = (
-    "pysedna.testing.FakeClient does not support {} for this kind: use pysedna.localcluster.LocalCluster or a real"
-    " API server"
-)
+
+logger = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,41 +83,43 @@ class FakeBackend:
     """Implements `Backend`. Thread-safe. `changed` is the lock of the store, and is notified after each change."""
 
     def __init__(
-        self, kinds: Iterable[ResourceType], objects: Iterable[Json], *, clock: Clock, now: Callable[[], float]
+        self, definitions: Iterable[Json], objects: Sequence[Json], *, clock: Clock, now: Callable[[], float]
     ) -> None:
         self.changed = threading.Condition()
         self.actions: list[Action] = []
         self.outage = Outage()
         self._clock = clock
-        self._now = now
-        self._kinds = {(kind.api_version, kind.kind): kind for kind in kinds}
         self._failures: list[_Failure] = []
         self._streams: set[FakeStream] = set()
         self._closed = False
         self._uids = itertools.count(1)
         self._names = itertools.count()
-        present = [self._identified(obj, version) for version, obj in enumerate(objects, start=1)]
-        versions = [int(obj["metadata"]["resourceVersion"]) for obj in present]
-        self.store = Store(
+        versions = [int(obj["metadata"].get("resourceVersion", index)) for index, obj in enumerate(objects, start=1)]
+        self._registry = Registry(
+            state=None,
+            committed=lambda event: self.changed.notify_all(),
+            first_version=max(versions, default=1),
             now=now,
             new_uid=self._new_uid,
             new_suffix=self._new_suffix,
-            version=max(versions, default=1),
-            committed=self._committed,
+            standalone=True,
         )
-        for kind in self._kinds.values():
-            self.store.register(kind, hooks(kind, self.store))
-        for obj in present:
-            self.store.restore(self._kinds[obj["apiVersion"], obj["kind"]], [obj])
+        self._endpoints = Endpoints(self._registry, None)
+        self.store = self._registry.store
+        for definition in definitions:
+            self._registry.serve(definition)
+        for obj, version in zip(objects, versions, strict=True):
+            self._seed(obj, version)
         after_fork(self, FakeBackend._after_fork)
 
     def _after_fork(self) -> None:
         self.changed = threading.Condition()
 
-    def _identified(self, obj: Json, version: int) -> Json:
-        """Return an initial object with the fields that a server would set, unless the test has set them."""
-        kind = self._kinds[obj["apiVersion"], obj["kind"]]
-        obj = completed(kind, defaulted(kind, read(kind, obj)[0]))
+    def _seed(self, obj: Json, version: int) -> None:
+        """Store an initial object with the fields that a server would set, unless the test has set them."""
+        served = self.kind(obj["apiVersion"], obj["kind"])
+        kind = served.resource
+        obj = completed(kind, self._registry.decode(served, None, obj, None, WriteOptions()))
         problems = [*metadata_problems(kind, obj["metadata"])]
         if problems:
             raise invalid(kind.group, kind.kind, obj["metadata"]["name"], problems)
@@ -138,7 +127,7 @@ class FakeBackend:
         metadata.setdefault("creationTimestamp", "2026-01-01T00:00:00Z")
         if kind.generation:
             metadata.setdefault("generation", 1)
-        return {**obj, "metadata": metadata}
+        self.store.restore(kind, [{**obj, "metadata": metadata}])
 
     def _new_uid(self) -> str:
         return f"00000000-0000-4000-8000-{next(self._uids):012x}"
@@ -146,12 +135,9 @@ class FakeBackend:
     def _new_suffix(self) -> str:
         number, letters = next(self._names), ""
         for _ in range(5):
-            number, digit = divmod(number, len(_LETTERS))
-            letters = _LETTERS[digit] + letters
+            number, digit = divmod(number, len(SUFFIX_ALPHABET))
+            letters = SUFFIX_ALPHABET[digit] + letters
         return letters
-
-    def _committed(self, event: Event) -> None:
-        self.changed.notify_all()
 
     # --- for tests
 
@@ -163,16 +149,17 @@ class FakeBackend:
         with self.changed:
             self._failures.append(_Failure(verb, kind, error, times, applied))
 
-    def kind(self, api_version: str, kind: str) -> ResourceType:
-        """Return the type of a kind. Raises KindNotFoundError."""
-        found = self._kinds.get((api_version, kind))
-        if found is None:
-            raise KindNotFoundError(
-                f"the fake client does not know {kind} in {api_version}: add it with FakeClient(kinds=[...])",
-                verb="discover",
-                resource=f"{kind} in {api_version}",
-            )
-        return found
+    def kind(self, api_version: str, name: str) -> Kind:
+        """Return the served kind with this name or plural. Raises KindNotFoundError."""
+        with self.changed:
+            for kind in self._registry.kinds:
+                if name in (kind.resource.kind, kind.resource.plural) and kind.api_version == api_version:
+                    return kind
+        raise KindNotFoundError(
+            f"the fake client does not know {name} in {api_version}: add it with FakeClient(kinds=[...])",
+            verb="discover",
+            resource=f"{name} in {api_version}",
+        )
 
     def drop_watches(self, error: Exception | None) -> None:
         """See `FakeClient.drop_watches`."""
@@ -202,16 +189,12 @@ class FakeBackend:
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """See `Backend.resolve`."""
-        if kind:
-            return _info(self.kind(api_version, kind))
-        for one in self._kinds.values():
-            if (one.api_version, one.plural) == (api_version, plural):
-                return _info(one)
-        return _info(self.kind(api_version, plural))
+        return _info(self.kind(api_version, kind or plural))
 
     def resources(self, timeout: float | None) -> list[ResourceInfo]:
         """See `Backend.resources`."""
-        return [_info(kind) for kind in self._kinds.values()]
+        with self.changed:
+            return [_info(kind) for kind in self._registry.kinds]
 
     def call(self, request: Request, timeout: float | None) -> bytes:
         """See `Backend.call`."""
@@ -220,7 +203,7 @@ class FakeBackend:
             if failure is not None and not failure.applied:
                 raise failure.error
             try:
-                body = self._answer(request, self.kind(request.info.api_version, request.info.kind))
+                body = self._handle(self._translate(request))
             except ApiError as error:
                 raise _client_error(error, request) from None
             if failure is not None:
@@ -231,26 +214,21 @@ class FakeBackend:
         self, request: Request, decoder: ObjectDecoder, *, timeout: float | None, seconds: float | None
     ) -> WatchStream:
         """See `Backend.watch`."""
-        kind = self.kind(request.info.api_version, request.info.kind)
-        query = request.query
         with self.changed:
             failure = self._begin(request)
             if failure is not None:
                 raise failure.error
-            initial = query.get("sendInitialEvents")
-            watch = self.store.watch(
-                kind,
-                namespace=request.namespace or None,
-                resource_version=query.get("resourceVersion"),
-                resource_version_match=query.get("resourceVersionMatch"),
-                send_initial_events=None if initial is None else initial == "true",
-                allow_bookmarks=query.get("allowWatchBookmarks") == "true",
-                **_selectors(query),
-            )
+            api_request = self._translate(request)
+            watch, view = self._endpoints.watch(api_request), api_request.view()
             stream = FakeStream(
-                self.changed, watch.poll, decoder, render=_rendering(request), clock=self._clock, seconds=seconds,
+                self.changed,
+                watch,
+                decoder,
+                view=view,
+                clock=self._clock,
+                seconds=seconds,
                 closed=self._streams.discard,
-            )  # fmt: skip
+            )
             self._streams.add(stream)
             return stream
 
@@ -264,12 +242,18 @@ class FakeBackend:
         headers: Mapping[str, str] | None,
         timeout: float | None,
     ) -> bytes:
-        """Supports ``/version`` and the health endpoints; any other path is a 404."""
+        """Serves ``/version``, the health endpoints, and resources without their watches. Nothing is recorded."""
         if method == "GET" and path == "/version":
-            return b'{"major":"1","minor":"0","gitVersion":"v1.0.0-fake"}'
+            return b'{"major":"1","minor":"37","gitVersion":"v1.37.0-fake"}'
         if method == "GET" and path in ("/healthz", "/livez", "/readyz"):
             return b"ok"
-        raise ApiError("the fake client does not serve this path", status=404, verb="raw", resource=path)
+        fields = {name.lower(): value for name, value in (headers or {}).items()}
+        content_type, accept = fields.get("content-type", "application/json"), fields.get("accept", "")
+        with self.changed:
+            request = ApiRequest(method, self._endpoints.target(path), query or {}, body or b"", content_type, accept)
+            if request.is_watch:
+                raise MethodNotAllowedError("the fake client cannot watch with raw(): use Resource.watch")
+            return self._handle(request)
 
     def close(self) -> None:
         """See `Backend.close`."""
@@ -299,146 +283,107 @@ class FakeBackend:
                 return failure
         return None
 
-    def _answer(self, request: Request, kind: ResourceType) -> bytes:
-        render = _rendering(request)
-        dry_run = request.query.get("dryRun") == "All"
-        key = ObjectKey(request.namespace, request.name)
-        match request.verb:
-            case "get":
-                self._subresource(kind, request.subresource)
-                return render(self.store.get(kind, key, resource_version=request.query.get("resourceVersion")))
-            case "list":
-                return self._list(request, kind, render)
-            case "create" if request.subresource == "binding" and kind.kind == "Pod":
-                return self._bind(kind, key, _body(request), dry_run)
-            case "create" if not request.subresource:
-                obj = with_managers(_object(request, kind, _body(request)), None)
-                return render(self.store.create(kind, obj, namespace=request.namespace, dry_run=dry_run))
-            case "update":
-                subresource = self._subresource(kind, request.subresource)
-                obj = self._tracked(request, kind, key, _object(request, kind, _body(request)))
-                return render(self.store.update(kind, key, obj, subresource=subresource, dry_run=dry_run))
-            case "patch":
-                return render(self._patch(request, kind, key, dry_run))
-            case "apply":
-                return render(self._apply(request, kind, key, dry_run))
-            case "delete":
-                deletion = self.store.delete(kind, key, _delete_options(request), dry_run=_is_dry(request))
-                return _success(kind, key) if deletion.gone else render(deletion.stored)
-            case "deletecollection":
-                self.store.delete_collection(
-                    kind,
-                    _delete_options(request),
-                    namespace=request.namespace or None,
-                    dry_run=_is_dry(request),
-                    **_selectors(request.query),
-                )
-                return _success(kind, key)
-        raise MethodNotAllowedError(f"the fake client does not support {request.verb} for {request.resource}")
-
-    def _subresource(self, kind: ResourceType, name: str) -> str | None:
-        if name and name not in kind.subresources:
-            raise KindNotFoundError(f"the server does not serve {kind.plural}/{name} in {kind.api_version}")
-        return name or None
-
-    def _list(self, request: Request, kind: ResourceType, render: Callable[[Stored], bytes]) -> bytes:
-        query = request.query
-        limit = query.get("limit")
-        found = self.store.list(
-            kind,
-            namespace=request.namespace or None,
-            limit=int(limit) if limit else None,
-            continue_=query.get("continue"),
-            resource_version=query.get("resourceVersion"),
-            resource_version_match=query.get("resourceVersionMatch"),
-            **_selectors(query),
+    def _translate(self, request: Request) -> ApiRequest:
+        kind = self.kind(request.info.api_version, request.info.kind)
+        if request.subresource not in ("", *kind.subresources):
+            raise KindNotFoundError(f"the server does not serve {request.resource} in {kind.api_version}")
+        target = Target(kind, request.namespace, request.name, request.subresource or None)
+        return ApiRequest(
+            request.method, target, request.query, request.body or b"", request.content_type, request.accept
         )
-        metadata: Json = {"resourceVersion": str(found.version), "continue": found.continue_}
-        if found.remaining is not None:
-            metadata["remainingItemCount"] = found.remaining
-        head = {"kind": f"{kind.kind}List", "apiVersion": kind.api_version, "metadata": metadata}
-        return msgspec.json.encode(head)[:-1] + b',"items":[' + b",".join(map(render, found.items)) + b"]}"
 
-    def _patch(self, request: Request, kind: ResourceType, key: ObjectKey, dry_run: bool) -> Stored:
-        subresource = self._subresource(kind, request.subresource)
-        current = self.store.get(kind, key).object
-        match request.content_type:
-            case "application/merge-patch+json":
-                patched = merge_patch(current, _body(request))
-            case "application/strategic-merge-patch+json" if (kind.api_version, kind.kind) in BUILT_IN:
-                patched = strategic_merge(current, _body(request), shape_of(kind))
-            case _:
-                raise UnsupportedMediaTypeError(_ACCEPTED.format(request.content_type))
+    def _handle(self, request: ApiRequest) -> bytes:
+        """Run the coroutine of a request. Only webhooks could suspend it, so it needs no event loop."""
+        warnings: list[str] = []
         try:
-            obj = _object(request, kind, patched)
-        except BadRequestError as error:
-            raise unreadable_patch(patched, error) from error
-        obj = self._tracked(request, kind, key, obj)
-        return self.store.update(kind, key, obj, subresource=subresource, dry_run=dry_run)
-
-    def _apply(self, request: Request, kind: ResourceType, key: ObjectKey, dry_run: bool) -> Stored:
-        subresource = self._subresource(kind, request.subresource)
-        current = self.store.get(kind, key) if subresource else self.store.find(kind, key)
-        old = None if current is None else current.object
-        force = request.query.get("force") == "true"
-        obj = _object(request, kind, server_side_apply(kind, old, _body(request), self._writer(request), force=force))
-        if current is None:
-            obj["metadata"].pop("resourceVersion", None)  # a precondition only if the object exists
-            return self.store.create(kind, obj, namespace=request.namespace, dry_run=dry_run)
-        return self.store.update(kind, key, obj, subresource=subresource, dry_run=dry_run)
-
-    def _tracked(self, request: Request, kind: ResourceType, key: ObjectKey, obj: Json) -> Json:
-        """Return the object with the managers of its fields, if a manager has ever applied it."""
-        return update_managed_fields(kind, self.store.get(kind, key).object, obj, self._writer(request))
-
-    def _writer(self, request: Request) -> Writer:
-        return Writer(request.query.get("fieldManager", "unknown"), request.subresource, rfc3339(self._now()))
-
-    def _bind(self, kind: ResourceType, key: ObjectKey, binding: Json, dry_run: bool) -> bytes:
-        pod = bound(kind, self.store.get(kind, key), binding, self._now())
-        self.store.update(kind, key, pod, subresource="binding", dry_run=dry_run)
-        return _success(kind, key)
+            self._endpoints.handle(request, warnings).send(None)
+        except StopIteration as finished:
+            response: ApiResponse = finished.value
+            for warning in warnings:
+                logger.warning("warning from the API server: %s", warning)
+            return response.body
+        raise AssertionError("a request was suspended")
 
 
-def _info(kind: ResourceType) -> ResourceInfo:
+class FakeStream(WatchStream):
+    """A watch that waits for events in the store. Ends after `seconds`, like a server."""
+
+    def __init__(
+        self,
+        condition: threading.Condition,
+        watch: Watch,
+        decoder: ObjectDecoder,
+        *,
+        view: View,
+        clock: Clock,
+        seconds: float | None,
+        closed: Callable[[FakeStream], None],
+    ) -> None:
+        self._condition = condition
+        self._watch = watch
+        self._decoder = decoder
+        self._view = view
+        self._clock = clock
+        self._until = None if seconds is None else clock.now() + seconds
+        self._on_closed = closed
+        self._ready: deque[WatchItem] = deque()
+        self._ended = False
+        self._error: Exception | None = None
+
+    def __next__(self) -> WatchEvent:
+        while True:
+            item = self._take()
+            line = self._view.line(item.type, item.stored, first=False)
+            event = self._decoder.event(line)
+            if not isinstance(event, Malformed):
+                return event
+
+    def _take(self) -> WatchItem:
+        with self._condition:
+            while not self._ready and not self._ended:
+                try:
+                    self._ready.extend(self._watch.poll())
+                except ApiError as error:  # the version of the stream was compacted
+                    error.verb = "watch"
+                    self.end(error)
+                    break
+                left = None if self._until is None else self._until - self._clock.now()
+                if left is not None and left <= 0:
+                    self.end(None)
+                elif not self._ready:
+                    self._clock.wait(self._condition, left)
+            if self._ready:
+                return self._ready.popleft()
+            failure, self._error = self._error, None
+        if failure is not None:
+            raise failure
+        raise StopIteration
+
+    def end(self, error: Exception | None) -> None:
+        """End the stream like a server, after the events that were already queued. The caller holds the condition."""
+        self._ended = True
+        self._error = error
+        self._on_closed(self)
+        self._condition.notify_all()
+
+    def close(self) -> None:
+        """See `WatchStream.close`."""
+        with self._condition:
+            self._ready.clear()
+            self.end(None)
+
+
+def _info(kind: Kind) -> ResourceInfo:
     return ResourceInfo(
         kind.api_version,
-        kind.kind,
-        kind.plural,
-        kind.namespaced,
-        kind.kind.lower(),
-        _VERBS,
-        (),
-        kind.subresources,
+        kind.resource.kind,
+        kind.resource.plural,
+        kind.resource.namespaced,
+        kind.singular,
+        tuple(kind.verbs),
+        kind.short_names,
+        frozenset(kind.subresources),
     )
-
-
-def _rendering(request: Request) -> Callable[[Stored], bytes]:
-    return _metadata_only if "as=PartialObjectMetadata" in request.accept else lambda stored: stored.raw
-
-
-def _metadata_only(stored: Stored) -> bytes:
-    partial = {
-        "kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": stored.object["metadata"],
-    }  # fmt: skip
-    return msgspec.json.encode(partial)
-
-
-def _selectors(query: Mapping[str, str]) -> dict[str, str | None]:
-    return {"label_selector": query.get("labelSelector"), "field_selector": query.get("fieldSelector")}
-
-
-def _body(request: Request) -> Json:
-    decoded: Json = json.loads(request.body or b"{}")
-    return decoded
-
-
-def _object(request: Request, kind: ResourceType, body: Json) -> Json:
-    """Return the object in a request body, as the API server reads it, with its defaults."""
-    obj, dropped = read(kind, body)
-    if dropped and request.query.get("fieldValidation") == "Strict":
-        raise unknown_fields(kind, dropped)
-    return defaulted(kind, obj)
 
 
 def _name_in(body: Any) -> str:
@@ -447,30 +392,8 @@ def _name_in(body: Any) -> str:
     return name if isinstance(name, str) else ""
 
 
-def _delete_options(request: Request) -> DeleteOptions:
-    options = _body(request)
-    preconditions = options.get("preconditions") or {}
-    return DeleteOptions(
-        options.get("propagationPolicy"),
-        options.get("gracePeriodSeconds"),
-        preconditions.get("uid"),
-        preconditions.get("resourceVersion"),
-    )
-
-
-def _is_dry(request: Request) -> bool:
-    return bool(_body(request).get("dryRun"))
-
-
-def _success(kind: ResourceType, key: ObjectKey) -> bytes:
-    details = {"name": key.name, "group": kind.group, "kind": kind.plural}
-    return msgspec.json.encode(
-        {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details}
-    )
-
-
 def _client_error(error: ApiError, request: Request) -> ApiError:
-    """Turn an error of the store into what a real client raises: it names the request and quotes no secrets."""
+    """Turn an error of the server into what a real client raises: it names the request and quotes no secrets."""
     is_secret = request.is_write and is_secret_path(request.path)
     status = redact_status(error.to_status(), redact_secret_message if is_secret else redact)
     error.message, error.details = status["message"], status.get("details", {})

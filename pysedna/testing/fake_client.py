@@ -1,9 +1,4 @@
-"""`FakeClient`: a `Client` for unit tests, backed by a store in memory instead of a server.
-
-The client, its resources and their argument checks are the real ones; only the backend differs. The store, the
-defaults and the validation of built-in kinds are those of the embedded cluster. There are no controllers and no garbage
-collector, namespaces need not exist, and only the metadata of custom resources is validated.
-"""
+"""`FakeClient`: a `Client` for unit tests, which calls the API server of the embedded cluster without HTTP."""
 
 from __future__ import annotations
 
@@ -11,59 +6,61 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
+import msgspec
+
 from informers.key import ObjectKey, as_key
 from informers.objects.object import Object
 from informers.objects.source import FieldCache, ObjectSource
+from informers.objects.views import Json
 from informers.rest.client import Client
-from pysedna.apiserver.builtin.kinds import BUILT_IN, plural_of, split_api_version
-from pysedna.apiserver.builtin.shapes import lazy_shape
-from pysedna.apiserver.store import ResourceType
+from pysedna.apiserver.builtin.kinds import BUILT_IN, plural_of
+from pysedna.apiserver.registry import crd
+from pysedna.apiserver.registry.managed_fields import with_managers
+from pysedna.apiserver.registry.schema import PRESERVE
 from pysedna.testing.fake_backend import Action, FakeBackend
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = [
-    "Action",
-    "FakeClient",
-    "KindLike",
-    "derive",
-    "kinds_of",
-]
+__all__ = ["Action", "FakeClient"]
+
+_VERSION: Json = {"served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object", PRESERVE: True}}}
+_STATUS: Json = {"subresources": {"status": {}}}
 
 
 class FakeClient(Client):
-    """A client of a cluster that contains only `objects`. Supports everything that a `Client` does, except as noted
-    here.
+    """A client of a cluster that contains only `objects`, like controller-runtime's ``pkg/client/fake``.
 
-    Objects are dicts or `Object`s with apiVersion and kind. Fields that a server would set (uid, resourceVersion,
-    creationTimestamp, defaults) are added if they are missing. Objects may be incomplete, such as a pod without
-    containers, but a value of the wrong type raises BadRequestError, and an invalid name or label InvalidError.
+    Defaults, validation, patches and subresources are those of `pysedna.localcluster.LocalCluster`, so it needs the
+    extra ``localcluster``. But no controller runs, no webhook is called, and namespaces need not exist. Uids and
+    generated names are sequential, so that tests are reproducible.
 
-    `kinds` adds kinds to the built-in ones and those of the objects: pairs of api_version and kind,
-    `pysedna.apiserver.store.ResourceType`s, or CustomResourceDefinitions. Uids and generated names are sequential, so
-    that test runs are reproducible. `clock` (for the timeouts of watches) and `now` (epoch seconds for timestamps) can
-    be replaced.
+    >>> client = FakeClient({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "edge-0"}})
+    >>> node = client.resource("v1", "Node").patch("edge-0", {"spec": {"unschedulable": True}})
+    >>> [str(action) for action in client.writes]
+    ['patch Node edge-0']
 
-    Server-side apply works as in a cluster. An object has managedFields from its first apply on; like any client, this
-    one shows them only if it is created with `managed_fields`. JSON patches raise UnsupportedMediaTypeError, and so do
-    strategic merge patches of custom resources.
+    :param objects: the initial objects, with apiVersion, kind and name. They may be incomplete, such as a pod without
+        containers. What a server would set (uid, resourceVersion, creationTimestamp, defaults) is added if missing.
+    :param kinds: custom kinds to serve besides those of the objects: CustomResourceDefinitions, whose schemas are
+        enforced, or pairs of API version and kind, which are namespaced, have a status and accept any field
+    :param clock: times out watches; by default the monotonic clock
+    :param now: returns epoch seconds, for timestamps
+    :param managed_fields: keep ``metadata.managedFields`` in the returned objects
+    :raises ValueError: an object lacks its apiVersion, kind or name
+    :raises TypeError: `kinds` has something else
+    :raises BadRequestError: a built-in object has a value of the wrong type
+    :raises InvalidError: an object has an invalid name or label
     """
 
     def __init__(
         self,
         *objects: Mapping[str, Any] | Object,
-        kinds: Iterable[KindLike] = (),
+        kinds: Iterable[tuple[str, str] | Mapping[str, Any]] = (),
         clock: Clock | None = None,
         now: Callable[[], float] = time.time,
         managed_fields: bool = False,
     ) -> None:
-        known = {name: kind.resource for name, kind in BUILT_IN.items()}
-        known |= {(kind.api_version, kind.kind): kind for kind in kinds_of(kinds)}
         plain = [Object.from_dict(obj).to_dict() for obj in objects]
-        for obj in plain:
-            named = _named(obj)
-            namespaced = bool(obj["metadata"].get("namespace"))
-            known.setdefault(named, derive(*named, namespaced=namespaced))
-        self._fake = FakeBackend(known.values(), plain, clock=clock or MonotonicClock(), now=now)
+        self._fake = FakeBackend(_definitions(list(kinds), plain), plain, clock=clock or MonotonicClock(), now=now)
         super().__init__(self._fake, managed_fields=managed_fields)
 
     @classmethod
@@ -87,25 +84,31 @@ class FakeClient(Client):
             self._fake.actions.clear()
 
     def fail_next(self, verb: str, kind: str, error: Exception, *, times: int = 1, applied: bool = False) -> None:
-        """Make the next `times` requests with this verb and kind raise `error`; ``*`` matches any verb or kind.
+        """Make the next matching requests raise an error.
 
-        Verbs are create, get, list, watch, update (or replace), patch, delete and deletecollection. With `applied`,
-        the request takes effect first, and only its response is lost.
+        :param verb: create, get, list, watch, update (or replace), patch, delete, deletecollection, or ``*`` for any
+        :param kind: a kind such as "Pod", or ``*`` for any
+        :param error: what the requests raise
+        :param times: how many requests fail
+        :param applied: the request takes effect, and only its response is lost
+        :raises ValueError: the verb is unknown
         """
         self._fake.fail_next(verb, kind, error, times=times, applied=applied)
 
     def stored(self, api_version: str, kind: str, key: ObjectKey | str | None = None) -> Sequence[Object]:
-        """Return the stored objects of a kind, or the one with this key, sorted by key. Not recorded in `actions`;
-        never fails.
+        """Return stored objects without their managed fields, sorted by key. Bypasses `actions` and `fail_next`.
+
+        :param api_version: such as "apps/v1"
+        :param kind: such as "Deployment"
+        :param key: return only the object with this key, if it exists
+        :raises KindNotFoundError: the kind is not served
         """
-        resource = self._fake.kind(api_version, kind)
+        resource = self._fake.kind(api_version, kind).resource
         wanted = None if key is None else as_key(key)
         source = ObjectSource(api_version, kind, FieldCache())
         with self._fake.changed:
-            found = self._fake.store.list(resource).items
-            return tuple(
-                Object.from_bytes(one.raw, source=source) for one in found if wanted is None or one.key == wanted
-            )
+            found = [item.object for item in self._fake.store.list(resource).items if wanted in (None, item.key)]
+        return tuple(Object.from_bytes(msgspec.json.encode(with_managers(obj, None)), source=source) for obj in found)
 
     def compact(self) -> None:
         """Remove the history, so that watches and lists from older versions raise ExpiredError."""
@@ -114,11 +117,14 @@ class FakeClient(Client):
             self._fake.changed.notify_all()
 
     def drop_watches(self, error: Exception | None = None) -> None:
-        """End all open watches after their queued events, with an error or as if they had timed out."""
+        """End all open watches after their queued events.
+
+        :param error: what the watches raise; without one, they end as if they had timed out
+        """
         self._fake.drop_watches(error)
 
 
-def _named(obj: Mapping[str, Any]) -> tuple[str, str]:
+def _kind_of(obj: Mapping[str, Any]) -> tuple[str, str]:
     api_version, kind = obj.get("apiVersion"), obj.get("kind")
     if not isinstance(api_version, str) or not isinstance(kind, str):
         raise ValueError(f"apiVersion and kind are required: {obj!r}")
@@ -127,59 +133,28 @@ def _named(obj: Mapping[str, Any]) -> tuple[str, str]:
     return api_version, kind
 
 
-KindLike = ResourceType | tuple[str, str] | Mapping[str, Any]
-
-
-def derive(api_version: str, kind: str, *, namespaced: bool = True) -> ResourceType:
-    """Return the likely type of a custom resource: with a regular plural and a status subresource."""
-    group, version = split_api_version(api_version)
-    return ResourceType(
-        group,
-        version,
-        kind,
-        plural_of(kind),
-        namespaced=namespaced,
-        subresources=frozenset({"status"}),
-        generation=True,
-        unconditional_update=False,
-    )
-
-
-def kinds_of(kinds: Iterable[KindLike]) -> list[ResourceType]:
-    """Return the types for the `kinds` argument: types, (api_version, kind), or CustomResourceDefinitions.
-
-    Raises TypeError for anything else.
-    """
-    found: list[ResourceType] = []
-    for kind in kinds:
-        if isinstance(kind, ResourceType):
-            found.append(kind)
-        elif isinstance(kind, tuple):
-            found.append(derive(*kind))
-        elif isinstance(kind, Mapping) and kind.get("kind") == "CustomResourceDefinition":
-            found += _defined(kind)
-        else:
-            raise TypeError(
-                f"kinds: expected a ResourceType, (api_version, kind) or a CustomResourceDefinition, got {kind!r}"
-            )
-    return found
-
-
-def _defined(definition: Mapping[str, Any]) -> list[ResourceType]:
-    spec = definition["spec"]
+def _definitions(kinds: list[tuple[str, str] | Mapping[str, Any]], objects: list[Json]) -> list[Json]:
+    """Return the given definitions, and one without a schema for every other custom kind that is mentioned."""
+    given = [kind for kind in kinds if not isinstance(kind, tuple)]
+    given += [obj for obj in objects if _kind_of(obj)[1] == "CustomResourceDefinition" and "spec" in obj]
+    defined = {(spec["group"], spec["names"]["kind"]): spec for spec in map(_spec_of, given)}
+    scopes = {_kind_of(obj): "Namespaced" if obj["metadata"].get("namespace") else "Cluster" for obj in objects}
+    scopes |= {kind: "Namespaced" for kind in kinds if isinstance(kind, tuple)}
+    derived: dict[tuple[str, str], Json] = {}
+    for (api_version, kind), scope in scopes.items():
+        if (api_version, kind) not in BUILT_IN:
+            group, _, version = api_version.rpartition("/")
+            spec = {"group": group, "scope": scope, "names": {"kind": kind, "plural": plural_of(kind)}, "versions": []}
+            derived.setdefault((group, kind), spec)["versions"].append({**_VERSION, "name": version, **_STATUS})
     return [
-        ResourceType(
-            spec["group"],
-            version["name"],
-            spec["names"]["kind"],
-            spec["names"]["plural"],
-            namespaced=spec.get("scope", "Namespaced") == "Namespaced",
-            subresources=frozenset({"status"} & (version.get("subresources") or {}).keys()),
-            generation=True,
-            unconditional_update=False,
-            fields=tuple(one["jsonPath"].lstrip(".") for one in version.get("selectableFields") or ()),
-            shape=lazy_shape((version.get("schema") or {}).get("openAPIV3Schema")),
-        )
-        for version in spec["versions"]
-        if version.get("served", True)
+        crd.set_defaults({"metadata": {"name": f"{spec['names']['plural']}.{spec['group']}"}, "spec": spec})
+        for spec in (derived | defined).values()
     ]
+
+
+def _spec_of(definition: Mapping[str, Any]) -> Json:
+    """Return the spec of a definition. Like an initial object, it may lack what a server requires."""
+    if not isinstance(definition, Mapping) or definition.get("kind") != "CustomResourceDefinition":
+        raise TypeError(f"kinds: expected (api_version, kind) or a CustomResourceDefinition, got {definition!r}")
+    spec = (definition.to_dict() if isinstance(definition, Object) else definition)["spec"]
+    return {"scope": "Namespaced", **spec, "versions": [_VERSION | version for version in spec["versions"]]}

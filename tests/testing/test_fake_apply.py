@@ -42,19 +42,6 @@ def test_two_managers_share_a_deployment() -> None:
     assert managers(forced)["b"] == {"f:spec": {"f:replicas": {}}}
 
 
-def test_objects_have_managed_fields_from_their_first_apply_on() -> None:
-    maps = FakeClient(managed_fields=True).resource("v1", "ConfigMap")
-    made = maps.create({"metadata": {"name": "a", "namespace": "ns", "managedFields": []}, "data": {"x": "1"}})
-    assert "managedFields" not in maps.patch(made.key, {"data": {"x": "2"}})["metadata"]
-    applied = maps.apply({"metadata": {"name": "a", "namespace": "ns"}, "data": {"y": "1"}}, field_manager="me")
-    assert managers(applied) == {
-        "before-first-apply": {"f:data": {".": {}, "f:x": {}}},
-        "me": {"f:data": {"f:y": {}}},
-    }
-    patched = maps.patch(made.key, {"data": {"y": "2"}}, field_manager="other")
-    assert managers(patched).keys() == {"before-first-apply", "other"}
-
-
 def test_a_definition_says_how_the_lists_of_its_kind_are_merged() -> None:
     port = {"type": "object", "properties": {"name": {"type": "string"}, "number": {"type": "integer"}}}
     ports = {"type": "array", "items": port, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}

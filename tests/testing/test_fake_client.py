@@ -19,9 +19,7 @@ from informers import (
     ObjectKey,
     RequestTimeout,
     SharedInformerFactory,
-    UnsupportedMediaTypeError,
 )
-from pysedna.apiserver.store import ResourceType
 from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
@@ -138,12 +136,10 @@ def test_a_deleted_namespace_stays_until_a_test_finalizes_it():
 
 
 def test_custom_kinds_are_made_known():
-    own = ResourceType("z.io", "v1", "Baz", "bazzes", namespaced=False)
-    client = FakeClient(kinds=[("x.io/v1", "Policy"), CRD, own])
+    client = FakeClient(kinds=[("x.io/v1", "Policy"), CRD])
     infos = {info.kind: info for info in client.resources()}
     assert (infos["Policy"].plural, infos["Policy"].namespaced) == ("policies", True)
     assert (infos["Bar"].plural, infos["Bar"].namespaced) == ("barren", False)
-    assert infos["Baz"].plural == "bazzes"
     assert infos["Ingress"].plural == "ingresses"
     assert infos["Endpoints"].plural == "endpoints"
     assert infos["NetworkPolicy"].plural == "networkpolicies"
@@ -203,20 +199,8 @@ def test_pods_are_bound_once():
 def test_pods_with_a_node_are_given_time():
     pods = FakeClient(POD).resource("v1", "Pod")
     assert pods.delete("ns/p").deletion_timestamp
-    assert pods.delete("ns/p", grace_period=0) is None
-
-
-def test_merge_patches_of_custom_resources_and_no_others():
-    foos = FakeClient(FOO).resource("x.io/v1", "Foo")
-    patched = foos.patch("ns/f", {"metadata": {"labels": {"a": "b"}}, "spec": {"x": {"y": 1, "z": None}}})
-    assert (patched.labels, patched["spec"]) == ({"a": "b"}, {"x": {"y": 1}})
-    assert foos.patch("ns/f", {"spec": {"x": None}})["spec"] == {}
-    for patch in (
-        lambda: foos.patch("ns/f", [], type="json"),
-        lambda: foos.patch("ns/f", {}, type="strategic"),
-    ):
-        with pytest.raises(UnsupportedMediaTypeError, match="LocalCluster"):
-            patch()
+    pods.delete("ns/p", grace_period=0)
+    assert not pods.list()
 
 
 def test_failures_on_demand():
@@ -332,3 +316,14 @@ def test_threads_may_share_it():
         thread.join()
     listed = client.stored("v1", "Pod")
     assert len(listed) == len({obj.resource_version for obj in listed}) == 80
+
+
+def test_an_incomplete_initial_object_stays_writable_but_changes_are_validated():
+    spec = {"type": "object", "required": ["x"], "properties": {"x": {"type": "string"}, "y": {"type": "string"}}}
+    version = {"name": "v1", "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}}
+    definition = {**CRD, "spec": {**CRD["spec"], "versions": [version]}}
+    bar = {"apiVersion": "y.io/v1", "kind": "Bar", "metadata": {"name": "b"}, "spec": {}}
+    bars = FakeClient(bar, kinds=[definition]).resource("y.io/v1", "Bar")
+    bars.patch("b", {"metadata": {"labels": {"a": "b"}}})
+    with pytest.raises(InvalidError, match=r"spec\.x: Required"):
+        bars.patch("b", {"spec": {"y": "1"}})

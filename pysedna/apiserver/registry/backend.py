@@ -1,10 +1,11 @@
 """The API without HTTP: defaults, validation, admission and subresources on top of the store.
 
-Not thread-safe: the server calls it on its event loop. Reads use `store` directly, writes go through `Writes`.
+Not thread-safe. Reads use `store` directly, writes go through `Writes`.
 """
 
 import secrets
 import time
+import uuid
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -14,7 +15,6 @@ from informers.errors import BadRequestError, ForbiddenError
 from informers.key import ObjectKey
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
-from pysedna.apiserver import documents
 from pysedna.apiserver.builtin.defaults import defaulted
 from pysedna.apiserver.builtin.reading import read
 from pysedna.apiserver.builtin.rules import hooks
@@ -26,7 +26,7 @@ from pysedna.apiserver.store import Event, FieldError, Hooks, Store, Stored, inv
 from pysedna.apiserver.store.failures import unknown_fields
 from pysedna.apiserver.store.naming import metadata_problems
 
-_SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 _NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
 
 
@@ -47,7 +47,7 @@ class WriteOptions:
 
 
 class SavedState(Protocol):
-    """Keeps the objects of a backend between its runs."""
+    """Keeps the objects of a registry between its runs."""
 
     version: int
     """The newest resource version of the last run."""
@@ -63,7 +63,14 @@ class SavedState(Protocol):
 
 
 class Registry:
-    """The state of the cluster and the rules for changing it. `committed` is called after each write."""
+    """The state of the cluster and the rules for changing it.
+
+    :param committed: called after each write
+    :param now: returns epoch seconds, for timestamps
+    :param new_suffix: returns the end of a generated name
+    :param standalone: no cluster surrounds the registry. It starts without namespaces and accepts objects in missing
+        ones, and it accepts the fields that the controllers of the embedded cluster do not implement.
+    """
 
     def __init__(
         self,
@@ -72,16 +79,22 @@ class Registry:
         committed: Callable[[Event], None],
         history_limit: int = 10_000,
         first_version: int = 1,
+        now: Callable[[], float] = time.time,
+        new_uid: Callable[[], str] = lambda: str(uuid.uuid4()),
+        new_suffix: Callable[[], str] = lambda: "".join(secrets.choice(SUFFIX_ALPHABET) for _ in range(5)),
+        standalone: bool = False,
     ) -> None:
+        self.now = now
+        self._standalone = standalone
         self.kinds = Kinds()
         self._committed = committed
         self._deleting_definitions: set[ObjectKey] = set()
         self._namespaces = built_in("Namespace")
         self._definitions = built_in("CustomResourceDefinition")
         self.store = Store(
-            now=time.time,
-            new_uid=_new_uid,
-            new_suffix=lambda: "".join(secrets.choice(_SUFFIX_ALPHABET) for _ in range(5)),
+            now=now,
+            new_uid=new_uid,
+            new_suffix=new_suffix,
             version=state.version if state is not None else first_version,
             history_limit=history_limit,
             journal=state.append if state is not None else None,
@@ -91,7 +104,7 @@ class Registry:
             self.store.register(kind.resource, self._built_in_hooks(kind))
         if state is not None:
             self._restore(state)
-        for name in _NAMESPACES:
+        for name in () if standalone else _NAMESPACES:
             if self.store.find(self._namespaces.resource, ObjectKey("", name)) is None:
                 self.store.create(self._namespaces.resource, {"metadata": {"name": name}})
 
@@ -130,7 +143,7 @@ class Registry:
         if kind.custom is not None:
             obj, unknown = kind.custom.schema.prune(obj)
             dropped += unknown
-        elif name == "Job":
+        elif name == "Job" and not self._standalone:
             unsupported.check_job(obj)
         if dropped and options.strict:
             raise unknown_fields(kind.resource, sorted(dropped))
@@ -147,8 +160,9 @@ class Registry:
         given = obj["metadata"].get("namespace")
         if given and given != namespace:
             return  # the store raises the error for this
-        found = self.store.get(self._namespaces.resource, ObjectKey("", namespace))
-        if "deletionTimestamp" in found.object["metadata"]:
+        look_up = self.store.find if self._standalone else self.store.get
+        found = look_up(self._namespaces.resource, ObjectKey("", namespace))
+        if found is not None and "deletionTimestamp" in found.object["metadata"]:
             name = obj["metadata"].get("name", "")
             text = f"unable to create new content in namespace {namespace} because it is being terminated"
             cause = {
@@ -166,7 +180,7 @@ class Registry:
         self, kind: Kind, old: Json | None, obj: Json, subresource: str | None, options: WriteOptions
     ) -> Json:
         """Return a decoded object with the managers of its fields after this write."""
-        return update_managed_fields(kind.resource, old, obj, _writer(subresource, options))
+        return update_managed_fields(kind.resource, old, obj, self._writer(subresource, options))
 
     def server_side_apply(
         self, kind: Kind, old: Json | None, config: Json, subresource: str | None, options: WriteOptions
@@ -174,11 +188,14 @@ class Registry:
         """Return what an object becomes by server-side apply. Raises `ConflictError` for fields of other managers."""
         resource = replace(kind.resource, version=kind.version)
         with decoding(kind.resource.kind):
-            obj = server_side_apply(resource, old, config, _writer(subresource, options), force=options.force)
+            obj = server_side_apply(resource, old, config, self._writer(subresource, options), force=options.force)
         problems = kind.custom.schema.null_problems(obj) if kind.custom is not None else []
         if problems:
             raise invalid(kind.resource.group, kind.resource.kind, obj["metadata"].get("name", ""), problems)
         return self.decode(kind, old, obj, subresource, options)
+
+    def _writer(self, subresource: str | None, options: WriteOptions) -> Writer:
+        return Writer(options.manager, subresource or "", rfc3339(self.now()))
 
     # Hooks of the store
 
@@ -191,7 +208,7 @@ class Registry:
         def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
             if subresource is None:
                 with decoding(kind.resource.kind):
-                    obj = crd.prepare(obj, old, now=rfc3339(time.time()))
+                    obj = crd.prepare(obj, old, now=rfc3339(self.now()))
                     crd.kinds(obj)  # raises an error for what could not be served
             return obj
 
@@ -221,12 +238,13 @@ class Registry:
                 self._deleting_definitions.discard(event.stored.key)
                 self._withdraw(event.stored.object)
             else:
-                self._serve(event.stored.object, (event.previous.object if event.previous else {}).get("spec"))
+                self.serve(event.stored.object, (event.previous.object if event.previous else {}).get("spec"))
                 if "deletionTimestamp" in event.stored.object["metadata"]:
                     self._deleting_definitions.add(event.stored.key)
         self._committed(event)
 
-    def _serve(self, definition: Json, before: Json | None = None) -> None:
+    def serve(self, definition: Json, before: Json | None = None) -> None:
+        """Serve the kinds of a definition that has its defaults, unless its spec is the same as `before`."""
         if definition["spec"] == before:
             return
         served = crd.kinds(definition)
@@ -268,7 +286,7 @@ class Registry:
         definitions = found.pop(self._definitions.resource.qualified, [])
         self.store.restore(self._definitions.resource, definitions)
         for definition in definitions:
-            self._serve(definition)
+            self.serve(definition)
             if "deletionTimestamp" in definition["metadata"]:
                 self._deleting_definitions.add(ObjectKey("", definition["metadata"]["name"]))
         for resource, objects in found.items():
@@ -286,12 +304,6 @@ def _reread(served: list[Kind], objects: Iterable[Json]) -> Iterator[Json]:
         yield schema.default(schema.prune(obj)[0]) if schema is not None else obj
 
 
-def _new_uid() -> str:
-    """Return a random UUID (version 4). The module `uuid` takes five times as long."""
-    digits = secrets.token_hex(16)
-    return f"{digits[:8]}-{digits[8:12]}-4{digits[13:16]}-a{digits[17:20]}-{digits[20:]}"
-
-
 @contextmanager
 def decoding(kind: str) -> Iterator[None]:
     """Turn exceptions caused by values of a wrong type into a 400, as a typed decoder would."""
@@ -302,22 +314,6 @@ def decoding(kind: str) -> Iterator[None]:
         raise BadRequestError(text) from error
 
 
-def _writer(subresource: str | None, options: WriteOptions) -> Writer:
-    return Writer(options.manager, subresource or "", rfc3339(time.time()))
-
-
 def metadata_of(body: Json) -> Json:
     metadata = body.get("metadata")
     return metadata if isinstance(metadata, dict) else {}
-
-
-def read_json(body: bytes, kind: str) -> Json:
-    """Parse a request body that must be a JSON object. Raises 400."""
-    try:
-        decoded = documents.read(body)
-    except ValueError as error:
-        text = f"the object provided is unrecognized (must be of type {kind}): json parse error: {error}"
-        raise BadRequestError(text) from error
-    if not isinstance(decoded, dict):
-        raise BadRequestError(f"the object provided is unrecognized (must be of type {kind}): it is not an object")
-    return decoded

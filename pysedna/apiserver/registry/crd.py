@@ -22,8 +22,8 @@ _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 _REAL = "not supported by the embedded cluster, use a real API server"
 
 
-def prepare(crd: Json, old: Json | None, *, now: str) -> Json:
-    """Validate a definition, and set its defaults and status. Raises `InvalidError`."""
+def set_defaults(crd: Json) -> Json:
+    """Return a definition with its optional names and its conversion strategy."""
     spec = dict(crd.get("spec") or {})
     names = dict(spec.get("names") or {})
     kind = names.get("kind") or ""
@@ -31,7 +31,13 @@ def prepare(crd: Json, old: Json | None, *, now: str) -> Json:
     names.setdefault("listKind", f"{kind}List")
     spec["names"] = names
     spec.setdefault("conversion", {"strategy": "None"})
-    crd = {**crd, "spec": spec}
+    return {**crd, "spec": spec}
+
+
+def prepare(crd: Json, old: Json | None, *, now: str) -> Json:
+    """Validate a definition, and set its defaults and status. Raises `InvalidError`."""
+    crd = set_defaults(crd)
+    spec, names = crd["spec"], crd["spec"]["names"]
     problems = list(_problems(crd))
     if old is not None:
         problems += _changes(old["spec"], spec)
@@ -55,7 +61,7 @@ def prepare(crd: Json, old: Json | None, *, now: str) -> Json:
 def kinds(crd: Json) -> list[Kind]:
     """The served kinds of a stored definition, one per version."""
     spec, names = crd["spec"], crd["spec"]["names"]
-    storage = next(version for version in spec["versions"] if version["storage"])
+    storage = next(version for version in spec["versions"] if version.get("storage"))
     served = []
     for version in spec["versions"]:
         if not version.get("served"):

@@ -8,6 +8,7 @@ import copy
 import re
 from collections.abc import Iterator, Mapping
 from datetime import datetime
+from functools import cached_property
 from typing import Any
 
 from jsonschema import Draft4Validator, FormatChecker
@@ -56,12 +57,18 @@ def _is_int32(value: object) -> bool:
 
 
 class StructuralSchema:
-    """A compiled openAPIV3Schema."""
+    """An openAPIV3Schema, which is compiled when it first validates an object."""
 
     def __init__(self, schema: Json) -> None:
         self._schema = schema
-        self._validator = Draft4Validator(_rewrite(schema), format_checker=format_checker)
-        self._rules = Rules(schema)
+
+    @cached_property
+    def _validator(self) -> Draft4Validator:
+        return Draft4Validator(_rewrite(self._schema), format_checker=format_checker)
+
+    @cached_property
+    def _rules(self) -> Rules:
+        return Rules(self._schema)
 
     def prune(self, obj: Json) -> tuple[Json, list[str]]:
         """A copy without the fields that the schema does not specify, and the paths of these fields."""
@@ -75,7 +82,8 @@ class StructuralSchema:
 
     def problems(self, obj: Json, old: Json | None = None) -> list[FieldError]:
         """The validation errors of an object, ordered by field. `old` is the object that it replaces."""
-        found = [problem for error in self._validator.iter_errors(obj) for problem in _field_errors(error)]
+        errors = (error for error in self._validator.iter_errors(obj) if not _is_ratcheted(error, obj, old))
+        found = [problem for error in errors for problem in _field_errors(error)]
         if self._rules and any(problem.reason in _BLOCKING for problem in found):
             found.append(UNCHECKED)
         elif self._rules:
@@ -86,6 +94,17 @@ class StructuralSchema:
         """The validation errors about nulls. `default` removes nulls, so these errors must be found before."""
         errors = (error for error in self._validator.iter_errors(obj) if error.instance is None)
         return [problem for error in errors for problem in _field_errors(error)]
+
+
+def _is_ratcheted(error: ValidationError, new: Any, old: Any) -> bool:
+    """Whether an update leaves an invalid value unchanged, which KEP-4008 allows. Lists are compared as a whole."""
+    if old is not None and not error.absolute_path:
+        return all(new.get(name) == old.get(name) for name in {*new, *old} - {"metadata", "status"})
+    for step in error.absolute_path:
+        if isinstance(new, list) or not isinstance(old, dict):
+            break
+        new, old = new[step], old.get(step)
+    return old is not None and bool(new == old)
 
 
 def _prune(value: Any, schema: Json, path: str, dropped: list[str]) -> Any:

@@ -1,10 +1,9 @@
-"""Writes to the embedded cluster: what the API does between a request and the store.
+"""Writes: what the API does between a request and the store.
 
 Admission webhooks are asked in between, so writes are coroutines; without any webhooks they finish in one step. Nothing
 is locked while webhooks answer. If the object changes in the meantime, the write starts again from the new state.
 """
 
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -35,14 +34,15 @@ Operation = Literal["CREATE", "UPDATE", "DELETE"]
 
 
 class Writes:
-    """Creates, changes and deletes the objects of a backend.
+    """Creates, changes and deletes the objects of a registry.
 
     :param call_webhook: sends a review to a webhook, and returns the body of its response or raises `CallError`.
+        With None, webhook configurations have no effect.
     """
 
-    def __init__(self, backend: Registry, call_webhook: Call) -> None:
-        self._backend = backend
-        self._store = backend.store
+    def __init__(self, registry: Registry, call_webhook: Call | None) -> None:
+        self._registry = registry
+        self._store = registry.store
         self._call_webhook = call_webhook
 
     async def create(self, kind: Kind, namespace: str, body: Json, options: WriteOptions) -> Stored:
@@ -50,24 +50,24 @@ class Writes:
 
     async def _create(self, kind: Kind, namespace: str, obj: Json, options: WriteOptions) -> Stored:
         if kind.resource.namespaced:
-            self._backend.check_namespace(kind, namespace, obj)
+            self._registry.check_namespace(kind, namespace, obj)
         name = obj["metadata"].get("name", "")
         review = self._review("CREATE", kind, kind.resource.key(namespace, name), None, options)
         if review is None:
             stored = self._store.create(kind.resource, obj, namespace=namespace, dry_run=options.dry_run)
-            self._backend.settle()
+            self._registry.settle()
             return stored
         if kind.resource.namespaced:
             obj["metadata"].setdefault("namespace", namespace)
         obj = await self._mutate(review, kind, obj, None)
         draft = self._store.create(kind.resource, obj, namespace=namespace, dry_run=True)
-        await review.validate(self._backend.as_served(kind, draft), None)
+        await review.validate(self._registry.as_served(kind, draft), None)
         if options.dry_run:
             return draft
         if kind.resource.namespaced:  # which may have been deleted in the meantime
-            self._backend.check_namespace(kind, namespace, obj)
+            self._registry.check_namespace(kind, namespace, obj)
         stored = self._store.store_draft(kind.resource, draft)
-        self._backend.settle()
+        self._registry.settle()
         return stored
 
     async def replace(
@@ -101,7 +101,7 @@ class Writes:
         """Server-side apply. The result also tells whether it created the object."""
 
         def change(old: Json | None) -> Json:
-            return self._backend.server_side_apply(kind, old, config, subresource, options)
+            return self._registry.server_side_apply(kind, old, config, subresource, options)
 
         if subresource is not None or self._store.find(kind.resource, key) is not None:
             return await self._update(kind, key, subresource, options, change), False
@@ -126,10 +126,10 @@ class Writes:
         for _ in range(_ATTEMPTS):
             current = self._store.get(kind.resource, key)
             if review is not None:
-                await review.validate_deletion(self._backend.as_served(kind, current))
+                await review.validate_deletion(self._registry.as_served(kind, current))
             if self._store.find(kind.resource, key) is current:
                 deleted = self._store.delete(kind.resource, key, deletion, dry_run=options.dry_run)
-                self._backend.settle()
+                self._registry.settle()
                 return deleted
         raise version_conflict(kind.resource, key.name)
 
@@ -154,7 +154,7 @@ class Writes:
             binding = await review.mutate(_binding(binding), None, _binding)
             await review.validate(binding, None)
         with decoding("Binding"):
-            pod = bound(kind.resource, self._store.get(kind.resource, key), binding, time.time())
+            pod = bound(kind.resource, self._store.get(kind.resource, key), binding, self._registry.now())
         self._store.update(kind.resource, key, pod, subresource="binding", dry_run=options.dry_run)
 
     async def _update(
@@ -173,7 +173,7 @@ class Writes:
         review = self._review("UPDATE", kind, key, subresource, options)
 
         def view(stored: Stored) -> Json:
-            return scale.from_object(kind, stored.object) if scaled else self._backend.as_served(kind, stored)
+            return scale.from_object(kind, stored.object) if scaled else self._registry.as_served(kind, stored)
 
         for _ in range(_ATTEMPTS):
             current = self._store.get(kind.resource, key)
@@ -186,21 +186,21 @@ class Writes:
             if scaled:
                 with decoding("Scale"):
                     new = scale.set_replicas(kind, current.object, new)
-                new = self._decode(kind, self._backend.as_served(kind, current), new, subresource, options)
+                new = self._decode(kind, self._registry.as_served(kind, current), new, subresource, options)
             store = partial(self._store.update, kind.resource, key, new, subresource=None if scaled else subresource)
             if review is not None:
                 await review.validate(view(store(dry_run=True)), old)
                 if self._store.find(kind.resource, key) is not current:
                     continue
             stored = store(dry_run=options.dry_run)
-            self._backend.settle()
+            self._registry.settle()
             return stored
         raise version_conflict(kind.resource, key.name)
 
     def _decode(self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions) -> Json:
         """Return the object in a body with its defaults and the managers of its fields."""
-        obj = self._backend.decode(kind, old, body, subresource, options)
-        return self._backend.update_managed_fields(kind, old, obj, subresource, options)
+        obj = self._registry.decode(kind, old, body, subresource, options)
+        return self._registry.update_managed_fields(kind, old, obj, subresource, options)
 
     # Webhooks
 
@@ -208,7 +208,7 @@ class Writes:
         """Return an object as the mutating webhooks want it. It may still be invalid."""
 
         def complete(patched: Json) -> Json:
-            return self._backend.decode(kind, old, patched, None, WriteOptions(quiet=True))
+            return self._registry.decode(kind, old, patched, None, WriteOptions(quiet=True))
 
         return await review.mutate(new, old, complete)
 
@@ -216,7 +216,7 @@ class Writes:
         self, operation: Operation, kind: Kind, key: ObjectKey, subresource: str | None, options: WriteOptions
     ) -> Review | None:
         """Return what asks the webhooks about a write, or None if there are none."""
-        if not has_webhooks(self._store, kind.resource):
+        if self._call_webhook is None or not has_webhooks(self._store, kind.resource):
             return None
         name = f"{operation.capitalize()}Options"
         request = Request(
@@ -231,7 +231,7 @@ class Writes:
             dry_run=options.dry_run,
             options={"kind": name, "apiVersion": "meta.k8s.io/v1", **({"dryRun": ["All"]} if options.dry_run else {})},
         )
-        versions = [served.version for served in self._backend.kinds.named(kind.resource.qualified)]
+        versions = [served.version for served in self._registry.kinds.named(kind.resource.qualified)]
         return Review(self._store, self._call_webhook, request, versions, options.warnings)
 
 

@@ -11,11 +11,12 @@ import msgspec
 from aiohttp import web
 
 from informers.errors import ApiError, ForbiddenError, InternalError
+from pysedna.apiserver.endpoints import MAX_BODY
 from pysedna.apiserver.registry.backend import Registry
 from pysedna.apiserver.store import Event
 from pysedna.localcluster.errors import NotRunningError, StartError
 from pysedna.localcluster.http import discovery, openapi
-from pysedna.localcluster.http.handlers import MAX_BODY, Handlers
+from pysedna.localcluster.http.handlers import Handlers
 from pysedna.localcluster.http.peers import PeerCheck
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.watch_responses import Hub

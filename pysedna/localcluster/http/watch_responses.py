@@ -11,8 +11,8 @@ from contextlib import contextmanager, nullcontext
 from aiohttp import web
 
 from informers.errors import ApiError
+from pysedna.apiserver.representations import View, error_line
 from pysedna.apiserver.store import Event, Watch
-from pysedna.localcluster.http.representations import View, error_line
 
 _BATCH = 100
 

@@ -1,17 +1,45 @@
 """Fixtures for writing tests: raw requests, objects, definitions, and helpers that wait.
 
 Each test uses the fixture `cluster`, directly or indirectly, so it runs on the embedded cluster and on a real one.
+Unless it is marked `needs_cluster`, it also runs on a `FakeClient`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import pytest
 
-from pysedna.testing import Cluster
+from pysedna.testing import Cluster, FakeClient
+from pysedna.testing.control_plane.install import create_or_replace
 from tests.conformance.writing.api import Api, Json
+
+
+class FakeCluster:
+    """A `FakeClient` in the place of a cluster."""
+
+    def __init__(self) -> None:
+        self.client = FakeClient()
+
+    def install_crds(self, definitions: Iterable[Json]) -> None:
+        for definition in definitions:
+            create_or_replace(self.client, definition)
+
+
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    if "cluster" in metafunc.fixturenames:
+        fake = [] if metafunc.definition.get_closest_marker("needs_cluster") else ["fake"]
+        metafunc.parametrize(
+            "cluster", [*fake, "embedded", pytest.param("real", marks=pytest.mark.kube)], indirect=True
+        )
+
+
+@pytest.fixture
+def cluster(request: pytest.FixtureRequest) -> object:
+    if request.param == "fake":
+        return FakeCluster()
+    return request.getfixturevalue("embedded_cluster" if request.param == "embedded" else "control_plane")
 
 
 @pytest.fixture

@@ -10,6 +10,8 @@ import pytest
 from tests.conformance.writing.api import Api
 from tests.support.waiting import eventually
 
+pytestmark = pytest.mark.needs_cluster
+
 Json = dict[str, Any]
 Family = Callable[..., Json]
 

@@ -65,6 +65,7 @@ def test_a_name_that_is_taken_is_refused(api: Api, core: str) -> None:
     assert said["details"] == {"name": "a", "kind": "configmaps"}
 
 
+@pytest.mark.needs_cluster
 def test_a_namespace_that_is_not_there_is_named_as_what_is_not_found(api: Api) -> None:
     said = api.create("/api/v1/namespaces/no-such-place/configmaps", {"metadata": {"name": "a"}})
     assert (said["code"], said["reason"]) == (404, "NotFound")

@@ -196,6 +196,7 @@ def test_a_collection_is_deleted_as_its_selectors_say(api: Api, core: str, maps:
 
 
 @pytest.mark.slow
+@pytest.mark.needs_cluster
 def test_a_namespace_goes_after_all_that_is_in_it(api: Api, core: str, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
     api.create(maps, _held("held"))
@@ -228,6 +229,7 @@ def test_a_namespace_goes_after_all_that_is_in_it(api: Api, core: str, maps: str
 
 
 @pytest.mark.slow
+@pytest.mark.needs_cluster
 def test_the_pods_of_a_namespace_go_before_the_rest(api: Api, core: str, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
     body = bound_pod()

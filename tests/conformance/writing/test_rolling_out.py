@@ -11,6 +11,8 @@ from tests.conformance.manifests import workload
 from tests.conformance.writing.api import Api
 from tests.support.waiting import eventually
 
+pytestmark = pytest.mark.needs_cluster
+
 Json = dict[str, Any]
 
 REVISION = "deployment.kubernetes.io/revision"

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from informers import ApiError, Client, Object
-from pysedna.testing import FakeClient
 
 if TYPE_CHECKING:
     Json = dict[str, Any]
@@ -18,14 +16,6 @@ CONTAINER = {"name": "main", "image": "busybox:1"}
 LABELS = {"app": "a"}
 TEMPLATE = {"metadata": {"labels": LABELS}, "spec": {"containers": [CONTAINER]}}
 API_VERSIONS = {"Deployment": "apps/v1"}
-
-
-@pytest.fixture(params=["fake", "embedded", pytest.param("real", marks=pytest.mark.kube)])
-def cluster(request: pytest.FixtureRequest) -> Any:
-    """The two clusters of all cases, and a `FakeClient`."""
-    if request.param == "fake":
-        return SimpleNamespace(client=FakeClient())
-    return request.getfixturevalue({"embedded": "embedded_cluster", "real": "control_plane"}[request.param])
 
 
 @pytest.fixture

@@ -18,6 +18,8 @@ from tests.conformance.manifests import bound_pod, workload
 from tests.conformance.writing.api import Api
 from tests.support.waiting import eventually
 
+pytestmark = pytest.mark.needs_cluster
+
 Json = dict[str, Any]
 ADMISSION = "admissionregistration.k8s.io/v1"
 PODS: Json = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["*"]}

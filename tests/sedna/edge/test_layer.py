@@ -16,13 +16,13 @@ from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from pysedna.controller import Manager
 from pysedna.controller.reconcile.metrics import exposition
-from pysedna.sedna.api import crds
 from pysedna.sedna.edge import Key, disconnections, edge_object
 from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, Identity
 from pysedna.sedna.edge.layer import EdgeLayer, own_address, point_service
 from pysedna.sedna.edge.server import EdgeServer
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import FakeClient
+from tests.sedna.jobs.world import DEFINITIONS
 from tests.support.managers import RunningManager
 
 API = "sedna.io/v1alpha1"
@@ -87,7 +87,7 @@ class Site:
 @pytest.fixture
 def start_site() -> Iterator[Callable[..., Site]]:
     """start_site(identity=AnyClient(), tls=None) -> a new manager for the cluster of this test."""
-    client = FakeClient(kinds=crds())
+    client = FakeClient(kinds=DEFINITIONS)
     sites = []
 
     def start(identity: Identity | None = None, tls: ssl.SSLContext | None = None) -> Site:

@@ -9,12 +9,12 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.controller import Manager
-from pysedna.sedna.api import crds
 from pysedna.sedna.edge import Key, Report
 from pysedna.sedna.edge.report_writer import ReportWriter
 from pysedna.sedna.edge.reports import apply_report, status_change
 from pysedna.sedna.edge.stages import put
 from pysedna.testing import FakeClient
+from tests.sedna.jobs.world import DEFINITIONS
 from tests.support.managers import RunningManager
 
 NOW = "2026-01-02T03:04:05Z"
@@ -120,14 +120,14 @@ def test_a_result_counts_even_if_it_does_not_say_what_was_learned(metric: Any) -
 
 
 def test_reports_are_not_accepted_when_too_many_objects_wait_for_theirs() -> None:
-    reports = ReportWriter(Manager(FakeClient(kinds=crds()), name="m", http=None), limit=1)
+    reports = ReportWriter(Manager(FakeClient(kinds=DEFINITIONS), name="m", http=None), limit=1)
     first, second = (Report(Key("dataset", "default", name), {"numberOfSamples": 1}) for name in ("a", "b"))
     assert [reports.accept(report) for report in (first, first, second)] == [True, True, False]
     assert reports.accept(Report(Key("model", "default", "m"), {})), "nothing is written into a Model"
 
 
 def test_a_result_is_written_although_other_reports_about_the_job_follow() -> None:
-    client = FakeClient(kinds=crds())
+    client = FakeClient(kinds=DEFINITIONS)
     manager = Manager(client, name="m", http=None)
     reports = ReportWriter(manager)
     jobs, name = client.resource("sedna.io/v1alpha1", "LifelongLearningJob"), ObjectKey("default", "a")
@@ -141,6 +141,6 @@ def test_a_result_is_written_although_other_reports_about_the_job_follow() -> No
 
 
 def test_reports_are_not_accepted_when_those_that_wait_take_too_much_memory() -> None:
-    reports = ReportWriter(Manager(FakeClient(kinds=crds()), name="m", http=None))
+    reports = ReportWriter(Manager(FakeClient(kinds=DEFINITIONS), name="m", http=None))
     accepted = [reports.accept(Report(Key("dataset", "default", name), {}, 15 << 20)) for name in "aaabc"]
     assert accepted == [True, True, True, True, False]

@@ -45,7 +45,9 @@ def test_a_status_is_computed_anew_on_top_of_what_others_wrote(client: FakeClien
     jobs(client).patch(KEY, {"status": {"conditions": theirs}}, subresource="status")
 
     def compute(status: Any) -> StatusChange:
-        return StatusChange({}, c.set_condition(status.get("conditions") or [], "Ours", True, now="t"))
+        return StatusChange(
+            {}, c.set_condition(status.get("conditions") or [], "Ours", True, now="2026-01-01T00:00:00Z")
+        )
 
     write_status(jobs(client), seen, compute, FakeRecorder())
     (stored,) = client.stored("sedna.io/v1alpha1", "FederatedLearningJob", KEY)
@@ -56,7 +58,7 @@ def test_a_status_is_computed_anew_on_top_of_what_others_wrote(client: FakeClien
 def test_a_status_that_is_about_an_older_job_is_dropped(client: FakeClient, how: str) -> None:
     seen = jobs(client).get(KEY)
     if how == "edited":
-        jobs(client).patch(KEY, {"spec": {"trainingWorkers": []}})
+        jobs(client).patch(KEY, {"spec": {"aggregationWorker": {"model": {"name": "other"}}}})
     elif how == "leaving":
         jobs(client).delete(KEY, propagation="Foreground")
     else:

@@ -32,7 +32,20 @@ NAMESPACE, FOREGROUND = "ns", "foregroundDeletion"
 POD_SPEC = {"containers": [{"name": "main", "image": "busybox:1"}]}
 AUTOSCALER = ("autoscaling/v2", "HorizontalPodAutoscaler")
 CHILDREN = (DEPLOYMENT, SERVICE, POD, AUTOSCALER)
-DEFINITIONS = crds()  # once, because it takes long
+
+
+def accept_any_spec(definition: dict[str, Any]) -> dict[str, Any]:
+    """Validate only the status. Controllers must cope with any spec, because older definitions let more pass."""
+    version = definition["spec"]["versions"][0]
+    status = version["schema"]["openAPIV3Schema"]["properties"]["status"]
+    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": {"status": status}}
+    return {
+        **definition,
+        "spec": {**definition["spec"], "versions": [{**version, "schema": {"openAPIV3Schema": schema}}]},
+    }
+
+
+DEFINITIONS = [accept_any_spec(definition) for definition in crds()]  # once, because it takes long
 
 Kind = tuple[str, str]
 

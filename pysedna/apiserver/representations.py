@@ -50,7 +50,7 @@ class View:
         """The response body for one object."""
         if self.form == "table":
             return self._table([stored], {"resourceVersion": str(stored.version)})
-        return self._rendered(stored)
+        return self._render(stored)
 
     def many(self, listing: Listing) -> bytes:
         """The response body for a list."""
@@ -73,24 +73,24 @@ class View:
             shown = [] if type == "BOOKMARK" else [stored]
             body = self._table(shown, {"resourceVersion": str(stored.version)}, with_headings=first)
         else:
-            body = self._rendered(stored)
+            body = self._render(stored)
         return b'{"type":"' + type.encode() + b'","object":' + body + b"}\n"
 
     def _item(self, stored: Stored) -> bytes:
         """An item of a list. Items of built-in kinds have no apiVersion and kind, as in Kubernetes."""
         if self.form == "metadata" or self.kind.custom is not None:
-            return self._rendered(stored)
+            return self._render(stored)
         resource = self.kind.resource
         known = f'{{"apiVersion":"{resource.api_version}","kind":"{resource.kind}",'.encode()  # always first
         return b"{" + stored.raw.removeprefix(known) if stored.raw.startswith(known) else stored.raw
 
-    def _rendered(self, stored: Stored) -> bytes:
+    def _render(self, stored: Stored) -> bytes:
         if self.form == "metadata":
-            return stored.rendered("metadata", lambda each: msgspec.json.encode(tables.partial(each.object)))
+            return stored.rendered("metadata", lambda item: msgspec.json.encode(tables.partial(item.object)))
         version = self.kind.api_version
         if stored.object["apiVersion"] == version:
             return stored.raw
-        return stored.rendered(version, lambda each: msgspec.json.encode({**each.object, "apiVersion": version}))
+        return stored.rendered(version, lambda item: msgspec.json.encode({**item.object, "apiVersion": version}))
 
     def _table(self, items: list[Stored], metadata: Json, *, with_headings: bool = True) -> bytes:
         version = self.kind.api_version
