@@ -1,70 +1,34 @@
-"""JSONPath, as far as printer columns and selectable fields use it.
+"""The JSONPath dialect of printer columns (k8s.io/client-go/util/jsonpath), translated for python-jsonpath."""
 
-Supported: `.a.b`, `['a.b']`, `.a\\.b`, `[0]`, `[-1]`, `[*]`, and filters `[?(@.type=="Ready")]` with == and !=.
-"""
-
+import json
 import re
-from collections.abc import Callable, Iterator
 from typing import Any
 
-_STEP = re.compile(
-    r"""\.?\[\?\(\s*@\.(?P<filter>[\w.\\/-]+)\s*(?P<op>==|!=)\s*(?P<quote>["']?)(?P<value>.*?)(?P=quote)\s*\)\]
-      |\.?\[(?P<q>["'])(?P<quoted>.*?)(?P=q)\]
-      |\.?\[(?P<index>-?\d+|\*)\]
-      |\.(?P<name>(?:\\.|[^.\[\]\\])+)""",
-    re.VERBOSE,
-)
+import jsonpath
 
-Step = Callable[[Any], Iterator[Any]]
+# Strings and numbers are matched so that their dots are skipped.
+_FIELD = re.compile(r"""'[^']*'|"[^"]*"|[=<>]\s*-?[\d.]+|(?P<dots>\.\.?)(?P<name>(?:\\.|[\w/-])+)""")
 
 
 class JSONPath:
-    """A compiled path. `find` returns all matching values in order, and an empty list if there are none."""
+    """A compiled path, such as ``.status.conditions[-1:].type``. Raises ValueError if it cannot be parsed."""
 
     def __init__(self, text: str) -> None:
-        """Raises ValueError, which names the part that cannot be parsed."""
-        self.text = text
-        self._steps: list[Step] = []
-        path, position = text.strip().removeprefix("{").removesuffix("}").removeprefix("$"), 0
-        if path and path[0] not in ".[":
-            path = "." + path
-        while position < len(path):
-            match = _STEP.match(path, position)
-            if match is None:
-                raise ValueError(f"unsupported JSONPath {text!r} at {path[position:]!r}")
-            self._steps.append(_step(match))
-            position = match.end()
+        try:
+            self._path = jsonpath.compile("$" + _FIELD.sub(_bracket, text))
+        except jsonpath.JSONPathError as error:
+            raise ValueError(f"invalid JSONPath {text!r}: {error.args[0]}") from error
 
     def find(self, value: Any) -> list[Any]:
-        found = [value]
-        for step in self._steps:
-            found = [child for element in found for child in step(element)]
-        return found
+        """Return all matching values, in order."""
+        try:
+            return self._path.findall(value)
+        except jsonpath.JSONPathError:  # nested too deeply; Kubernetes leaves the cell empty after any error
+            return []
 
 
-def _step(match: re.Match[str]) -> Step:
-    if match["filter"]:
-        inner, negated = JSONPath("." + match["filter"]), match["op"] == "!="
-        wanted = match["value"]
-        return lambda value: (
-            item
-            for item in _elements(value)
-            if any(_text(finalizer) == wanted for finalizer in inner.find(item)) is not negated
-        )
-    if match["index"] == "*":
-        return _elements
-    if match["index"]:
-        index = int(match["index"])
-        return lambda value: iter(value[index:][:1]) if isinstance(value, list) else iter(())
-    name = match["quoted"] if match["quoted"] is not None else re.sub(r"\\(.)", r"\1", match["name"])
-    return lambda value: iter([value[name]] if isinstance(value, dict) and name in value else [])
-
-
-def _elements(value: Any) -> Iterator[Any]:
-    if isinstance(value, list):
-        return iter(value)
-    return iter(value.values()) if isinstance(value, dict) else iter(())
-
-
-def _text(value: Any) -> str:
-    return str(value).lower() if isinstance(value, bool) else str(value)
+def _bracket(match: re.Match[str]) -> str:
+    r"""Turn ``.a\.b/c`` into ``["a.b/c"]``."""
+    if match["name"] is None:
+        return match[0]
+    return (".." if match["dots"] == ".." else "") + json.dumps([match["name"].replace("\\", "")])

@@ -131,8 +131,10 @@ OBJ = {
     ("path", "found"),
     [
         (".flag", [True]),
-        ("flag", [True]),
-        ("{.flag}", [True]),
+        (".list[-1:].n", [2]),
+        ("..n", [1, 2]),
+        (".list[?(@.n>1.5)].n", [2]),
+        (".list.[0].n", [1]),
         (".list[0].n", [1]),
         (".list[-1].n", [2]),
         (".list[9].n", []),
@@ -150,9 +152,9 @@ def test_json_paths(path: str, found: list[Any]) -> None:
     assert JSONPath(path).find(OBJ) == found
 
 
-@pytest.mark.parametrize("path", ["..a", ".a[", ".a[?(@.b)]", ".a[1:2]"])
-def test_json_paths_outside_the_subset_are_refused(path: str) -> None:
-    with pytest.raises(ValueError, match="unsupported JSONPath"):
+@pytest.mark.parametrize("path", [".a[", ".a[?(@.b]"])
+def test_malformed_json_paths_are_refused(path: str) -> None:
+    with pytest.raises(ValueError, match="invalid JSONPath"):
         JSONPath(path)
 
 
