@@ -8,13 +8,14 @@ import stat
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import closing
+from http.client import HTTPSConnection
 from pathlib import Path
 
 import pytest
 
 from informers import Client
 from pysedna.localcluster import LocalCluster, ProcessOptions
-from pysedna.testing.control_plane.fetch import RefusedError, fetch
 
 PYSEDNA = [sys.executable, "-m", "pysedna"]
 REAL = "--control-plane=real"
@@ -60,9 +61,10 @@ def test_etcd_and_process_nodes_refuse_clients_without_the_certificate(real: Loc
     anonymous = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     anonymous.check_hostname, anonymous.verify_mode = False, ssl.CERT_NONE
     for url in (client_url, peer_url, node_url):
-        with pytest.raises(OSError, match=r"SSL|EOF|closed|reset|pipe") as raised:
-            fetch(f"{url}/version", context=anonymous, timeout=WAIT)
-        assert not isinstance(raised.value, RefusedError)
+        connection = HTTPSConnection(url.removeprefix("https://"), context=anonymous, timeout=WAIT)
+        with closing(connection), pytest.raises(OSError, match=r"SSL|EOF|closed|reset|pipe"):  # noqa: PT012
+            connection.request("GET", "/version")
+            connection.getresponse()
 
 
 @pytest.mark.kube

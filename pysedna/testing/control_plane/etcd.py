@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import base64
-import json
 import ssl
 from pathlib import Path
 from typing import Any
 
-from pysedna.testing.control_plane.fetch import RefusedError, fetch
+import urllib3
 
 _SECONDS = 10.0
 _PROBE_SECONDS = 3.0
@@ -19,34 +18,32 @@ KeyPair = tuple[Path, Path]
 
 
 def is_member(url: str, name: str, tls: KeyPair | None = None) -> bool:
-    """Whether the etcd with this name listens there, and not another one. Raises OSError."""
-    members = _ask(url, tls, "/v3/cluster/member/list", {}, timeout=_PROBE_SECONDS).get("members", [])
+    """Whether the etcd with this name listens there, and not another one. Raises OSError, HTTPError."""
+    members = _post(url, tls, "/v3/cluster/member/list", {}, timeout=_PROBE_SECONDS).get("members", [])
     return any(member.get("name") == name for member in members)
 
 
 def compact(url: str, tls: KeyPair | None = None) -> int:
-    """Drop all revisions before the current one, and return that one. Raises OSError.
+    """Drop all revisions before the current one, and return that one. Raises OSError, HTTPError.
 
     It first creates a revision, so that all resource versions known to clients are dropped.
     """
     key = base64.b64encode(b"pysedna/compacted").decode()
-    revision = _ask(url, tls, "/v3/kv/put", {"key": key, "value": ""})["header"]["revision"]
-    try:
-        _ask(url, tls, "/v3/kv/compaction", {"revision": revision, "physical": True})
-    except RefusedError as error:
-        if json.loads(error.body).get("code") != _OUT_OF_RANGE:
-            raise
+    revision = _post(url, tls, "/v3/kv/put", {"key": key, "value": ""})["header"]["revision"]
+    _post(url, tls, "/v3/kv/compaction", {"revision": revision, "physical": True})
     return int(revision)
 
 
-def _ask(
+def _post(
     url: str, tls: KeyPair | None, path: str, body: dict[str, Any], *, timeout: float = _SECONDS
 ) -> dict[str, Any]:
     context = None
     if tls is not None:
         context = ssl.create_default_context(cafile=tls[0])
         context.load_cert_chain(*tls)
-    answer: dict[str, Any] = json.loads(
-        fetch(url + path, body=json.dumps(body).encode(), context=context, timeout=timeout)
-    )
-    return answer
+    with urllib3.connection_from_url(url, **({"ssl_context": context} if context else {})) as pool:
+        response = pool.request("POST", path, json=body, timeout=timeout, retries=False)
+    result: dict[str, Any] = response.json() if response.data.startswith(b"{") else {}
+    if response.status != 200 and result.get("code") != _OUT_OF_RANGE:
+        raise OSError(f"etcd responded with status {response.status}: {response.data!r}")
+    return result

@@ -9,8 +9,9 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from http.client import HTTPException
 from pathlib import Path
+
+from urllib3.exceptions import HTTPError
 
 from pysedna.testing.control_plane import supervisor
 from pysedna.testing.errors import NotRunningError, StartError
@@ -66,7 +67,7 @@ class Server:
             self._pid = int(output.readline() or b"0")
 
     def wait_until(self, ready: Callable[[], bool], *, timeout: float) -> None:
-        """Block until `ready()` returns True, calling it 20 times a second. OSError and HTTPException count as False.
+        """Block until `ready()` returns True, calling it 20 times a second. OSError and HTTPError count as False.
 
         Raises StartError if the server exits or is not ready after `timeout` seconds, with the last exception and the
         end of the log.
@@ -77,7 +78,7 @@ class Server:
             try:
                 if ready():
                     return
-            except (OSError, HTTPException) as error:  # connection refused, no certificate yet, unauthorized, ...
+            except (OSError, HTTPError) as error:  # connection refused, no certificate yet, unauthorized, ...
                 reason = f": {error or type(error).__name__}"
             if not self.running:
                 raise StartError(f"{self.name} exited with status {self.exit_status}", log=self.log_tail())

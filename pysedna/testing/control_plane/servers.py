@@ -5,15 +5,15 @@ from __future__ import annotations
 import logging
 import secrets
 import shutil
-import ssl
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+import urllib3
+
 from informers.private_files import write_private
 from pysedna.testing.control_plane import etcd
 from pysedna.testing.control_plane.credentials import admin_token_file, kubeconfig, signing_key
-from pysedna.testing.control_plane.fetch import fetch
 from pysedna.testing.control_plane.ports import free_ports
 from pysedna.testing.control_plane.process import Server
 from pysedna.testing.errors import NotRunningError, StartError
@@ -230,6 +230,9 @@ class Servers:
         return bool(self._get("/api/v1/namespaces/default/serviceaccounts/default"))
 
     def _get(self, path: str) -> bytes:
-        context = ssl.create_default_context(cafile=str(self.certificate))
         headers = {"Authorization": f"Bearer {self._token}"}
-        return fetch(self.address + path, headers=headers, context=context, timeout=_REQUEST_SECONDS)
+        with urllib3.connection_from_url(self.address, ca_certs=str(self.certificate)) as pool:
+            response = pool.request("GET", path, headers=headers, timeout=_REQUEST_SECONDS, retries=False)
+        if response.status != 200:
+            raise OSError(f"status {response.status}: {response.data.decode(errors='replace')}")
+        return response.data
