@@ -4,23 +4,26 @@ from __future__ import annotations
 
 import math
 import re
-from decimal import Decimal
+from decimal import MAX_EMAX, Context, Decimal
 
 __all__ = ["exact_quantity", "parse_quantity"]
 
-_UNITS = {"": Decimal(1), "m": Decimal("0.001"), "k": Decimal(1000)}
-_UNITS |= {unit: Decimal(1000) ** power for power, unit in enumerate("MGTPE", 2)}
-_UNITS |= {f"{unit}i": Decimal(1024) ** power for power, unit in enumerate("KMGTPE", 1)}
+# The grammar of k8s.io/apimachinery/pkg/api/resource: a number has a unit or an exponent, never both.
+_QUANTITY = re.compile(r"([+-]?(?:\d+(?:\.\d*)?|\.\d+))(?:([KMGTPE]i|[numkMGTPE])|[eE][+-]?\d{1,10})?", re.ASCII)
+_UNITS = {unit: Decimal(1000) ** power for power, unit in enumerate([*"num", "", *"kMGTPE"], start=-3)}
+_UNITS |= {f"{unit}i": Decimal(1024) ** power for power, unit in enumerate("KMGTPE", start=1)}
+_ARITHMETIC = Context(Emax=MAX_EMAX)
+_LIMIT = Decimal(2**63 - 1)
 
 
 def parse_quantity(quantity: str | int) -> int:
-    """Return the value of a quantity such as 512Mi, rounded up. Raises ValueError if it is invalid."""
-    return math.ceil(exact_quantity(quantity))
+    """Return the value of a quantity such as 512Mi, rounded up and capped to 64 bits. Raises ValueError."""
+    return math.ceil(max(-_LIMIT, min(exact_quantity(quantity), _LIMIT)))
 
 
 def exact_quantity(quantity: str | int) -> Decimal:
     """Return the exact value of a quantity such as 500m. Raises ValueError if it is invalid."""
-    found = re.fullmatch(r"([+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)([a-zA-Z]*)", str(quantity), re.ASCII)
-    if found is None or found[2] not in _UNITS:
+    match = _QUANTITY.fullmatch(str(quantity))
+    if match is None:
         raise ValueError(f"expected a quantity such as 512Mi, got {quantity!r}")
-    return Decimal(found[1]) * _UNITS[found[2]]
+    return _ARITHMETIC.multiply(Decimal(match[1]), _UNITS[match[2]]) if match[2] else Decimal(match[0])

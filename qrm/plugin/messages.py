@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import json
 import math
-import re
 from collections.abc import Iterable
 from contextlib import suppress
-from decimal import Decimal
 from typing import TypeVar
 
+from informers.objects.quantity import parse_quantity
 from qrm.errors import InvalidRequest
 from qrm.plugin.memory import Allocation, NodeMemory, Request
 from qrm.plugin.placement import Placement, placement_of
@@ -21,8 +20,6 @@ AGGREGATED_KEY = "pod.kubernetes.io/pod-aggregated-requests"
 """The annotation with what all containers of a pod request together. The main container is given all of it."""
 
 _MOST_BYTES = 2**63
-_UNITS = {unit: Decimal(1000) ** power for power, unit in enumerate(["n", "u", "m", "", *"kMGTPE"], start=-3)}
-_UNITS |= {f"{unit}i": Decimal(1024) ** power for power, unit in enumerate("KMGTPE", start=1)}
 
 Response = TypeVar("Response", pb.ResourceHintsResponse, pb.ResourceAllocationResponse)
 
@@ -65,13 +62,10 @@ def memory_request(message: pb.ResourceRequest) -> Request | None:
 
 def _aggregated(text: str) -> int:
     """Return the bytes of memory in a JSON object of quantities, such as `{"cpu": "2", "memory": "4Gi"}`."""
-    with suppress(ValueError, ArithmeticError, RecursionError):
+    with suppress(ValueError, RecursionError):
         quantities = json.loads(text)
-        quantity = str(quantities.get("memory", 0)) if isinstance(quantities, dict) else ""
-        match = re.fullmatch(r"([0-9.]+(?:[eE][+-]?[0-9]+)?)([numkMGTPE]|[KMGTPE]i|)", quantity)
-        if match:
-            # An integer with a million digits would take minutes.
-            return math.ceil(min(Decimal(match[1]) * _UNITS[match[2]], Decimal(_MOST_BYTES)))
+        if isinstance(quantities, dict) and (size := parse_quantity(quantities.get("memory", 0))) >= 0:
+            return size
     raise InvalidRequest(f"annotation {AGGREGATED_KEY}: expected quantities in JSON, got {text:.80}")
 
 

@@ -15,6 +15,7 @@ from functools import cache
 from typing import Any, TypeAlias
 
 from informers.errors import BadRequestError
+from informers.objects.quantity import exact_quantity
 from informers.objects.views import Json
 from pysedna.apiserver.builtin.types import fields, type_of
 from pysedna.apiserver.store.failures import quote
@@ -28,7 +29,6 @@ _MANAGED_FIELDS = "[]meta.v1.ManagedFieldsEntry"
 _LIST, _MAP = "[]", "map[string]"
 _TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)")
 _MICRO_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d\d:\d\d)")
-_QUANTITY = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?\d+)?")
 _BAD_QUANTITY = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 _JSON_NAMES = {str: "string", int: "number", float: "number", bool: "bool", list: "array", dict: "object"}
 _ZERO: dict[str, Any] = {"string": "", "[]uint8": "", "bool": False, "int32": 0, "int64": 0, "float64": 0.0}
@@ -220,8 +220,10 @@ def _matching(value: Any, place: Place, type: str, pattern: re.Pattern[str], lay
 
 
 def _quantity(value: Any, place: Place) -> Any:
-    if isinstance(value, bool) or not _QUANTITY.fullmatch(str(value)):
-        raise _Unreadable(_BAD_QUANTITY)
+    try:
+        exact_quantity(value)
+    except ValueError:
+        raise _Unreadable(_BAD_QUANTITY) from None
     return str(value)
 
 

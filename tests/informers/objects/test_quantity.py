@@ -10,13 +10,14 @@ from informers.objects.quantity import parse_quantity
     [
         (0, 0), ("128974848", 128974848), ("129e6", 129_000_000), ("129M", 129_000_000), ("123Mi", 123 * 2**20),
         ("1.5Gi", 3 * 2**29), ("2k", 2000), ("1500m", 2), ("1Ei", 2**60), ("1E", 10**18),
+        ("100n", 1), ("2500000u", 3), ("1e999999999", 2**63 - 1), ("1e-999999999", 1),
     ],
 )  # fmt: skip
 def test_quantities_are_read_as_in_kubernetes(quantity: str | int, value: int) -> None:
     assert parse_quantity(quantity) == value
 
 
-@pytest.mark.parametrize("quantity", ["", "Mi", "1 Mi", "1mi", "1.2.3", "nan"])
+@pytest.mark.parametrize("quantity", ["", "Mi", "1 Mi", "1mi", "1.2.3", "nan", "1e3Ki", "1K"])
 def test_an_invalid_quantity_is_refused(quantity: str) -> None:
     with pytest.raises(ValueError, match="expected a quantity such as 512Mi"):
         parse_quantity(quantity)
