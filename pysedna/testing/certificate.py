@@ -11,13 +11,17 @@ from informers.private_files import trusted_path, write_private
 __all__ = ["self_signed"]
 
 
-def self_signed(folder: Path, *hosts: str) -> tuple[Path, Path]:
-    """Create a certificate for `hosts`, and its key, in `folder`. Return both files. It is valid for 30 days.
+def self_signed(directory: Path, *hosts: str) -> tuple[Path, Path]:
+    """Create a certificate that is valid for 30 days, and its key. Return both files.
 
-    Needs the program `openssl`. Clients can trust the certificate itself.
+    Clients can trust the certificate itself.
+
+    :param directory: where to write ``tls.crt`` and ``tls.key``
+    :param hosts: the DNS names and IP addresses that it is valid for
+    :raises OSError: the program ``openssl`` is missing, or the files cannot be written
     """
     names = ",".join(f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in hosts)
-    certificate, key = trusted_path(folder / "tls.crt"), write_private(folder / "tls.key", "")
+    certificate, key = trusted_path(directory / "tls.crt"), write_private(directory / "tls.key", "")
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
     files = ["-keyout", str(key), "-out", str(certificate)]
     subject = ["-subj", "/CN=test", "-addext", f"subjectAltName={names}"]

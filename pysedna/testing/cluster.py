@@ -27,10 +27,17 @@ class Cluster(Protocol):
         """Start the cluster, and block until the API server is ready."""
 
     def stop(self, timeout: float | None = None) -> bool:
-        """Stop the cluster. False if something is still running after `timeout` seconds."""
+        """Stop the cluster, and return whether everything has ended.
+
+        :param timeout: seconds to wait; None means no limit
+        """
 
     def install_crds(self, definitions: Iterable[Mapping[str, Any]]) -> None:
-        """Create CustomResourceDefinitions, or update existing ones. They are served when this returns."""
+        """Create CustomResourceDefinitions, or update existing ones. They are served when this returns.
+
+        :param definitions: complete manifests, such as those of `pysedna.controller.crd`
+        :raises ApiError: a definition is refused
+        """
 
     def compact(self) -> None:
         """Drop the history, so that older resource versions and continue tokens get 410 Expired.

@@ -5,7 +5,7 @@ ControlPlaneError
 ├── InstallError            the programs could not be downloaded or verified
 ├── StartError              a server did not start; the message has the end of its log
 ├── NotRunningError         the call needs a running control plane
-├── ExternalClusterError            the call is not allowed on the cluster of USE_EXISTING_CLUSTER
+├── ExternalClusterError    the call is not allowed on the cluster of USE_EXISTING_CLUSTER
 └── SettingError            (also ValueError) an environment variable has an invalid value
 """
 

@@ -25,7 +25,12 @@ class RecordedEvent:
 
 
 class FakeRecorder(EventRecorder):
-    """An `EventRecorder` that keeps every event. Thread-safe. It checks its arguments like the real one."""
+    """An `EventRecorder` that keeps every event. Thread-safe. It checks its arguments like the real one.
+
+    The counterpart of client-go's ``record.FakeRecorder``.
+
+    :param component: the name of the controller that reports the events
+    """
 
     def __init__(self, component: str = "test") -> None:
         super().__init__(component, self._keep)
@@ -44,8 +49,8 @@ class FakeRecorder(EventRecorder):
             taken, self._events = self._events, []
             return taken
 
-    def _keep(self, what: EventRecord) -> None:
-        involved = dict(what.involved)
+    def _keep(self, event: EventRecord) -> None:
+        involved = dict(event.involved)
         key = ObjectKey(involved.get("namespace", ""), involved["name"])
         with self._lock:
-            self._events.append(RecordedEvent(involved["kind"], key, what.type, what.reason, what.message))
+            self._events.append(RecordedEvent(involved["kind"], key, event.type, event.reason, event.message))

@@ -31,6 +31,16 @@ class ControlPlane:
     With ``USE_EXISTING_CLUSTER=true`` it uses the cluster of the current kubeconfig instead, and starts nothing. Calls
     that would disrupt that cluster raise ExternalClusterError. `stop` removes the users that were added.
     Not thread-safe; `client` is.
+
+    The counterpart of controller-runtime's ``envtest.Environment``.
+
+    :param folder: where to keep data and logs; by default a temporary directory
+    :param controllers: the controllers of kube-controller-manager, which is not needed if there are none
+    :param api_server_args: additional flags for kube-apiserver, such as ``--feature-gates=WatchList=false``
+    :param etcd_tls: a certificate for 127.0.0.1 and its key, as `self_signed` returns them, which etcd then requires of
+        its clients. Without them, all users of this machine can read and write etcd.
+    :param settings: where the programs are, and their timeouts; by default from the environment variables
+    :raises SettingError: an environment variable has an invalid value
     """
 
     def __init__(
@@ -42,13 +52,6 @@ class ControlPlane:
         etcd_tls: tuple[Path, Path] | None = None,
         settings: Settings | None = None,
     ) -> None:
-        """Without `settings`, the environment variables are read. Raises SettingError.
-
-        `folder`: where to keep data and logs, by default a temporary folder. `controllers`: the names of controllers of
-        kube-controller-manager, which is not needed if there are none. `api_server_args`: additional flags for
-        kube-apiserver. `etcd_tls`: a certificate for 127.0.0.1 and its key, as `self_signed` returns them, which etcd
-        then requires of its clients. Without them, all users of this machine can read and write etcd.
-        """
         self._settings = settings if settings is not None else Settings.from_environment()
         self._folder_wanted = None if folder is None else Path(folder)
         self._controllers = tuple(controllers)
@@ -63,7 +66,9 @@ class ControlPlane:
     def start(self) -> None:
         """Start the servers and block until they are ready, about ten seconds.
 
-        Raises BinariesMissingError, and StartError if a server fails to start. In that case all are stopped.
+        :raises BinariesMissingError: a program is not installed, or this is not Linux
+        :raises StartError: a server exited or was not ready in time; all are stopped
+        :raises RuntimeError: it is already started
         """
         if self._folder is not None:
             raise RuntimeError("the control plane is already started")
@@ -94,7 +99,7 @@ class ControlPlane:
     def stop(self, timeout: float | None = None) -> bool:
         """Kill the servers, close the clients and remove the temporary folder. Returns True.
 
-        `timeout` is ignored: killing is fast. It exists for compatibility with `Cluster`.
+        :param timeout: seconds, as in `Cluster.stop`; ignored, because killing is fast
         """
         if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
             return True
@@ -158,37 +163,44 @@ class ControlPlane:
 
         A webhook in the tests can use it too, together with `private_key`. `install_webhooks` trusts it by default.
         """
-        return self._own("use the certificate").certificate
+        return self._own_servers("use the certificate").certificate
 
     @property
     def private_key(self) -> Path:
         """The PEM file with the private key of `certificate`."""
-        return self._own("use the private key").private_key
+        return self._own_servers("use the private key").private_key
 
     def install_crds(self, definitions: Iterable[Mapping[str, Any]]) -> None:
         """Create or replace CustomResourceDefinitions. They are served when this returns.
 
-        Raises ApiError, and StartError if they are not served in time.
+        :param definitions: complete manifests, such as those of `pysedna.controller.crd`
+        :raises ApiError: a definition is refused
+        :raises StartError: they are not served in time
         """
         install_crds(self.client, definitions, timeout=self._settings.start_timeout)
 
     def install_webhooks(
         self, configurations: Iterable[Mapping[str, Any]], *, url: str, authority: str | Path | bytes | None = None
     ) -> None:
-        """Create or replace Mutating- and ValidatingWebhookConfigurations for a webhook at `url`. Raises ApiError.
+        """Create or replace Mutating- and ValidatingWebhookConfigurations. They take effect shortly afterwards.
 
-        A ``clientConfig.service`` is replaced by `url` with the path of the service, because services have no endpoints
-        here. `authority`: PEM data or file to verify the webhook with, by default `certificate`. The API server uses a
-        new configuration shortly after this returns.
+        :param configurations: complete manifests
+        :param url: ``https://HOST:PORT`` of the webhook. It replaces every ``clientConfig.service``, whose path is
+            kept, because services have no endpoints here.
+        :param authority: PEM data or file to verify the webhook with; by default `certificate`
+        :raises ApiError: a configuration is refused
         """
         pem = authority if isinstance(authority, bytes) else Path(authority or self.certificate).read_bytes()
         install_webhooks(self.client, configurations, url=url, authority=pem)
 
     def add_user(self, name: str, *, rules: Sequence[Rule], namespace: str | None = None) -> User:
-        """Add a user with the permissions in `rules`, a list of RBAC PolicyRules. They apply when this returns.
+        """Add a service account whose token expires after a day. Its permissions apply when this returns.
 
-        They apply to `namespace`, or by default to the whole cluster. The user is a service account; its token expires
-        after a day. Raises AlreadyExistsError if the name is taken, StartError.
+        :param name: the name of the service account
+        :param rules: RBAC PolicyRules, such as ``{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}``
+        :param namespace: where the rules apply; by default in the whole cluster
+        :raises AlreadyExistsError: the name is taken
+        :raises StartError: the rules do not apply in time
         """
         user = create_user(
             self.client,
@@ -206,43 +218,48 @@ class ControlPlane:
         """Stop the API server with SIGTERM, start it again on the same port, and block until it is ready.
 
         It may be frozen or killed. The controllers are restarted too, as they may wait for up to half a minute after
-        several lost connections; this does not wait for them. Raises StartError.
+        several lost connections; this does not wait for them.
+
+        :raises StartError: it exited or was not ready in time
         """
-        self._own("restart the API server").restart_api_server()
+        self._own_servers("restart the API server").restart_api_server()
 
     def restart_controllers(self) -> None:
         """Restart kube-controller-manager without waiting for it, so that its garbage collector finds new kinds."""
-        self._own("restart the controllers").restart_controllers()
+        self._own_servers("restart the controllers").restart_controllers()
 
     def kill_api_server(self) -> None:
         """Kill the API server. Connections are refused until `restart_api_server`."""
-        self._own("kill the API server").api_server.kill()
+        self._own_servers("kill the API server").api_server.kill()
 
     def freeze(self) -> None:
         """Suspend the API server with SIGSTOP. It still accepts connections, but does not respond."""
-        self._own("freeze the API server").api_server.freeze()
+        self._own_servers("freeze the API server").api_server.freeze()
 
     def thaw(self) -> None:
         """Resume the API server after `freeze`."""
-        self._own("thaw the API server").api_server.thaw()
+        self._own_servers("thaw the API server").api_server.thaw()
 
     def compact(self) -> None:
         """Drop the history in etcd, and restart the API server to empty its cache. Takes about five seconds.
 
         All earlier resource versions and continue tokens then get 410 Expired, even the newest ones.
         """
-        self._own("compact etcd").compact()
+        self._own_servers("compact etcd").compact()
 
     def drop_watches(self) -> None:
         """End all open watches, by restarting the API server."""
         self.restart_api_server()
 
     def log(self, server: str = "kube-apiserver", *, lines: int = 50) -> str:
-        """The last lines of the log of ``etcd``, ``kube-apiserver`` or ``kube-controller-manager``."""
-        servers = self._own("read logs")
-        return {server.name: server for server in (servers.etcd, servers.api_server, servers.controller_manager)}[
-            server
-        ].log_tail(lines)
+        """Return the end of a server's log.
+
+        :param server: ``etcd``, ``kube-apiserver`` or ``kube-controller-manager``
+        :param lines: how many lines at most
+        """
+        servers = self._own_servers("read logs")
+        processes = (servers.etcd, servers.api_server, servers.controller_manager)
+        return {process.name: process for process in processes}[server].log_tail(lines)
 
     def _programs(self) -> Sequence[str]:
         return PROGRAMS if self._controllers else PROGRAMS[:2]
@@ -252,7 +269,7 @@ class ControlPlane:
             return Path(tempfile.mkdtemp(prefix="pysedna-control-plane-"))
         return make_trusted_directory(self._folder_wanted)
 
-    def _own(self, action: str) -> Servers:
+    def _own_servers(self, action: str) -> Servers:
         if self._servers is not None:
             return self._servers
         if self._settings.use_existing_cluster:

@@ -56,7 +56,15 @@ def wait_until_served(client: Client, definitions: Iterable[Definition], *, time
 
 
 def install_webhooks(client: Client, configurations: Iterable[Definition], *, url: str, authority: bytes) -> None:
-    """Create or replace webhook configurations, with services replaced by `url`. Raises ApiError."""
+    """Create or replace Mutating- and ValidatingWebhookConfigurations. They take effect shortly afterwards.
+
+    :param client: a client that may write webhook configurations
+    :param configurations: complete manifests
+    :param url: ``https://HOST:PORT`` of the webhook. It replaces every ``clientConfig.service``, whose path is
+        kept, because services have no endpoints here.
+    :param authority: PEM data to verify the webhook with
+    :raises ApiError: a configuration is refused
+    """
     bundle = base64.b64encode(authority).decode()
     for configuration in configurations:
         hooks = [

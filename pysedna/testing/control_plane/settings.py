@@ -43,7 +43,11 @@ class Settings:
 
     @classmethod
     def from_environment(cls, environment: Mapping[str, str] | None = None) -> Settings:
-        """Read the variables from os.environ or `environment`. Raises SettingError."""
+        """Read envtest's environment variables.
+
+        :param environment: the variables; by default `os.environ`
+        :raises SettingError: a flag or a duration is malformed
+        """
         env = os.environ if environment is None else environment
         cache_home = env.get("XDG_CACHE_HOME") or ""
         # the XDG specification requires that relative paths are ignored
