@@ -62,7 +62,7 @@ class PodControl:
 
         :param pod: as read from the server or a cache, with its uid
         :param patch: the fields to change; None removes a field
-        :raises ConflictError: another pod has the same name now
+        :raises InvalidError: another pod has the same name now
         """
         found = Object.from_dict(pod)
         metadata = {**(patch.get("metadata") or {}), "uid": found.uid}
