@@ -15,7 +15,7 @@ class JSONPath:
 
     def __init__(self, text: str) -> None:
         try:
-            self._path = jsonpath.compile("$" + _FIELD.sub(_bracket, text))
+            self._path = jsonpath.compile("$" + _FIELD.sub(_bracket, text.replace(".[", "[")))
         except jsonpath.JSONPathError as error:
             raise ValueError(f"invalid JSONPath {text!r}: {error.args[0]}") from error
 

@@ -99,7 +99,7 @@ def test_a_pod_that_was_replaced_is_neither_changed_nor_deleted(world: World) ->
     created = world.control.create({"spec": TEMPLATE["spec"]})
     old = created.to_dict()
     old["metadata"]["uid"] = "old"
-    with pytest.raises(Exception, match="uid.*immutable"):
+    with pytest.raises(Exception, match=r"uid.*immutable"):
         world.control.patch(old, {"metadata": {"labels": {"a": "b"}}})
     world.control.delete(old)
     assert world.control.patch(created, {"metadata": {"labels": {"a": "b"}}}).labels == {"a": "b"}
