@@ -28,7 +28,7 @@ from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.testing import BinariesMissingError, Cluster, ControlPlane, Settings, self_signed
-from pysedna.testing.control_plane.binaries import cache_folder
+from pysedna.testing.control_plane.binaries import cache_directory
 from tests.support.managers import RunningManager
 
 pytest_plugins = ["tests.support.browser", "pysedna.pytest_plugin"]
@@ -47,7 +47,7 @@ settings.load_profile("repeatable")
 
 def pytest_configure() -> None:
     """Prepare what the processes that tests start inherit: the kubectl of `make kube`, and Ctrl-C."""
-    os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), str(cache_folder(Settings.from_environment()))])
+    os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), str(cache_directory(Settings.from_environment()))])
     # A shell that runs the tests in the background makes them ignore it.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -39,8 +39,8 @@ def normalize(document: Any) -> Any:
     """
     if isinstance(document, dict):
         return {
-            name: _normalize(member, MAX_DEPTH - 1 + (_MANAGED_FIELDS_DEPTH if name == "metadata" else 0))
-            for name, member in document.items()
+            name: _normalize(child, MAX_DEPTH - 1 + (_MANAGED_FIELDS_DEPTH if name == "metadata" else 0))
+            for name, child in document.items()
         }
     return _normalize(document, MAX_DEPTH)
 
@@ -52,7 +52,7 @@ def _normalize(value: Any, levels: int) -> Any:
         if not levels:
             raise ValueError(_TOO_DEEP)
         if isinstance(value, dict):
-            return {name: _normalize(member, levels - 1) for name, member in value.items()}
+            return {name: _normalize(child, levels - 1) for name, child in value.items()}
         return [_normalize(item, levels - 1) for item in value]
     if isinstance(value, int) and not -(2**63) <= value < 2**63:
         try:

@@ -21,15 +21,14 @@ from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.registry.writes import Writes
 from pysedna.apiserver.representations import View, negotiate
 from pysedna.apiserver.store import DeleteOptions, FieldError, Stored, Watch, invalid
-from pysedna.apiserver.store.failures import invalid_options, no_such_resource
+from pysedna.apiserver.store.failures import UNSUPPORTED, invalid_options, no_such_resource
 from pysedna.serving.json_size import check_decoded_size
 
 _MAX_DECODED = 64 << 20
 MAX_BODY = 3 << 20
 _MAX_MANAGER = 128
 _VERBS = {"DELETE": "Delete", "PATCH": "Patch", "POST": "Create", "PUT": "Update"}
-_UNSUPPORTED = ("attach", "eviction", "exec", "log", "portforward")
-_USE_REAL = "not supported by the embedded cluster, use a real API server"
+_POD_ACCESS = ("attach", "eviction", "exec", "log", "portforward")
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,8 +95,8 @@ class Endpoints:
         """Handle any request but a watch, and add warnings for the client to `warnings`. Raises `ApiError`."""
         target, method = request.target, request.method
         request.timeout()  # must be a number in any request
-        if target.subresource in _UNSUPPORTED and target.kind.resource.kind == "Pod":
-            raise ApiError(f"pods/{target.subresource}: {_USE_REAL}", status=501, reason="NotImplemented")
+        if target.subresource in _POD_ACCESS and target.kind.resource.kind == "Pod":
+            raise ApiError(f"pods/{target.subresource}: {UNSUPPORTED}", status=501, reason="NotImplemented")
         if target.subresource and target.subresource not in target.kind.subresources:
             raise no_such_resource()
         if target.kind.review and (method != "POST" or target.name):
@@ -187,7 +186,7 @@ class Endpoints:
 
     async def _apply(self, target: Target, view: View, config: object, options: WriteOptions) -> ApiResponse:
         if target.subresource == "scale":
-            raise UnsupportedMediaTypeError(f"server-side apply of a Scale is {_USE_REAL}")
+            raise UnsupportedMediaTypeError(f"server-side apply of a Scale is {UNSUPPORTED}")
         if not isinstance(config, dict):
             raise BadRequestError("error decoding patch: expected an object")
         stored, created = await self._writes.apply(target.kind, target.key, config, target.subresource, options)

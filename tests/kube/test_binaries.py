@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pysedna.testing import BinariesMissingError, Settings
-from pysedna.testing.control_plane.binaries import cache_folder, find_binaries
+from pysedna.testing.control_plane.binaries import cache_directory, find_binaries
 from pysedna.testing.control_plane.settings import PROGRAMS
 
 
@@ -25,7 +25,7 @@ def settings(tmp_path: Path) -> Settings:
 
 
 def test_a_variable_beats_the_folder_and_the_folder_the_cache(tmp_path: Path) -> None:
-    cache = cache_folder(Settings(cache=tmp_path))
+    cache = cache_directory(Settings(cache=tmp_path))
     own = program(tmp_path / "own" / "etcd")
     for name in PROGRAMS:
         program(cache / name)
@@ -40,7 +40,7 @@ def test_a_variable_beats_the_folder_and_the_folder_the_cache(tmp_path: Path) ->
 
 
 def test_what_is_missing_is_named_with_the_way_to_it(settings: Settings) -> None:
-    program(cache_folder(settings) / "etcd")
+    program(cache_directory(settings) / "etcd")
     with pytest.raises(BinariesMissingError, match=r"^kube-apiserver, .* not found in .*pysedna install-kube"):
         find_binaries(settings)
 

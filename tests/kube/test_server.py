@@ -34,7 +34,7 @@ def state(pid: int) -> str:
 
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[Server]:
-    server = Server("program", folder=tmp_path, temporary=False)
+    server = Server("program", directory=tmp_path, temporary=False)
     yield server
     server.kill()
 
@@ -48,7 +48,7 @@ PARENT = """
         os.write(1, line.encode() + b"\\n")
 
     folder = Path(sys.argv[1])
-    server = Server("program", folder=folder, temporary=True)
+    server = Server("program", directory=folder, temporary=True)
     server.start(["sh", "-c", "trap '' TERM HUP INT; sleep 600"] if {stubborn} else ["sleep", "600"])
     if {forks} and os.fork() == 0:
         tell(f"{{os.getpid()}}")
@@ -121,7 +121,7 @@ def test_a_killed_supervisor_takes_its_server_along(tmp_path: Path) -> None:
 
 
 def test_a_server_that_is_stopped_leaves_the_folder(tmp_path: Path) -> None:
-    server = Server("program", folder=tmp_path, temporary=True)
+    server = Server("program", directory=tmp_path, temporary=True)
     server.start(SLEEP)
     pid = server.pid
     assert server.stop(WAIT)

@@ -7,14 +7,14 @@ import msgspec
 from informers.objects.views import Json
 from pysedna.apiserver import documents
 from pysedna.apiserver.apply.fields import Fields, applied_fields, compare, difference
-from pysedna.apiserver.apply.schema import Shape
+from pysedna.apiserver.apply.schema import Schema
 
 KUBECTL = "kubectl"
 """The manager whose server-side apply takes over the fields of client-side apply and keeps its annotation current."""
 ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 
 
-def unchanged_fields(shape: Shape, live: Json) -> Fields:
+def unchanged_fields(schema: Schema, live: Json) -> Fields:
     """Return the fields that client-side apply has set and nobody has changed since."""
     annotation = ((live.get("metadata") or {}).get("annotations") or {}).get(ANNOTATION)
     try:
@@ -23,8 +23,8 @@ def unchanged_fields(shape: Shape, live: Json) -> Fields:
         return {}
     if not isinstance(last, dict) or last.get("apiVersion") != live["apiVersion"]:
         return {}
-    changed, removed = compare(shape, last, live)
-    return difference(difference(applied_fields(shape, last), changed), removed)
+    changed, removed = compare(schema, last, live)
+    return difference(difference(applied_fields(schema, last), changed), removed)
 
 
 def annotate(obj: Json, config: Json) -> Json:

@@ -14,7 +14,7 @@ from typing import Any
 import msgspec
 
 from informers.objects.views import Json
-from pysedna.apiserver.apply.schema import FREE, Shape
+from pysedna.apiserver.apply.schema import FREE, Schema
 
 Path = tuple[str, ...]
 Fields = dict[str, Any]
@@ -26,8 +26,8 @@ ABSENT: Any = object()
 """The value of a field that a map does not have."""
 
 
-class ShapeError(ValueError):
-    """A value does not have the shape that its type requires."""
+class SchemaError(ValueError):
+    """A value does not have the schema that its type requires."""
 
     def __init__(self, path: Path, problem: str) -> None:
         super().__init__(f"{format_path(path)}: {problem}" if path else problem)
@@ -101,11 +101,11 @@ def _element_text(element: str) -> str:
 # Items of lists
 
 
-def _by_element(shape: Shape, items: Iterable[Any], path: Path = ()) -> dict[str, list[Any]]:
+def _by_element(schema: Schema, items: Iterable[Any], path: Path = ()) -> dict[str, list[Any]]:
     """Return the items of a set or a list with keys by their path element. Duplicates share an element."""
     found: dict[str, list[Any]] = {}
     for item in items:
-        element = element_of(shape, item, path)
+        element = element_of(schema, item, path)
         if element in found:
             found[element].append(item)
         else:
@@ -113,24 +113,24 @@ def _by_element(shape: Shape, items: Iterable[Any], path: Path = ()) -> dict[str
     return found
 
 
-def element_of(shape: Shape, item: Any, path: Path = ()) -> str:
-    """Return the path element of an item of a set or a list with keys. Raises `ShapeError`."""
-    if not shape.keys:
+def element_of(schema: Schema, item: Any, path: Path = ()) -> str:
+    """Return the path element of an item of a set or a list with keys. Raises `SchemaError`."""
+    if not schema.keys:
         if item is None or isinstance(item, (dict, list)):
-            raise ShapeError(path, "a set may hold scalars only")
+            raise SchemaError(path, "a set may hold scalars only")
         return f"v:{_go_json(item)}"
     if not isinstance(item, dict):
-        raise ShapeError(path, "associative list with keys may not have non-map elements")
-    defaults = shape.items.defaults if shape.items is not None else {}
+        raise SchemaError(path, "associative list with keys may not have non-map elements")
+    defaults = schema.items.defaults if schema.items is not None else {}
     keys = {}
-    for name in shape.keys:
+    for name in schema.keys:
         value = item.get(name, defaults.get(name))
         if value is not None:
             keys[name] = value
     if not keys:
-        names = " ".join(f'"{name}"' for name in shape.keys)
+        names = " ".join(f'"{name}"' for name in schema.keys)
         problem = f"associative list with keys has an element that omits all key fields [{names}]"
-        raise ShapeError(path, f"{problem} (and doesn't have default values for any key fields)")
+        raise SchemaError(path, f"{problem} (and doesn't have default values for any key fields)")
     return f"k:{_go_json(keys)}"
 
 
@@ -145,51 +145,53 @@ def _go_json(value: Any) -> str:
 # One object
 
 
-def applied_fields(shape: Shape, config: Json) -> Fields:
-    """Return the fields that an applied configuration sets. Raises `ShapeError`."""
-    return _collect_applied(shape, config, (), itself=False) or {}
+def applied_fields(schema: Schema, config: Json) -> Fields:
+    """Return the fields that an applied configuration sets. Raises `SchemaError`."""
+    return _collect_applied(schema, config, (), itself=False) or {}
 
 
-def _collect_applied(shape: Shape, value: Any, path: Path, *, itself: bool) -> Fields | None:
+def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) -> Fields | None:
     """Return the tree below a value of a configuration, or None if it sets no fields.
 
     A map or list with fields below it is `itself` a field only if its parent does not declare it, such as an item of a
     list.
     """
-    form = shape.form(value)
-    if not shape.allows(form):
-        raise ShapeError(path, f"expected {shape.form(None)}, got {msgspec.json.encode(value).decode()}")
-    if shape.is_whole(form):
+    form = schema.form(value)
+    if not schema.allows(form):
+        raise SchemaError(path, f"expected {schema.form(None)}, got {msgspec.json.encode(value).decode()}")
+    if schema.is_whole(form):
         return FIELD
     if not value:
         return FIELD if itself or value != [] else None
     tree = {".": FIELD} if itself else {}
     if form == "map":
-        for name, member in value.items():
-            element, of_member = f"f:{name}", shape.member(name)
-            if of_member is None:
-                raise ShapeError((*path, element), "field not declared in schema")
-            below = _collect_applied(of_member, member, (*path, element), itself=name not in shape.fields)
+        for name, child in value.items():
+            element, child_schema = f"f:{name}", schema.child(name)
+            if child_schema is None:
+                raise SchemaError((*path, element), "field not declared in schema")
+            below = _collect_applied(child_schema, child, (*path, element), itself=name not in schema.fields)
             if below is not None:
                 tree[element] = below
     else:
-        assert shape.items is not None
-        for element, items in _by_element(shape, value, path).items():
-            below = _collect_applied(shape.items, items[0], (*path, element), itself=True) if len(items) == 1 else FIELD
+        assert schema.items is not None
+        for element, items in _by_element(schema, value, path).items():
+            below = (
+                _collect_applied(schema.items, items[0], (*path, element), itself=True) if len(items) == 1 else FIELD
+            )
             tree[element] = below or FIELD
     return tree or None
 
 
-def with_declared_parents(shape: Shape, fields: Fields) -> Fields:
+def with_declared_parents(schema: Schema, fields: Fields) -> Fields:
     """Return `fields` and the declared fields that contain them."""
     result = {}
     for element, below in fields.items():
         if below:
             name = element[2:] if element[0] == "f" else None
-            inner = shape.items if name is None else shape.member(name)
+            inner = schema.items if name is None else schema.child(name)
             if inner is not None:
                 below = with_declared_parents(inner, below)
-            if name in shape.fields:
+            if name in schema.fields:
                 below = {**below, **_ITSELF}
         result[element] = below
     return result
@@ -198,80 +200,80 @@ def with_declared_parents(shape: Shape, fields: Fields) -> Fields:
 # Two objects
 
 
-def compare(shape: Shape, old: Json, new: Json) -> tuple[Fields, Fields]:
-    """Return the fields that a new object changes or adds, and those that it removes. Raises `ShapeError`."""
+def compare(schema: Schema, old: Json, new: Json) -> tuple[Fields, Fields]:
+    """Return the fields that a new object changes or adds, and those that it removes. Raises `SchemaError`."""
     changed: Fields = {}
     removed: Fields = {}
     if old != new:
-        _compare_maps(shape, old, new, changed, removed)
+        _compare_maps(schema, old, new, changed, removed)
     return changed, removed
 
 
-def _compare_maps(shape: Shape, old: Json, new: Json, changed: Fields, removed: Fields) -> None:
+def _compare_maps(schema: Schema, old: Json, new: Json, changed: Fields, removed: Fields) -> None:
     for name, after in new.items():
         before = old.get(name, ABSENT)
         if before is ABSENT:
-            changed[f"f:{name}"] = _all_fields(shape.member(name) or FREE, after)
+            changed[f"f:{name}"] = _all_fields(schema.child(name) or FREE, after)
         elif before != after:
-            _compare(shape.member(name) or FREE, before, after, f"f:{name}", changed, removed)
+            _compare(schema.child(name) or FREE, before, after, f"f:{name}", changed, removed)
     for name in old.keys() - new.keys():
-        removed[f"f:{name}"] = _all_fields(shape.member(name) or FREE, old[name])
+        removed[f"f:{name}"] = _all_fields(schema.child(name) or FREE, old[name])
 
 
-def _compare_lists(shape: Shape, old: list[Any], new: list[Any], changed: Fields, removed: Fields) -> None:
-    assert shape.items is not None
-    before, after = _by_element(shape, old), _by_element(shape, new)
+def _compare_lists(schema: Schema, old: list[Any], new: list[Any], changed: Fields, removed: Fields) -> None:
+    assert schema.items is not None
+    before, after = _by_element(schema, old), _by_element(schema, new)
     for element in before.keys() | after.keys():
         olds, news = before.get(element, []), after.get(element, [])
         if olds == news:
             continue
         if len(olds) == len(news) == 1:
-            _compare(shape.items, olds[0], news[0], element, changed, removed)
+            _compare(schema.items, olds[0], news[0], element, changed, removed)
             continue
         if olds:
-            removed[element] = _all_fields_of_item(shape.items, olds)
+            removed[element] = _all_fields_of_item(schema.items, olds)
         if news:
-            changed[element] = _all_fields_of_item(shape.items, news)
+            changed[element] = _all_fields_of_item(schema.items, news)
 
 
-def _compare(shape: Shape, old: Any, new: Any, element: str, changed: Fields, removed: Fields) -> None:
+def _compare(schema: Schema, old: Any, new: Any, element: str, changed: Fields, removed: Fields) -> None:
     """Add the fields in which two different values differ, below `element`."""
-    form = shape.form(old)
-    if form != shape.form(new):
-        removed[element] = _all_fields(shape, old)
-        changed[element] = _all_fields(shape, new)
-    elif shape.is_whole(form) or not (old or new):
+    form = schema.form(old)
+    if form != schema.form(new):
+        removed[element] = _all_fields(schema, old)
+        changed[element] = _all_fields(schema, new)
+    elif schema.is_whole(form) or not (old or new):
         changed[element] = FIELD
     else:
         changed_below: Fields = {}
         removed_below: Fields = {}
         if form == "map":
-            _compare_maps(shape, old or {}, new or {}, changed_below, removed_below)
+            _compare_maps(schema, old or {}, new or {}, changed_below, removed_below)
         else:
-            _compare_lists(shape, old or [], new or [], changed_below, removed_below)
+            _compare_lists(schema, old or [], new or [], changed_below, removed_below)
         if changed_below:
             changed[element] = changed_below
         if removed_below:
             removed[element] = removed_below
 
 
-def _all_fields(shape: Shape, value: Any) -> Fields:
+def _all_fields(schema: Schema, value: Any) -> Fields:
     """Return the tree below a value that is a field with all its parts, whatever form they have."""
     tree = {".": FIELD}
-    if value and isinstance(value, dict) and not shape.is_whole("map"):
-        declared, rest = shape.fields, shape.rest or FREE
-        for name, member in value.items():
-            whole = not isinstance(member, (dict, list))
-            tree[f"f:{name}"] = FIELD if whole else _all_fields(declared.get(name, rest), member)
-    elif value and isinstance(value, list) and not shape.is_whole("list"):
-        assert shape.items is not None
-        for element, items in _by_element(shape, value).items():
-            tree[element] = _all_fields_of_item(shape.items, items)
+    if value and isinstance(value, dict) and not schema.is_whole("map"):
+        declared, rest = schema.fields, schema.rest or FREE
+        for name, child in value.items():
+            whole = not isinstance(child, (dict, list))
+            tree[f"f:{name}"] = FIELD if whole else _all_fields(declared.get(name, rest), child)
+    elif value and isinstance(value, list) and not schema.is_whole("list"):
+        assert schema.items is not None
+        for element, items in _by_element(schema, value).items():
+            tree[element] = _all_fields_of_item(schema.items, items)
     else:
         return FIELD
     return tree
 
 
-def _all_fields_of_item(shape: Shape, items: list[Any]) -> Fields:
+def _all_fields_of_item(schema: Schema, items: list[Any]) -> Fields:
     """Return the tree below an item of a list. Duplicate items are one field."""
-    return _all_fields(shape, items[0]) if len(items) == 1 else FIELD
+    return _all_fields(schema, items[0]) if len(items) == 1 else FIELD

@@ -28,7 +28,7 @@ from pysedna.apiserver.apply.fields import (
 )
 from pysedna.apiserver.apply.managers import Entry, Identity, Managers, cap_managers
 from pysedna.apiserver.apply.merging import merge, remove_fields
-from pysedna.apiserver.apply.schema import Shape
+from pysedna.apiserver.apply.schema import Schema
 
 _NEVER_OWNED = "name namespace creationTimestamp selfLink uid clusterName generation managedFields resourceVersion"
 _UNOWNED: Fields = {
@@ -80,12 +80,12 @@ class ConflictsError(Exception):
         super().__init__(f"Apply failed with {len(found)} conflicts: " + "\n".join(lines))
 
 
-def update(shape: Shape, live: Json | None, new: Json, managers: Managers, writer: Writer) -> Managers:
+def update(schema: Schema, live: Json | None, new: Json, managers: Managers, writer: Writer) -> Managers:
     """Return the managers after a create (`live` is None), replace or patch.
 
     The writer takes the fields that it changes from all others.
     """
-    changed, removed = compare(shape, _empty(shape, new) if live is None else live, new)
+    changed, removed = compare(schema, _empty(schema, new) if live is None else live, new)
     if not changed and not removed:
         return managers
     mine = difference(changed, _UNOWNED)
@@ -102,8 +102,8 @@ def update(shape: Shape, live: Json | None, new: Json, managers: Managers, write
     return cap_managers(result)
 
 
-def _empty(shape: Shape, obj: Json) -> Json:
-    return {**shape.empty, "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
+def _empty(schema: Schema, obj: Json) -> Json:
+    return {**schema.empty, "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
 
 
 def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, Entry]:
@@ -117,27 +117,27 @@ def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Ident
 
 
 def apply(
-    shape: Shape, live: Json | None, config: Json, managers: Managers, writer: Writer, *, force: bool
+    schema: Schema, live: Json | None, config: Json, managers: Managers, writer: Writer, *, force: bool
 ) -> tuple[Json, Managers]:
     """Return what `live` becomes when the writer applies `config`, and its managers.
 
     The writer owns exactly the fields in `config`. A field that it applied before, does not apply now, and that nobody
-    else owns, is removed. Raises `ConflictsError` unless `force` is set, and `ShapeError`.
+    else owns, is removed. Raises `ConflictsError` unless `force` is set, and `SchemaError`.
     """
     if live is not None and not managers:
-        managers = update(shape, None, live, {}, writer._replace(manager=BEFORE_FIRST_APPLY))
+        managers = update(schema, None, live, {}, writer._replace(manager=BEFORE_FIRST_APPLY))
     identity = Identity(writer.manager, "Apply", writer.subresource, "")
     before = managers.get(identity)
-    mine = applied_fields(shape, config)
+    mine = applied_fields(schema, config)
     others = {other: entry for other, entry in managers.items() if other != identity}
-    old = _empty(shape, config) if live is None else live
-    new: Json = merge(shape, old, config)
+    old = _empty(schema, config) if live is None else live
+    new: Json = merge(schema, old, config)
     if before is not None:
         owned = reduce(union, (entry.fields for entry in others.values()), mine)
-        new = _prune(shape, new, before.fields, owned)
-    changed, removed = compare(shape, old, new)
+        new = _prune(schema, new, before.fields, owned)
+    changed, removed = compare(schema, old, new)
     if not force:
-        _check_conflicts(shape, live, others, changed, writer)
+        _check_conflicts(schema, live, others, changed, writer)
     result = _release(others, changed, removed)
     mine = difference(mine, _UNOWNED)
     if mine:
@@ -146,23 +146,23 @@ def apply(
     return new, result
 
 
-def _prune(shape: Shape, new: Json, before: Fields, owned: Fields) -> Json:
+def _prune(schema: Schema, new: Json, before: Fields, owned: Fields) -> Json:
     """Return `new` without the fields that are in `before` but no longer owned."""
     if not difference(before, owned):
         return new
-    gone = difference(with_declared_parents(shape, before), with_declared_parents(shape, owned))
-    result: Json = remove_fields(shape, new, gone)
+    gone = difference(with_declared_parents(schema, before), with_declared_parents(schema, owned))
+    result: Json = remove_fields(schema, new, gone)
     return result
 
 
-def _check_conflicts(shape: Shape, live: Json | None, others: Managers, changed: Fields, writer: Writer) -> None:
+def _check_conflicts(schema: Schema, live: Json | None, others: Managers, changed: Fields, writer: Writer) -> None:
     conflicts = [
         Conflict(other, path)
         for other, entry in others.items()
         for path in paths(difference(entry.fields, difference(entry.fields, changed)))
     ]
     if conflicts and live is not None and writer.manager == client_side.KUBECTL:
-        migrated = set(paths(client_side.unchanged_fields(shape, live)))
+        migrated = set(paths(client_side.unchanged_fields(schema, live)))
         conflicts = [conflict for conflict in conflicts if conflict.path not in migrated]
     if conflicts:
         raise ConflictsError(conflicts)

@@ -1,4 +1,4 @@
-"""`Shape`: the values that a field may have, and whether managers own them as a whole or in parts."""
+"""`Schema`: the values that a field may have, and whether managers own them as a whole or in parts."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from informers.objects.views import Json
 Form = Literal["map", "list", "scalar"]
 
 
-class Shape:
-    """The shape of a value. It may be a map, a list, a scalar, or any of several of these."""
+class Schema:
+    """The schema of a value. It may be a map, a list, a scalar, or any of several of these."""
 
     __slots__ = ("atomic", "defaults", "empty", "fields", "is_map", "items", "keys", "rest", "scalar")
 
@@ -20,22 +20,22 @@ class Shape:
         *,
         scalar: bool = False,
         is_map: bool = False,
-        items: Shape | None = None,
+        items: Schema | None = None,
         keys: tuple[str, ...] | None = None,
-        rest: Shape | None = None,
+        rest: Schema | None = None,
         atomic: bool = False,
     ) -> None:
         self.scalar = scalar
         self.is_map = is_map
         self.items = items
-        """The shape of the items, if the value may be a list."""
+        """The schema of the items, if the value may be a list."""
         self.keys = keys
         """The fields that identify an item of a list; empty for a set. None if the list is owned as a whole."""
         self.atomic = atomic
         """Whether a map is owned as a whole."""
-        self.fields: dict[str, Shape] = {}
+        self.fields: dict[str, Schema] = {}
         self.rest = rest
-        """The shape of fields that are not in `fields`, if a map may have any."""
+        """The schema of fields that are not in `fields`, if a map may have any."""
         self.defaults: Json = {}
         """The defaults of the fields that can be keys of a list."""
         self.empty: Json = {}
@@ -57,56 +57,56 @@ class Shape:
             return self.atomic or not self.is_map
         return form == "scalar" or self.keys is None
 
-    def member(self, name: str) -> Shape | None:
-        """Return the shape of a field of a map, or None if there is no such field."""
+    def child(self, name: str) -> Schema | None:
+        """Return the schema of a field of a map, or None if there is no such field."""
         return self.fields.get(name, self.rest)
 
 
-SCALAR = Shape(scalar=True)
-ANY = Shape(scalar=True, is_map=True, atomic=True)
+SCALAR = Schema(scalar=True)
+ANY = Schema(scalar=True, is_map=True, atomic=True)
 """Any value, owned as a whole."""
 ANY.items = ANY.rest = ANY
-FREE = Shape(scalar=True, is_map=True, items=ANY)
+FREE = Schema(scalar=True, is_map=True, items=ANY)
 """Any value: managers share the fields of maps, and own lists as a whole."""
 FREE.rest = FREE
 
 
-def custom_shape(schema: Mapping[str, Any] | None, metadata: Shape) -> Shape:
-    """Return the shape of a custom resource from its openAPIV3Schema, if it has one."""
-    shape = Shape(is_map=True, rest=FREE) if schema is None else _convert(schema, metadata, preserve=False)
-    shape.is_map = True
-    shape.fields |= _object_fields(metadata)
-    return shape
+def custom_schema(openapi: Mapping[str, Any] | None, metadata: Schema) -> Schema:
+    """Return the schema of a custom resource from its openAPIV3Schema, if it has one."""
+    schema = Schema(is_map=True, rest=FREE) if openapi is None else _convert(openapi, metadata, preserve=False)
+    schema.is_map = True
+    schema.fields |= _object_fields(metadata)
+    return schema
 
 
-def _object_fields(metadata: Shape) -> dict[str, Shape]:
+def _object_fields(metadata: Schema) -> dict[str, Schema]:
     return {"apiVersion": SCALAR, "kind": SCALAR, "metadata": metadata}
 
 
-def _convert(schema: Mapping[str, Any], metadata: Shape, *, preserve: bool) -> Shape:
+def _convert(openapi: Mapping[str, Any], metadata: Schema, *, preserve: bool) -> Schema:
     """`preserve` is whether an enclosing schema preserves unknown fields."""
-    preserve = preserve or bool(schema.get("x-kubernetes-preserve-unknown-fields"))
-    type_ = "" if schema.get("x-kubernetes-int-or-string") else schema.get("type", "")
+    preserve = preserve or bool(openapi.get("x-kubernetes-preserve-unknown-fields"))
+    type_ = "" if openapi.get("x-kubernetes-int-or-string") else openapi.get("type", "")
     if type_ in ("boolean", "integer", "number", "string"):
         return SCALAR
-    shape = Shape(scalar=type_ == "")
+    schema = Schema(scalar=type_ == "")
     if type_ in ("", "array"):
-        items, kind = schema.get("items"), schema.get("x-kubernetes-list-type", "atomic")
-        shape.items = _convert(items, metadata, preserve=preserve) if items else ANY
+        items, kind = openapi.get("items"), openapi.get("x-kubernetes-list-type", "atomic")
+        schema.items = _convert(items, metadata, preserve=preserve) if items else ANY
         if kind != "atomic":
-            shape.keys = () if kind == "set" else tuple(schema.get("x-kubernetes-list-map-keys") or ())
+            schema.keys = () if kind == "set" else tuple(openapi.get("x-kubernetes-list-map-keys") or ())
     if type_ in ("", "object"):
-        shape.is_map = True
-        shape.atomic = schema.get("x-kubernetes-map-type") == "atomic"
-        properties, more = schema.get("properties") or {}, schema.get("additionalProperties")
-        shape.fields = {name: _convert(child, metadata, preserve=preserve) for name, child in properties.items()}
-        shape.defaults = {
+        schema.is_map = True
+        schema.atomic = openapi.get("x-kubernetes-map-type") == "atomic"
+        properties, more = openapi.get("properties") or {}, openapi.get("additionalProperties")
+        schema.fields = {name: _convert(child, metadata, preserve=preserve) for name, child in properties.items()}
+        schema.defaults = {
             name: child["default"] for name, child in properties.items() if child.get("default") is not None
         }
         if isinstance(more, Mapping) and more:
-            shape.rest = _convert(more, metadata, preserve=preserve)
+            schema.rest = _convert(more, metadata, preserve=preserve)
         elif more or (more is None and (preserve or not properties)):
-            shape.rest = FREE
-        if schema.get("x-kubernetes-embedded-resource"):
-            shape.fields |= _object_fields(metadata)
-    return shape
+            schema.rest = FREE
+        if openapi.get("x-kubernetes-embedded-resource"):
+            schema.fields |= _object_fields(metadata)
+    return schema

@@ -18,16 +18,17 @@ from informers.objects.views import Json
 from pysedna.apiserver.builtin.defaults import defaulted
 from pysedna.apiserver.builtin.reading import read
 from pysedna.apiserver.builtin.rules import hooks
-from pysedna.apiserver.registry import crd, unsupported
+from pysedna.apiserver.registry import crd
 from pysedna.apiserver.registry.admission import configurations
 from pysedna.apiserver.registry.kinds import SERVED, Kind, Kinds, built_in
 from pysedna.apiserver.registry.managed_fields import Writer, server_side_apply, update_managed_fields
 from pysedna.apiserver.store import Event, FieldError, Hooks, Store, Stored, invalid
-from pysedna.apiserver.store.failures import unknown_fields
+from pysedna.apiserver.store.failures import UNSUPPORTED, unknown_fields
 from pysedna.apiserver.store.naming import metadata_problems
 
 SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
 _NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
+_JOB_FIELDS = ("backoffLimitPerIndex", "manualSelector", "maxFailedIndexes", "podFailurePolicy", "successPolicy")
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,7 +145,7 @@ class Registry:
             obj, unknown = kind.custom.schema.prune(obj)
             dropped += unknown
         elif name == "Job" and not self._standalone:
-            unsupported.check_job(obj)
+            _check_job(obj)
         if dropped and options.strict:
             raise unknown_fields(kind.resource, sorted(dropped))
         if not options.quiet:
@@ -317,3 +318,11 @@ def decoding(kind: str) -> Iterator[None]:
 def metadata_of(body: Json) -> Json:
     metadata = body.get("metadata")
     return metadata if isinstance(metadata, dict) else {}
+
+
+def _check_job(job: Json) -> None:
+    """Raise InvalidError for the fields that the Job controller would ignore."""
+    spec = job.get("spec") or {}
+    problems = [FieldError.forbidden(f"spec.{name}", UNSUPPORTED) for name in _JOB_FIELDS if spec.get(name)]
+    if problems:
+        raise invalid("batch", "Job", str(job["metadata"].get("name", "")), problems)

@@ -8,18 +8,18 @@ import re
 from collections.abc import Iterator
 
 from informers.objects.views import Json
-from pysedna.apiserver.builtin.shapes import lazy_shape
+from pysedna.apiserver.builtin.schemas import lazy_schema
 from pysedna.apiserver.registry.jsonpath import JSONPath
 from pysedna.apiserver.registry.kinds import SERVED, Column, CustomVersion, Kind, Scale
 from pysedna.apiserver.registry.rules import definition_problems
 from pysedna.apiserver.registry.schema import INT_OR_STRING, JUNCTORS, PRESERVE, StructuralSchema
 from pysedna.apiserver.store import FieldError, ResourceType, invalid
+from pysedna.apiserver.store.failures import UNSUPPORTED
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 _GROUP = "apiextensions.k8s.io"
 _SCALE_PATHS = ("specReplicasPath", "statusReplicasPath", "labelSelectorPath")
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
-_REAL = "not supported by the embedded cluster, use a real API server"
 
 
 def set_defaults(crd: Json) -> Json:
@@ -77,7 +77,7 @@ def kinds(crd: Json) -> list[Kind]:
             generation=True,
             unconditional_update=False,
             fields=tuple(field["jsonPath"].lstrip(".") for field in version.get("selectableFields") or ()),
-            shape=lazy_shape(version["schema"]["openAPIV3Schema"]),
+            schema=lazy_schema(version["schema"]["openAPIV3Schema"]),
         )
         served.append(
             Kind(
@@ -141,11 +141,11 @@ def _problems(crd: Json) -> Iterator[FieldError]:
     if spec.get("scope") not in ("Cluster", "Namespaced"):
         yield FieldError.unsupported("spec.scope", spec.get("scope", ""), ["Cluster", "Namespaced"])
     if (spec["conversion"] or {}).get("strategy") != "None":
-        yield FieldError.invalid("spec.conversion.strategy", spec["conversion"].get("strategy"), _REAL)
+        yield FieldError.invalid("spec.conversion.strategy", spec["conversion"].get("strategy"), UNSUPPORTED)
     for index, version in enumerate(versions):
         yield from _version_problems(version, f"spec.versions[{index}]")
     if not any(version.get("served") for version in versions):
-        yield FieldError("spec.versions", f"Invalid value: no version is served: {_REAL}")
+        yield FieldError("spec.versions", f"Invalid value: no version is served: {UNSUPPORTED}")
     if sum(bool(version.get("storage")) for version in versions) != 1:
         yield FieldError("spec.versions", "Invalid value: must have exactly one version marked as storage version")
 
@@ -188,19 +188,19 @@ def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
         yield FieldError.invalid(f"{path}.pattern", schema["pattern"], text)
     if schema.get("multipleOf") == 0:
         yield FieldError.invalid(f"{path}.multipleOf", 0, "must be greater than 0")
-    members = _children(schema)
-    members |= {f"{word}[{index}]": branch for word in JUNCTORS for index, branch in enumerate(schema.get(word) or ())}
+    children = _children(schema)
+    children |= {f"{word}[{index}]": branch for word in JUNCTORS for index, branch in enumerate(schema.get(word) or ())}
     if schema.get("not"):
-        members["not"] = schema["not"]
-    for name, member in members.items():
-        yield from _value_problems(member, f"{path}.{name}")
+        children["not"] = schema["not"]
+    for name, child in children.items():
+        yield from _value_problems(child, f"{path}.{name}")
 
 
 def _structure_problems(schema: Json, path: str) -> Iterator[FieldError]:
     """Check that every value has a type, unless it may have any, and that defaults are valid."""
     for word in ("$ref", "uniqueItems"):
         if schema.get(word):
-            yield FieldError.forbidden(f"{path}.{word}", _REAL)
+            yield FieldError.forbidden(f"{path}.{word}", UNSUPPORTED)
     yield from definition_problems(schema, path)
     if schema.get("type") == "array" and "items" not in schema:
         yield FieldError.required(f"{path}.items", "must be specified")
@@ -209,14 +209,14 @@ def _structure_problems(schema: Json, path: str) -> Iterator[FieldError]:
             yield FieldError(f"{path}.default", problem.message)
     if not any(schema.get(word) for word in ("type", INT_OR_STRING, PRESERVE)):
         yield FieldError.required(f"{path}.type", "must not be empty for specified object fields")
-    for name, member in _children(schema).items():
-        yield from _structure_problems(member, f"{path}.{name}")
+    for name, child in _children(schema).items():
+        yield from _structure_problems(child, f"{path}.{name}")
 
 
 def _children(schema: Json) -> dict[str, Json]:
     """The schemas of the values below an object or array, with their paths."""
-    members = {f"properties[{name}]": member for name, member in (schema.get("properties") or {}).items()}
-    return members | {
+    children = {f"properties[{name}]": child for name, child in (schema.get("properties") or {}).items()}
+    return children | {
         name: schema[name] for name in ("items", "additionalProperties") if isinstance(schema.get(name), dict)
     }
 

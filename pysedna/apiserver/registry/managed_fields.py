@@ -7,10 +7,10 @@ from typing import Any
 from informers.errors import BadRequestError, ConflictError, InternalError
 from informers.objects.views import Json
 from pysedna.apiserver.apply import client_side, ownership
-from pysedna.apiserver.apply.fields import ShapeError
+from pysedna.apiserver.apply.fields import SchemaError
 from pysedna.apiserver.apply.managers import ManagedFields, Managers, encode, read
 from pysedna.apiserver.apply.ownership import ConflictsError, Writer
-from pysedna.apiserver.builtin.shapes import shape_of
+from pysedna.apiserver.builtin.schemas import schema_of
 from pysedna.apiserver.store.types import ResourceType
 
 __all__ = ["Writer", "server_side_apply", "update_managed_fields", "with_managers"]
@@ -33,10 +33,10 @@ def update_managed_fields(resource: ResourceType, old: Json | None, new: Json, w
         if managers or old is None:
             live = None if old is None else _written_part(resource, old, writer)
             managers = ownership.update(
-                shape_of(resource), live, _written_part(resource, new, writer), managers, writer
+                schema_of(resource), live, _written_part(resource, new, writer), managers, writer
             )
         entries = _entries(managers, before)
-    except ShapeError:
+    except SchemaError:
         pass  # the object is invalid, which its validation reports
     except Exception:
         logger.exception("cannot determine the managers of an object", extra={"resource": resource.qualified})
@@ -55,7 +55,7 @@ def server_side_apply(resource: ResourceType, old: Json | None, config: Json, wr
     """Return what an object (None if it does not exist) becomes by server-side apply, before defaults are added.
 
     Raises `ConflictError` for fields of other managers unless `force` is set, `BadRequestError` if the configuration is
-    of another kind, and `InternalError` if it does not have the shape of this one.
+    of another kind, and `InternalError` if it does not have the schema of this one.
     """
     found, expected = (config.get("apiVersion"), config.get("kind")), (resource.api_version, resource.kind)
     if found != expected:
@@ -69,10 +69,10 @@ def server_side_apply(resource: ResourceType, old: Json | None, config: Json, wr
     managers = read(None if old is None else old["metadata"].get(_FIELD))
     part = _written_part(resource, config, writer)
     try:
-        new, managers = ownership.apply(shape_of(resource), live, part, managers, writer, force=force)
+        new, managers = ownership.apply(schema_of(resource), live, part, managers, writer, force=force)
     except ConflictsError as error:
         raise ConflictError(str(error), details={"causes": error.causes}) from error
-    except ShapeError as error:
+    except SchemaError as error:
         name = f"{metadata.get('namespace', '')}/{metadata.get('name', '')}"
         kind = f"{resource.group}/{resource.version}, Kind={resource.kind}"
         text = f"failed to create typed patch object ({name}; {kind}): {error}"
@@ -87,7 +87,7 @@ def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Wr
     if given is None or writer.subresource or given == before:
         return read(before)
     if given in ([], [{}]):
-        return {} if resource.shape is None else read(before)
+        return {} if resource.schema is None else read(before)
     try:
         return read(given)
     except ValueError:
@@ -113,15 +113,15 @@ def _reset_fields(resource: ResourceType, writer: Writer) -> tuple[Collection[st
 
 
 def _written_part(resource: ResourceType, obj: Json, writer: Writer) -> Json:
-    members, metadata = _reset_fields(resource, writer)
-    part = _without(obj, members)
+    fields, metadata = _reset_fields(resource, writer)
+    part = _without(obj, fields)
     if "metadata" in part:
         part["metadata"] = _without(part["metadata"], metadata)
     return part
 
 
-def _without(members: Json, names: Collection[str]) -> Json:
-    result = dict(members)
+def _without(fields: Json, names: Collection[str]) -> Json:
+    result = dict(fields)
     for name in names:
         result.pop(name, None)
     return result
@@ -131,7 +131,7 @@ def _with_other_part(resource: ResourceType, old: Json | None, part: Json, write
     """Return the written part of an object together with the rest of the old one."""
     if old is None:
         return part
-    members, metadata = _reset_fields(resource, writer)
-    result = {**{name: value for name, value in old.items() if name in members}, **part}
+    fields, metadata = _reset_fields(resource, writer)
+    result = {**{name: value for name, value in old.items() if name in fields}, **part}
     kept = {name: value for name, value in old["metadata"].items() if name in metadata}
     return {**result, "metadata": {**result["metadata"], **kept}}

@@ -14,7 +14,7 @@ from informers import yaml
 from informers.errors import BadRequestError, InvalidError, UnsupportedMediaTypeError
 from informers.objects.views import Json
 from pysedna.apiserver import documents
-from pysedna.apiserver.apply.schema import Shape
+from pysedna.apiserver.apply.schema import Schema
 from pysedna.apiserver.registry.strategic_merge import strategic_merge
 
 JSON = "application/json-patch+json"
@@ -35,10 +35,10 @@ def check(media_type: str, *, custom: bool) -> None:
         )
 
 
-def apply(media_type: str, patch: Any, target: Json, shape: Shape) -> Json:
+def apply(media_type: str, patch: Any, target: Json, schema: Schema) -> Json:
     """Return the patched copy of `target`. Raises 400 for a malformed patch, 422 for one that does not apply.
 
-    `shape` is that of the kind, for strategic merge patches.
+    `schema` is that of the kind, for strategic merge patches.
     """
     if media_type == JSON:
         try:
@@ -49,7 +49,7 @@ def apply(media_type: str, patch: Any, target: Json, shape: Shape) -> Json:
     if not isinstance(patch, dict):
         raise BadRequestError(f"error decoding patch: json: cannot unmarshal {type(patch).__name__} into an object")
     if media_type == STRATEGIC:
-        return strategic_merge(target, patch, shape)
+        return strategic_merge(target, patch, schema)
     result: Json = merge_patch(target, patch)
     return result
 

@@ -113,12 +113,12 @@ def _reader(type: str) -> Reader:
     special = _SPECIAL.get(type)
     if special is not None:
         return special
-    members = fields(type)
-    if members is None:
+    children = fields(type)
+    if children is None:
         raise ProtobufError(f"{type} has no protobuf form")
-    if "" in members:
-        return lambda value: _field(members[""], _message(value)) or []
-    sent = {name: field for name, field in members.items() if field.numbers}
+    if "" in children:
+        return lambda value: _field(children[""], _message(value)) or []
+    sent = {name: field for name, field in children.items() if field.numbers}
 
     def read(value: Value) -> Json:
         messages: dict[tuple[int, ...], Message] = {(): _message(value)}
@@ -129,9 +129,9 @@ def _reader(type: str) -> Reader:
                 *above, number = path = field.numbers[:depth]
                 if path not in messages:
                     messages[path] = _message(_last(messages[tuple(above)], number))
-            member = _field(field, messages[tuple(outer)])
-            if field.always or not _is_omitted(field, member):
-                result[name] = member
+            child = _field(field, messages[tuple(outer)])
+            if field.always or not _is_omitted(field, child):
+                result[name] = child
         return result
 
     return read

@@ -80,8 +80,8 @@ def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
     """The parts of a schema that have rules, with the steps from the object to their values."""
     if schema.get(RULES):
         yield steps, schema
-    for name, member in (schema.get("properties") or {}).items():
-        yield from _places(member, (*steps, name))
+    for name, child in (schema.get("properties") or {}).items():
+        yield from _places(child, (*steps, name))
     for word in ("items", "additionalProperties"):
         if isinstance(schema.get(word), dict):
             yield from _places(schema[word], (*steps, _EACH))
@@ -100,8 +100,8 @@ def _values(value: Any, old: Any, steps: _Steps, path: str) -> Iterator[tuple[st
         for index, item in enumerate(value):
             yield from _values(item, None, rest, f"{path}[{index}]")
     elif step is _EACH:
-        for name, member in value.items():
-            yield from _values(member, before.get(name), rest, f"{path}[{name}]")
+        for name, child in value.items():
+            yield from _values(child, before.get(name), rest, f"{path}[{name}]")
     elif step in value:
         yield from _values(value[step], before.get(step), rest, f"{path}.{step}" if path else str(step))
 
@@ -113,8 +113,8 @@ def _to_cel(value: Any, schema: Mapping[str, Any]) -> Any:
     if isinstance(value, dict):
         if properties := schema.get("properties"):
             return {_escape(name): _to_cel(value[name], properties[name]) for name in value if name in properties}
-        members = schema.get("additionalProperties")
-        return {name: _to_cel(member, members if isinstance(members, dict) else {}) for name, member in value.items()}
+        children = schema.get("additionalProperties")
+        return {name: _to_cel(child, children if isinstance(children, dict) else {}) for name, child in value.items()}
     return float(value) if schema.get("type") == "number" and value is not None else value
 
 

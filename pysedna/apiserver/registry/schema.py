@@ -120,16 +120,16 @@ def _prune_object(value: Json, schema: Json, path: str, dropped: list[str], *, r
     properties = schema.get("properties") or {}
     additional = schema.get("additionalProperties")
     kept: Json = {}
-    for name, member in value.items():
+    for name, child in value.items():
         where = f"{path}.{name}" if path else name
         if root and name in _OBJECT_FIELDS:
-            kept[name] = member
+            kept[name] = child
         elif name in properties:
-            kept[name] = _prune(member, properties[name], where, dropped)
+            kept[name] = _prune(child, properties[name], where, dropped)
         elif isinstance(additional, Mapping):
-            kept[name] = _prune(member, dict(additional), where, dropped)
+            kept[name] = _prune(child, dict(additional), where, dropped)
         elif schema.get(PRESERVE) or additional is True:
-            kept[name] = member
+            kept[name] = child
         else:
             dropped.append(where)
     return kept
@@ -140,14 +140,14 @@ def _set_defaults(value: Any, schema: Mapping[str, Any]) -> Any:
         properties = schema.get("properties") or {}
         additional = schema.get("additionalProperties")
         filled: Json = {}
-        for name, member in value.items():
-            of_member = properties.get(name) or (additional if isinstance(additional, Mapping) else {})
-            if member is None and of_member and not of_member.get("nullable") and not of_member.get(PRESERVE):
+        for name, child in value.items():
+            child_schema = properties.get(name) or (additional if isinstance(additional, Mapping) else {})
+            if child is None and child_schema and not child_schema.get("nullable") and not child_schema.get(PRESERVE):
                 continue
-            filled[name] = _set_defaults(member, of_member)
-        for name, of_member in properties.items():
-            if name not in filled and "default" in of_member:
-                filled[name] = _set_defaults(copy.deepcopy(of_member["default"]), of_member)
+            filled[name] = _set_defaults(child, child_schema)
+        for name, child_schema in properties.items():
+            if name not in filled and "default" in child_schema:
+                filled[name] = _set_defaults(copy.deepcopy(child_schema["default"]), child_schema)
         return filled
     if isinstance(value, list):
         items = schema.get("items") or {}
@@ -172,7 +172,7 @@ def _rewrite(schema: Json) -> Json:
         result["required"] = [*result.get("required", ()), "apiVersion", "kind"]
     properties = schema.get("properties")
     if properties:
-        result["properties"] = {name: _rewrite(member) for name, member in properties.items()}
+        result["properties"] = {name: _rewrite(child) for name, child in properties.items()}
     for name in ("items", "additionalProperties", "not"):
         if name in schema and not (name == "additionalProperties" and isinstance(schema[name], bool)):
             result[name] = _rewrite(schema[name])

@@ -16,7 +16,7 @@ from pysedna.admission.review import Kind as RequestKind
 from pysedna.admission.review import Request, Resource
 from pysedna.apiserver.builtin.binding import bound
 from pysedna.apiserver.builtin.reading import read
-from pysedna.apiserver.builtin.shapes import shape_of
+from pysedna.apiserver.builtin.schemas import schema_of
 from pysedna.apiserver.registry import patches, scale
 from pysedna.apiserver.registry.admission.webhooks import Call, Review, has_webhooks
 from pysedna.apiserver.registry.backend import Registry, WriteOptions, decoding, metadata_of
@@ -83,7 +83,7 @@ class Writes:
     ) -> Stored:
         def change(old: Json) -> Json:
             with decoding(kind.resource.kind):
-                new = patches.apply(media_type, patch, old, shape_of(kind.resource))
+                new = patches.apply(media_type, patch, old, schema_of(kind.resource))
             uid = metadata_of(new).get("uid")
             if uid and uid != old["metadata"]["uid"]:
                 problem = FieldError.invalid("metadata.uid", uid, "field is immutable")

@@ -17,6 +17,8 @@ from informers.errors import (
 )
 from pysedna.apiserver.store.types import ResourceType
 
+UNSUPPORTED = "not supported by the embedded cluster, use a real API server"
+
 
 @dataclass(frozen=True, slots=True)
 class FieldError:

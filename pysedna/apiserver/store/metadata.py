@@ -176,13 +176,13 @@ def _next_metadata(resource: ResourceType, old: Json, new: Json) -> Json:
 def _subresource(old: Json, new: Json, subresource: str) -> Json:
     """Return `old` with the fields that the subresource updates."""
     updated = dict(old)
-    for member in _SUBRESOURCES[subresource]:
-        _keep(updated, new, member)
+    for child in _SUBRESOURCES[subresource]:
+        _keep(updated, new, child)
     return updated
 
 
-def _keep(target: Json, source: Json, member: str) -> None:
-    if member in source:
-        target[member] = source[member]
+def _keep(target: Json, source: Json, child: str) -> None:
+    if child in source:
+        target[child] = source[child]
     else:
-        target.pop(member, None)
+        target.pop(child, None)

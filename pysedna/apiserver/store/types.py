@@ -11,7 +11,7 @@ import msgspec
 
 from informers.key import ObjectKey
 from informers.objects.views import Json
-from pysedna.apiserver.apply.schema import Shape
+from pysedna.apiserver.apply.schema import Schema
 
 EventType = Literal["ADDED", "MODIFIED", "DELETED"]
 
@@ -46,8 +46,8 @@ class ResourceType:
     """Whether an update may omit the resourceVersion; the API server rejects that for custom resources."""
     fields: tuple[str, ...] = ()
     """Fields that field selectors support, in addition to metadata.name and metadata.namespace."""
-    shape: Callable[[], Shape] | None = field(default=None, compare=False, repr=False)
-    """Returns how managers share the fields of a custom resource; see `pysedna.apiserver.builtin.shapes.lazy_shape`."""
+    schema: Callable[[], Schema] | None = field(default=None, compare=False, repr=False)
+    """Returns how managers share the fields of a custom resource; see `builtin.schemas.lazy_schema`."""
 
     api_version: str = field(init=False, compare=False, repr=False)
     qualified: str = field(init=False, compare=False, repr=False)

@@ -41,7 +41,9 @@ class Replicas:
         self._edge = edge
         self._context = context
         self._key = ObjectKey(namespace, LEASE)
-        self._servers = {f"manager-{name}": Server(f"manager-{name}", folder=folder, temporary=False) for name in names}
+        self._servers = {
+            f"manager-{name}": Server(f"manager-{name}", directory=folder, temporary=False) for name in names
+        }
 
     def start(self) -> None:
         """Start all replicas, without waiting until they are ready."""

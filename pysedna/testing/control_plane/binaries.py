@@ -1,8 +1,8 @@
 """Finds the programs of the control plane: etcd, kube-apiserver, kube-controller-manager.
 
-The places, in this order: the program's own variable (``TEST_ASSET_ETCD``, ...), the folder ``KUBEBUILDER_ASSETS``, and
-the cache of `pysedna install-kube`. The folders of envtest contain no kube-controller-manager, so that one may come
-from the cache while the others come from there.
+The places, in this order: the program's own variable (``TEST_ASSET_ETCD``, ...), the directory ``KUBEBUILDER_ASSETS``,
+and the cache of `pysedna install-kube`. The directories of envtest contain no kube-controller-manager, so that one may
+come from the cache while the others come from there.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ KUBERNETES_VERSION = "1.34.3"
 ETCD_VERSION = "3.4.16"
 
 
-def cache_folder(settings: Settings) -> Path:
-    """The cache folder for the pinned versions."""
+def cache_directory(settings: Settings) -> Path:
+    """The cache directory for the pinned versions."""
     return settings.cache / f"{KUBERNETES_VERSION}-etcd-{ETCD_VERSION}"
 
 
@@ -35,7 +35,7 @@ def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Map
         else:
             found[name] = path
     if missing:
-        where = f"{cache_folder(settings)}" + (f" and {ASSETS}={settings.assets}" if settings.assets else "")
+        where = f"{cache_directory(settings)}" + (f" and {ASSETS}={settings.assets}" if settings.assets else "")
         raise BinariesMissingError(f"{', '.join(missing)} not found in {where}: run `pysedna install-kube`")
     return found
 
@@ -48,7 +48,7 @@ def _find(name: str, settings: Settings) -> Path | None:
         return path
     if settings.assets and is_program(settings.assets / name):
         return settings.assets / name
-    cached = cache_folder(settings) / name
+    cached = cache_directory(settings) / name
     return trusted_path(cached) if is_program(cached) else None
 
 

@@ -22,11 +22,12 @@ from pysedna.testing.errors import BinariesMissingError, ExternalClusterError, N
 
 
 class ControlPlane:
-    """A control plane on free loopback ports, with its data in a temporary folder. A context manager.
+    """A control plane on free loopback ports, with its data in a temporary directory. A context manager.
 
     There is no scheduler and no kubelet, so pods stay Pending unless there are simulated nodes
     (`pysedna.localcluster.controllers.setup_nodes`). The garbage collector discovers new kinds within 30 seconds. The
-    servers are killed, and the temporary folder is removed, when the process that started them exits, even by SIGKILL.
+    servers are killed, and the temporary directory is removed, when the process that started them exits, even by
+    SIGKILL.
 
     With ``USE_EXISTING_CLUSTER=true`` it uses the cluster of the current kubeconfig instead, and starts nothing. Calls
     that would disrupt that cluster raise ExternalClusterError. `stop` removes the users that were added.
@@ -97,7 +98,7 @@ class ControlPlane:
             raise
 
     def stop(self, timeout: float | None = None) -> bool:
-        """Kill the servers, close the clients and remove the temporary folder. Returns True.
+        """Kill the servers, close the clients and remove the temporary directory. Returns True.
 
         :param timeout: seconds, as in `Cluster.stop`; ignored, because killing is fast
         """
@@ -152,7 +153,7 @@ class ControlPlane:
 
     @property
     def folder(self) -> Path:
-        """The folder with ``etcd.log``, ``kube-apiserver.log`` and ``kube-controller-manager.log``."""
+        """The directory with ``etcd.log``, ``kube-apiserver.log`` and ``kube-controller-manager.log``."""
         if self._folder is None:
             raise NotRunningError("the control plane is not running")
         return self._folder

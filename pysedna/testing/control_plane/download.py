@@ -1,7 +1,7 @@
 """Installs the programs of the control plane, and kubectl, from conda-forge into the cache.
 
 They are Go programs that need no libraries, so no conda environment is created: each package is downloaded, verified
-and unpacked, and only its programs are kept. The cache folder appears in one rename, so it is complete or absent.
+and unpacked, and only its programs are kept. The cache directory appears in one rename, so it is complete or absent.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 
 from informers.extras import needs_extra
 from informers.private_files import make_trusted_directory
-from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_folder, is_program
+from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_directory, is_program
 from pysedna.testing.control_plane.settings import ASSETS, Settings
 from pysedna.testing.errors import InstallError
 
@@ -64,14 +64,14 @@ PACKAGES = (
 _INDEX_SECONDS = 180
 _STALL_SECONDS = 60
 _PROGRESS_SECONDS = 0.1
-_USE_OTHER_PROGRAMS = f"set {ASSETS} to a folder with the programs"
+_USE_OTHER_PROGRAMS = f"set {ASSETS} to a directory with the programs"
 _CHECK_NETWORK = f"check the network connection and HTTPS_PROXY, or {_USE_OTHER_PROGRAMS}"
 
 
 def install_binaries(
     settings: Settings | None = None, *, channel: str = "conda-forge", progress: Progress = lambda done, total: None
 ) -> Path:
-    """Install etcd, kube-apiserver, kube-controller-manager and kubectl into the cache, and return their folder.
+    """Install etcd, kube-apiserver, kube-controller-manager and kubectl into the cache, and return their directory.
 
     If they are already there, it needs no network. Of several concurrent calls, one installs and the others wait.
 
@@ -82,23 +82,23 @@ def install_binaries(
         platform, or a checksum does not match
     :raises OSError: the cache cannot be written
     """
-    folder = cache_folder(settings or Settings.from_environment())
-    if not _is_complete(folder):
-        with _staging_folder(folder.parent) as staging:
-            if not _is_complete(folder):
+    directory = cache_directory(settings or Settings.from_environment())
+    if not _is_complete(directory):
+        with _staging_directory(directory.parent) as staging:
+            if not _is_complete(directory):
                 asyncio.run(_install(channel, staging, progress))
-                shutil.rmtree(folder, ignore_errors=True)
-                (staging / "bin").rename(folder)
-    return folder
+                shutil.rmtree(directory, ignore_errors=True)
+                (staging / "bin").rename(directory)
+    return directory
 
 
-def _is_complete(folder: Path) -> bool:
-    return all(is_program(folder / program) for package in PACKAGES for program in package.programs)
+def _is_complete(directory: Path) -> bool:
+    return all(is_program(directory / program) for package in PACKAGES for program in package.programs)
 
 
 @contextmanager
-def _staging_folder(cache: Path) -> Iterator[Path]:
-    """Lock the cache, and yield a temporary folder in it. The kernel releases the lock if the process dies."""
+def _staging_directory(cache: Path) -> Iterator[Path]:
+    """Lock the cache, and yield a temporary directory in it. The kernel releases the lock if the process dies."""
     import fcntl
 
     make_trusted_directory(cache)  # its programs will run as this user

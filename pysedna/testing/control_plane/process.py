@@ -27,11 +27,11 @@ class Server:
     Its output is appended to ``FOLDER/NAME.log``. It can be started again after it has exited.
     """
 
-    def __init__(self, name: str, *, folder: Path, temporary: bool) -> None:
-        """`temporary`: remove the folder if this process is killed."""
+    def __init__(self, name: str, *, directory: Path, temporary: bool) -> None:
+        """`temporary`: remove the directory if this process is killed."""
         self.name = name
-        self.log_file = folder / f"{name}.log"
-        self._remove = str(folder) if temporary else ""
+        self.log_file = directory / f"{name}.log"
+        self._remove = str(directory) if temporary else ""
         self._process: subprocess.Popen[bytes] | None = None
         self._pid = 0
         self._log_start = 0

@@ -42,7 +42,7 @@ class Servers:
     def __init__(
         self,
         programs: Mapping[str, Path],
-        folder: Path,
+        directory: Path,
         *,
         temporary: bool,
         controllers: Sequence[str],
@@ -52,7 +52,7 @@ class Servers:
         etcd_tls: tuple[Path, Path] | None = None,
     ) -> None:
         self._programs = programs
-        self._folder = folder
+        self._directory = directory
         self._controllers = tuple(controllers)
         self._api_server_args = tuple(api_server_args)
         self._start_timeout = start_timeout
@@ -62,7 +62,7 @@ class Servers:
         self._token = secrets.token_urlsafe(32)
         self._ports: Sequence[int] = ()
         self.etcd, self.api_server, self.controller_manager = (
-            Server(name, folder=folder, temporary=temporary)
+            Server(name, directory=directory, temporary=temporary)
             for name in ("etcd", "kube-apiserver", "kube-controller-manager")
         )
 
@@ -74,25 +74,25 @@ class Servers:
     @property
     def kubeconfig(self) -> Path:
         """The kubeconfig of the administrator."""
-        return self._folder / "kubeconfig"
+        return self._directory / "kubeconfig"
 
     @property
     def certificate(self) -> Path:
         """The certificate of the API server, followed by the authority that signed it."""
-        return self._folder / "certificates" / "apiserver.crt"
+        return self._directory / "certificates" / "apiserver.crt"
 
     @property
     def private_key(self) -> Path:
         """The private key of `certificate`."""
-        return self._folder / "certificates" / "apiserver.key"
+        return self._directory / "certificates" / "apiserver.key"
 
     def start(self) -> None:
         """Start all servers and block until they are ready. Raises StartError.
 
         If another process takes one of the ports in the meantime, they are started again on other ports.
         """
-        write_private(self._folder / "signing.key", signing_key())
-        write_private(self._folder / "tokens.csv", admin_token_file(self._token))
+        write_private(self._directory / "signing.key", signing_key())
+        write_private(self._directory / "tokens.csv", admin_token_file(self._token))
         for attempt in range(1, _START_TRIES + 1):
             self._ports = free_ports(3)
             try:
@@ -106,7 +106,7 @@ class Servers:
 
     def _start_once(self) -> None:
         name = f"etcd-{secrets.token_hex(8)}"
-        shutil.rmtree(self._folder / "etcd", ignore_errors=True)
+        shutil.rmtree(self._directory / "etcd", ignore_errors=True)
         self.etcd.start(self._etcd_command(name))
         self.etcd.wait_until(lambda: etcd.is_member(self._etcd_url, name, self._etcd_tls), timeout=self._start_timeout)
         self.api_server.start(self._api_server_command())
@@ -163,7 +163,7 @@ class Servers:
         return (
             self._programs["etcd"],
             f"--name={name}",
-            f"--data-dir={self._folder / 'etcd'}",
+            f"--data-dir={self._directory / 'etcd'}",
             f"--listen-client-urls={self._etcd_url}",
             f"--advertise-client-urls={self._etcd_url}",
             f"--listen-peer-urls={peer}",
@@ -183,7 +183,7 @@ class Servers:
         return f"{authority_flag}={certificate}", f"{certificate_flag}={certificate}", f"{key_flag}={key}"
 
     def _api_server_command(self) -> Sequence[str | Path]:
-        key = self._folder / "signing.key"
+        key = self._directory / "signing.key"
         return (
             self._programs["kube-apiserver"],
             f"--etcd-servers={self._etcd_url}",
@@ -197,7 +197,7 @@ class Servers:
             f"--service-account-signing-key-file={key}",
             "--service-cluster-ip-range=10.0.0.0/16",
             "--authorization-mode=RBAC",
-            f"--token-auth-file={self._folder / 'tokens.csv'}",
+            f"--token-auth-file={self._directory / 'tokens.csv'}",
             "--disable-admission-plugins=ServiceAccount",
             "--endpoint-reconciler-type=none",  # the other types refuse a loopback address
             "--shutdown-watch-termination-grace-period=1s",  # otherwise a stop takes a minute
@@ -210,7 +210,7 @@ class Servers:
             f"--kubeconfig={self.kubeconfig}",
             "--leader-elect=false",
             f"--controllers={','.join(self._controllers)}",
-            f"--service-account-private-key-file={self._folder / 'signing.key'}",
+            f"--service-account-private-key-file={self._directory / 'signing.key'}",
             "--secure-port=0",
         )
 

@@ -30,9 +30,9 @@ class Settings:
     """The settings from the environment variables."""
 
     cache: Path
-    """The cache for installed programs, with one folder per version."""
+    """The cache for installed programs, with one directory per version."""
     assets: Path | None = None
-    """A folder with the programs, as created by setup-envtest."""
+    """A directory with the programs, as created by setup-envtest."""
     programs: Mapping[str, Path] = field(default_factory=dict)
     """The paths of single programs."""
     use_existing_cluster: bool = False

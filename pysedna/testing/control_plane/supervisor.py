@@ -24,7 +24,7 @@ _PR_SET_PDEATHSIG = 1
 _PIDFD_OPEN = 434
 
 
-def main(parent: int, folder: str, command: list[str]) -> int:
+def main(parent: int, directory: str, command: list[str]) -> int:
     ended_read, ended_write = os.pipe()
     signal.set_wakeup_fd(_nonblocking(ended_write))
     signal.signal(signal.SIGCHLD, lambda *_: None)
@@ -37,8 +37,8 @@ def main(parent: int, folder: str, command: list[str]) -> int:
     if orphaned:
         process.kill()
     status = process.wait()
-    if orphaned and folder:
-        shutil.rmtree(folder, ignore_errors=True)
+    if orphaned and directory:
+        shutil.rmtree(directory, ignore_errors=True)
     return status if status >= 0 else 128 - status
 
 

@@ -41,7 +41,7 @@ class User:
 def create_user(
     admin: Client,
     kubeconfig: str,
-    folder: Path,
+    directory: Path,
     name: str,
     *,
     rules: Sequence[Rule],
@@ -55,7 +55,7 @@ def create_user(
     for kind, body in _grants(name, home, rules, namespaced=namespace is not None).items():
         admin.resource(f"{_RBAC}/v1", kind).create(body)
     full_name = f"system:serviceaccount:{home}:{name}"
-    file = folder / f"{home}-{name}.kubeconfig"
+    file = directory / f"{home}-{name}.kubeconfig"
     write_private(file, for_user(kubeconfig, user=full_name, token=_token(admin, home, name)))
     client = Client.from_kubeconfig(file)
     deadline = time.monotonic() + timeout

@@ -11,9 +11,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pysedna.apiserver.apply import managers, ownership
-from pysedna.apiserver.apply.fields import Fields, Path, ShapeError, difference, format_path, paths, union
+from pysedna.apiserver.apply.fields import Fields, Path, SchemaError, difference, format_path, paths, union
 from pysedna.apiserver.apply.ownership import ConflictsError, Writer
-from pysedna.apiserver.apply.schema import FREE, Shape, custom_shape
+from pysedna.apiserver.apply.schema import FREE, Schema, custom_schema
 
 Json = dict[str, Any]
 
@@ -35,14 +35,14 @@ SPEC = {
     "inner": {"type": "object", "properties": {"a": TEXT, "b": TEXT}},
     "free": {"type": "object", "x-kubernetes-preserve-unknown-fields": True},
 }
-SHAPE = custom_shape({"type": "object", "properties": {"spec": {"type": "object", "properties": SPEC}}}, FREE)
+SCHEMA = custom_schema({"type": "object", "properties": {"spec": {"type": "object", "properties": SPEC}}}, FREE)
 
 
 class Shared:
     """An object that several managers write, one after the other."""
 
-    def __init__(self, shape: Shape = SHAPE) -> None:
-        self.shape = shape
+    def __init__(self, schema: Schema = SCHEMA) -> None:
+        self.schema = schema
         self.object: Json | None = None
         self.managers: managers.Managers = {}
         self.writes = 0
@@ -54,7 +54,7 @@ class Shared:
     def apply(self, manager: str, *, force: bool = False, **spec: Any) -> Shared:
         writer = self._writer(manager, "")
         self.object, self.managers = ownership.apply(
-            self.shape, self.object, _widget(spec), self.managers, writer, force=force
+            self.schema, self.object, _widget(spec), self.managers, writer, force=force
         )
         return self
 
@@ -63,7 +63,7 @@ class Shared:
         spec = {**(self.object or {}).get("spec", {}), **spec}
         new = _widget({name: value for name, value in spec.items() if value is not None})
         writer = self._writer(manager, subresource)
-        self.managers = ownership.update(self.shape, self.object, new, self.managers, writer)
+        self.managers = ownership.update(self.schema, self.object, new, self.managers, writer)
         self.object = new
         return self
 
@@ -213,16 +213,16 @@ def test_items_with_the_same_keys_are_merged_and_defaults_are_part_of_a_key() ->
         ({"rules": [3]}, ".spec.rules: associative list with keys may not have non-map elements"),
     ],
 )
-def test_a_configuration_must_have_the_shape_of_its_kind(spec: Json, problem: str | None) -> None:
+def test_a_configuration_must_have_the_schema_of_its_kind(spec: Json, problem: str | None) -> None:
     if problem is None:
         assert Shared().apply("a", **spec).spec == spec
         return
-    with pytest.raises(ShapeError) as error:
+    with pytest.raises(SchemaError) as error:
         Shared().apply("a", **spec)
     assert str(error.value) == problem
 
 
-def test_an_update_may_have_any_shape_because_validation_follows() -> None:
+def test_an_update_may_have_any_schema_because_validation_follows() -> None:
     shared = Shared().update("a", size={"a": 1}, options="x", tags="x", typo=1)
     assert shared.owners == {"a": {"size", "options", "tags", "typo"}}
     assert shared.update("b", size="1", options={"x": "1"}).owners["b"] == {"size", "options", "options.x"}

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from informers.errors import BadRequestError, InvalidError
-from pysedna.apiserver.apply.schema import FREE, Shape, custom_shape
+from pysedna.apiserver.apply.schema import FREE, Schema, custom_schema
 from pysedna.apiserver.registry.patches import json_patch, merge_patch
 from pysedna.apiserver.registry.strategic_merge import strategic_merge
 
@@ -31,14 +31,14 @@ def keyed(*keys: str, **members: Any) -> dict[str, Any]:
     return {"type": "array", "items": {"type": "object", "properties": members}, **merged}
 
 
-def shape() -> Shape:
+def schema() -> Schema:
     """The lists of pods that are merged by item."""
     members = {
         "containers": keyed("name", env=keyed("name")),
         "finalizers": {"type": "array", "items": {"type": "string"}, "x-kubernetes-list-type": "set"},
         "ports": keyed("containerPort", "protocol"),
     }
-    return custom_shape({"type": "object", "properties": members}, FREE)
+    return custom_schema({"type": "object", "properties": members}, FREE)
 
 
 def container(name: str, **members: Any) -> dict[str, Any]:
@@ -125,19 +125,19 @@ AB = {"containers": [container("a", image="1", env=[{"name": "X", "value": "1"}]
     ],
 )
 def test_strategic_merge(target: Any, patch: Any, result: Any) -> None:
-    assert strategic_merge(target, patch, shape()) == result
+    assert strategic_merge(target, patch, schema()) == result
 
 
 def test_what_makes_no_sense_is_refused() -> None:
     with pytest.raises(BadRequestError, match="does not contain declared merge key: name"):
-        strategic_merge(AB, {"containers": [{"image": "x"}]}, shape())
+        strategic_merge(AB, {"containers": [{"image": "x"}]}, schema())
     with pytest.raises(BadRequestError, match="Unknown patch type"):
-        strategic_merge({}, {"$patch": "jump"}, shape())
+        strategic_merge({}, {"$patch": "jump"}, schema())
 
 
 def test_the_target_is_left_alone() -> None:
     before = {"containers": [container("a", image="1")]}
-    strategic_merge(before, {"containers": [container("a", image="2")]}, shape())
+    strategic_merge(before, {"containers": [container("a", image="2")]}, schema())
     assert before == {"containers": [container("a", image="1")]}
 
 

@@ -355,3 +355,13 @@ def test_a_definition_takes_its_objects_with_it(api: Api, define: Define, widget
     api.merge(f"{widgets}/w", {"metadata": {"finalizers": None}})
     eventually(lambda: api.get(path).get("code") == 404)
     eventually(lambda: api.get(widgets).get("code") == 404)
+
+
+def test_a_stricter_schema_applies_only_to_what_an_update_changes(
+    api: Api, define: Callable[..., str], widget: Callable[..., Json]
+) -> None:
+    path = define({"type": "object", "properties": {"a": {"type": "integer"}, "b": {"type": "integer"}}})
+    api.create(path, widget(a=1))
+    define({"type": "object", "properties": {"a": {"type": "integer", "minimum": 5}, "b": {"type": "integer"}}})
+    eventually(lambda: api.merge(f"{path}/w", {"spec": {"a": 2}}, dryRun="All").get("code") == 422)
+    assert api.merge(f"{path}/w", {"spec": {"b": 2}})["spec"] == {"a": 1, "b": 2}

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 from informers.errors import SelectorError
 from informers.objects.selectors import LabelSelector
 from informers.objects.views import Json
-from pysedna.apiserver.registry.admission.conditions import condition_problems
+from pysedna.apiserver.registry.admission.matching import condition_problems
 from pysedna.apiserver.store import FieldError, ResourceType, invalid
 from pysedna.apiserver.store.naming import LABEL, metadata_problems, subdomain_problem
 

@@ -17,9 +17,8 @@ from informers.errors import ApiError, ForbiddenError
 from informers.key import ObjectKey
 from informers.objects.views import Json
 from pysedna.admission import Request
-from pysedna.apiserver.registry.admission.conditions import are_met
 from pysedna.apiserver.registry.admission.configurations import GROUP
-from pysedna.apiserver.registry.admission.matching import wanted_version
+from pysedna.apiserver.registry.admission.matching import conditions_match, wanted_version
 from pysedna.apiserver.registry.admission.responses import CallError, Verdict, internal_error, read
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.registry.patches import json_patch
@@ -144,7 +143,7 @@ def apply_patch(obj: Json, patch: list[Json], complete: Complete) -> Json:
 def _conditions_met(webhook: Json, request: Json) -> bool:
     """Whether the match conditions let a webhook be asked. Raises ForbiddenError if they cannot be evaluated."""
     try:
-        return are_met(webhook["matchConditions"], request)
+        return conditions_match(webhook["matchConditions"], request)
     except ValueError as error:
         if webhook["failurePolicy"] == "Ignore":
             return False
