@@ -148,7 +148,8 @@ def command(
         click_context.exit(_run_demo())
     set_up_logging(log_level)
 
-    from pysedna.controller.events.recorder import EventBroadcaster, EventMetrics, EventRecorder
+    from pysedna.controller.events.metrics import EventMetrics
+    from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
     from pysedna.controller.manager.health import Check, HealthServer
     from pysedna.controller.reconcile.metrics import CollectorRegistry
     from qrm.metrics import AgentMetrics

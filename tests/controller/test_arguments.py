@@ -130,7 +130,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
     ),
     "kind of an informer": (
         lambda: manager().informers.informer(POD, "Pod"),
-        "api_version: expected a non-empty string, got ('v1', 'Pod')",
+        "expected an API version and a kind",
     ),
 }
 

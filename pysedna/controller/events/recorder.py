@@ -17,14 +17,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from prometheus_client import CollectorRegistry, Counter
-
 from informers import ObjectKey
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
 from informers.objects.timestamps import rfc3339
 from informers.redaction import redact
 from pysedna.controller.arguments import expect
 from pysedna.controller.events.event_correlator import MESSAGE_LIMIT, Correlator, EventRecord, Write, involved_object
+from pysedna.controller.events.metrics import EventMetrics
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
@@ -62,22 +61,6 @@ class EventRecorder:
         if type not in TYPES:
             raise ValueError(f"type must be {' or '.join(TYPES)}, not {type!r}")
         self._submit(EventRecord(self.component, involved_object(obj), type, reason, redact(message)))
-
-
-class EventMetrics:
-    """Metrics of the event recorder."""
-
-    def __init__(self, registry: CollectorRegistry) -> None:
-        self._total = Counter(
-            "pysedna_events",
-            "Total number of events by result; held_back: rate limited, dropped: the queue was full",
-            ["result"],
-            registry=registry,
-        )
-
-    def count(self, result: str) -> None:
-        """Count one event with that result."""
-        self._total.labels(result).inc()
 
 
 class EventBroadcaster:

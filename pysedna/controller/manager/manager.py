@@ -29,7 +29,8 @@ from pysedna.controller.errors import (
     ShutdownTimeout,
 )
 from pysedna.controller.events.event_correlator import EventRecord
-from pysedna.controller.events.recorder import EventBroadcaster, EventMetrics, EventRecorder
+from pysedna.controller.events.metrics import EventMetrics
+from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import Runnable, RunnableGroup

@@ -12,7 +12,8 @@ import pytest
 from informers import Client, Object
 from informers.errors import ForbiddenError
 from pysedna.controller import Manager
-from pysedna.controller.events.recorder import EventBroadcaster, EventMetrics, EventRecorder
+from pysedna.controller.events.metrics import EventMetrics
+from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import Cluster, FakeClient, FakeRecorder
 from tests.support.managers import RunManager
