@@ -29,14 +29,14 @@ from informers.testing.fake_watch import FakeWatch, bookmark
 from informers.testing.version_log import Revision, VersionLog, WriteType
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["FakeListWatch", "Request"]
+__all__ = ["FakeListWatch", "Fault", "RecordedRequest"]
 
 Verb = Literal["list", "watch"]
 Items = Sequence[Revision]
 
 
 @dataclass(frozen=True, slots=True)
-class Request:
+class RecordedRequest:
     """One request to the source: the verb, and the options that were not None."""
 
     verb: Verb
@@ -112,7 +112,7 @@ class FakeListWatch(ListWatch):
         self._snapshots: dict[str, tuple[int, Items]] = {}
         self._streams: list[FakeWatch] = []
         self._faults = _Faults()
-        self._requests: list[Request] = []
+        self._requests: list[RecordedRequest] = []
         for obj in objects:
             self.add(obj)
 
@@ -268,7 +268,7 @@ class FakeListWatch(ListWatch):
         with self._condition:
             return len(self._streams)
 
-    def requests(self, verb: Verb | None = None) -> Sequence[Request]:
+    def requests(self, verb: Verb | None = None) -> Sequence[RecordedRequest]:
         """Return the requests so far, including failed ones.
 
         :param verb: "list" or "watch"; None for both
@@ -376,7 +376,7 @@ class FakeListWatch(ListWatch):
 
     def _record_request(self, verb: Verb, options: Mapping[str, Any]) -> None:
         given = {name: value for name, value in options.items() if value is not None}
-        self._requests.append(Request(verb, given))
+        self._requests.append(RecordedRequest(verb, given))
         self._condition.notify_all()
         if self._faults.errors[verb]:
             raise self._faults.errors[verb].popleft()

@@ -28,7 +28,7 @@ def test_a_page_that_leads_to_itself_is_given_up_for_the_list_in_one_piece():
 
 def test_iterating_over_a_list_ends_at_a_page_that_leads_to_itself(monkeypatch):
     monkeypatch.setattr(
-        Resource, "list", lambda self, **options: ObjectDecoder("v1", "Pod").on_page(
+        Resource, "list", lambda self, **options: ObjectDecoder("v1", "Pod").page(
             b'{"metadata":{"continue":"token"},"items":[{"metadata":{"name":"a"}}]}'
         )
     )  # fmt: skip

@@ -391,7 +391,7 @@ DAMAGE = {
     "a list derives deletes of what it could not read": replaced(
         informer_module.Reflector, "_keep_unreadable", lambda self, keys: None),
     "a list deletes without a sign that nobody saw it": replaced(
-        event_module, "_deleted",
+        event_module, "_delete_event",
         lambda obj, cached: Event(
             EventType.DELETE, cached if isinstance(obj, Tombstone) else obj, None, event_module.Reason.WATCH, True)),
     "merged updates forget where they began": merged_with(types(EventType.UPDATE, EventType.UPDATE)),
