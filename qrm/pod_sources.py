@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from informers import Client, Event, SharedInformer
+from informers.kinds import POD
 from qrm.errors import QrmError
 from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
@@ -42,7 +43,7 @@ class ApiPods:
     """
 
     def __init__(self, client: Client, node: str) -> None:
-        source = client.resource("v1", "Pod").list_watch(field_selector=f"spec.nodeName={node}")
+        source = client.resource(POD).list_watch(field_selector=f"spec.nodeName={node}")
         self._node = node
         self._informer = SharedInformer(source, name=f"pods on {node}")
 

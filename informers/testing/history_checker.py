@@ -199,8 +199,8 @@ def _agrees(held: Object | None, wanted: Object) -> bool:
     return held is None or _same(held, wanted)
 
 
-def _same(one: Object, other: Object) -> bool:
-    return one.key == other.key and one.uid == other.uid and one.resource_version == other.resource_version
+def _same(obj: Object, other: Object) -> bool:
+    return obj.key == other.key and obj.uid == other.uid and obj.resource_version == other.resource_version
 
 
 def _at(obj: Object) -> str:

@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 import click
 from click.core import ParameterSource
 
+from informers.kinds import POD
 from pysedna.cli.common import (
     Failure,
     address,
@@ -228,7 +229,7 @@ def explain(
             pods = FilePods(pods_file).objects()
         else:
             with connect(kubeconfig, context) as client:
-                pods = client.resource("v1", "Pod").list(field_selector=f"spec.nodeName={node}").items
+                pods = client.resource(POD).list(field_selector=f"spec.nodeName={node}").items
                 if not pods:
                     raise Failure(f"there are no pods on node {node}; choose another one with --node-name")
         known = [Pod.from_object(pod) for pod in pods]

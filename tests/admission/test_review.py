@@ -14,10 +14,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from informers.objects.views import Json
 from pysedna.admission import AdmissionServer, Certificate, Handler, Request, allow, deny, patch
 from pysedna.admission.review import Kind, Resource, User, decode, encode
 
-Json = dict[str, Any]
 REQUEST: Json = {
     "uid": "u-1",
     "kind": {"group": "apps", "version": "v1", "kind": "Deployment"},

@@ -2,9 +2,8 @@
 
 from typing import Any
 
+from informers.objects.views import Json
 from tests.support.objects import pod
-
-Json = dict[str, Any]
 
 
 def unscheduled_pod(name: str = "p", **spec: Any) -> Json:

@@ -9,7 +9,8 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
-Json = dict[str, Any]
+from informers.objects.views import Json
+
 Make = Callable[[Random], Any]
 
 MANAGERS = ("a", "b", "c")

@@ -15,13 +15,13 @@ import pytest
 
 from informers import Client
 from informers.errors import ApiError, NotFoundError
+from informers.objects.views import Json
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import BinariesMissingError, ControlPlane
 from tests.kube.random_writes import KINDS, Kind, Write, definition, writes
 
 pytestmark = [pytest.mark.kube, pytest.mark.timeout(600)]
 
-Json = dict[str, Any]
 OBJECTS = 20
 WRITES = 10
 ADDED_BY_ADMISSION = {

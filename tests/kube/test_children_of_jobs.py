@@ -13,6 +13,7 @@ import pytest
 
 from informers import Client, NotFoundError, Object, ObjectKey, yaml
 from informers.kinds import GroupVersionKind
+from informers.objects.views import Json
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.stages import put
 from pysedna.sedna.jobs import JobOptions
@@ -29,7 +30,6 @@ from pysedna.testing import ControlPlane
 
 pytestmark = pytest.mark.kube
 
-Json = dict[str, Any]
 SEDNA = "sedna.io/v1alpha1"
 CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 CHILDREN = (("v1", "Pod"), ("v1", "Service"), ("apps/v1", "Deployment"), ("autoscaling/v2", "HorizontalPodAutoscaler"))

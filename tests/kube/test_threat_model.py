@@ -21,6 +21,7 @@ from typing import Any, TypeVar
 import pytest
 
 from informers import Client, Object, yaml
+from informers.objects.views import Json
 from informers.private_files import write_private
 from pysedna.sedna.api import API_VERSION, KINDS, crds
 from pysedna.sedna.edge import Key
@@ -33,7 +34,6 @@ from tests.support.waiting import eventually
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
 T = TypeVar("T")
-Json = dict[str, Any]
 
 ROOT = Path(__file__).parents[2]
 HOME = "pysedna-system"

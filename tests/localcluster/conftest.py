@@ -6,16 +6,14 @@ import json
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
-from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.localcluster.cluster import kubeconfig
 from pysedna.localcluster.http.server import ApiServer
 from tests.localcluster.api import Api
 from tests.support.widgets import widget_definition
-
-Json = dict[str, Any]
 
 
 @pytest.fixture

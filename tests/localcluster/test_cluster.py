@@ -4,16 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from informers import ExpiredError
+from informers.objects.views import Json
 from pysedna.localcluster import LocalCluster, NotRunningError, StartError, StateFileError
 from tests.support.widgets import widget
-
-if TYPE_CHECKING:
-    Json = dict[str, Any]
 
 
 def test_it_starts_serves_and_leaves_nothing_behind(widgets: Json, living_threads: Callable[[], list[str]]) -> None:

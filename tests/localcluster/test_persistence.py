@@ -20,13 +20,12 @@ from typing import Any
 import pytest
 import urllib3
 
+from informers.objects.views import Json
 from pysedna.apiserver.registry.backend import Registry
 from pysedna.localcluster.errors import StateFileError
 from pysedna.localcluster.state_file import StateFile
 from tests.localcluster.api import Api
 from tests.support.widgets import widget
-
-Json = dict[str, Any]
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

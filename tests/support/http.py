@@ -4,13 +4,11 @@ import json
 import urllib.error
 import urllib.request
 from collections.abc import Iterator
-from typing import Any
 
 import urllib3
 
+from informers.objects.views import Json
 from tests.support.waiting import TIMEOUT
-
-Json = dict[str, Any]
 
 
 def http_get(url: str) -> tuple[int, str]:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from informers import Object
 from informers.errors import ApiError, ConflictError, InformersError, NotFoundError
+from informers.kinds import POD
 from informers.objects.timestamps import unix_time
 from pysedna.controller.arguments import expect
 from pysedna.controller.events.recorder import EventRecorder
@@ -36,7 +37,7 @@ class PodControl:
 
     def __init__(self, client: Client, recorder: EventRecorder, owner: Object) -> None:
         expect(isinstance(owner, Object), "owner", "an informers.Object", owner)
-        self._pods = client.resource("v1", "Pod")
+        self._pods = client.resource(POD)
         self._recorder = recorder
         self._owner = owner
 

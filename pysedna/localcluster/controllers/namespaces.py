@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from informers import Event, Lister, Object, ObjectKey
 from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, KindNotFoundError, NotFoundError
-from informers.kinds import NAMESPACE, SERVICE_ACCOUNT
+from informers.kinds import NAMESPACE, POD, SERVICE_ACCOUNT
 from informers.objects.timestamps import unix_time
 from pysedna.controller import Context, Manager, Result, Watch
 from pysedna.localcluster.controllers.object_graph import ObjectGraph
@@ -53,7 +53,7 @@ class Namespaces:
     def _delete_content(self, namespace: str, context: Context) -> bool:
         """Delete the pods and, once they are gone, everything else. True if there was nothing left."""
         objects = self._graph.in_namespace(namespace)
-        pods = [obj for obj in objects if (obj.api_version, obj.kind) == ("v1", "Pod")]
+        pods = [obj for obj in objects if (obj.api_version, obj.kind) == POD]
         for obj in pods or objects:
             if obj.deletion_timestamp is None:
                 resource = context.client.resource(obj.api_version, obj.kind)

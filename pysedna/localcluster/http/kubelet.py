@@ -12,6 +12,7 @@ from pathlib import Path
 from aiohttp import web
 
 from informers import ApiError, Client, NotFoundError, ObjectKey, Resource
+from informers.kinds import POD
 from informers.objects.views import Json
 from pysedna.localcluster.errors import StartError
 from pysedna.localcluster.http.pod_access import PodAccess
@@ -39,7 +40,7 @@ def serve_kubelet_api(
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=certificate)
     tls.load_cert_chain(certificate, key)
     tls.verify_mode = ssl.CERT_REQUIRED
-    handler = partial(_handle, access, client.resource("v1", "Pod"))
+    handler = partial(_handle, access, client.resource(POD))
     with ExitStack() as stack:
         ports = {}
         for node, address in addresses.items():

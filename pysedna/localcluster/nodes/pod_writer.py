@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
+from informers.kinds import POD
 from pysedna.localcluster.statuses import same_status
 
 if TYPE_CHECKING:
@@ -18,4 +19,4 @@ def write(context: Context, pod: Object, status: Mapping[str, Any]) -> None:
         return
     metadata = {"resourceVersion": pod.resource_version, "uid": pod.uid}
     patch = {"metadata": metadata, "status": dict(status)}
-    context.client.resource("v1", "Pod").patch(pod.key, patch, subresource="status")
+    context.client.resource(POD).patch(pod.key, patch, subresource="status")

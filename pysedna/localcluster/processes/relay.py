@@ -85,6 +85,8 @@ class Relay:
         for address in before.keys() - wanted.keys():
             if server := self._servers.pop(address, None):
                 server.cancel()
+        if service is None:
+            return
         for address in wanted.keys() - self._servers.keys():
             try:
                 self._servers[address] = await self._listen(key, address)

@@ -21,7 +21,7 @@ from rich.console import Console
 
 from informers import Client, InformersError, NotFoundError, ObjectKey, Resource
 from informers.errors import AlreadyExistsError
-from informers.kinds import CRD
+from informers.kinds import CRD, POD
 from pysedna.sedna.api.crds import crds
 from pysedna.sedna.demo import learning
 from pysedna.sedna.demo.edge_node import EdgeNode
@@ -39,7 +39,7 @@ from workqueue.clock import MonotonicClock
 T = TypeVar("T")
 
 WATCHED = (
-    ("v1", "Pod"),
+    POD,
     ("v1", "Service"),
     ("apps/v1", "Deployment"),
     ("apps/v1", "ReplicaSet"),

@@ -16,6 +16,7 @@ from typing import Any, TypeAlias
 
 from informers import Client, KindNotFoundError, NotFoundError, ObjectKey
 from informers.errors import ApiError, ConflictError
+from informers.kinds import POD
 from pysedna.controller import Context, Controller, Manager, TerminalError, rfc3339
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.frames import Report
@@ -142,5 +143,5 @@ class _LiveObjects:
 
     def nodes(self, labels: Mapping[str, str]) -> Iterable[str]:
         selector = ",".join(f"{key}={value}" for key, value in labels.items())
-        pods = self.client.resource("v1", "Pod").iterate(namespace=self.namespace, label_selector=selector)
+        pods = self.client.resource(POD).iterate(namespace=self.namespace, label_selector=selector)
         return [node for pod in pods if (node := pod["spec"].get("nodeName"))]

@@ -10,12 +10,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from informers.objects.views import Json
 from pysedna.apiserver.apply import managers, ownership
 from pysedna.apiserver.apply.fields import Fields, Path, SchemaError, difference, format_path, paths, union
 from pysedna.apiserver.apply.ownership import ConflictsError, Writer
 from pysedna.apiserver.apply.schema import FREE, Schema, custom_schema
-
-Json = dict[str, Any]
 
 TEXT = {"type": "string"}
 RULE = {"type": "object", "properties": {"name": TEXT, "port": {"type": "integer", "default": 80}, "to": TEXT}}

@@ -13,14 +13,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from informers.errors import ApiError
+from informers.objects.views import Json
 from pysedna.apiserver.registry import tables
 from pysedna.apiserver.registry.backend import Registry, WriteOptions
 from pysedna.apiserver.registry.patches import MERGE, STRATEGIC
 from pysedna.apiserver.registry.writes import Writes
 from pysedna.localcluster.http.webhook_calls import Caller
 from tests.support.widgets import widget_definition
-
-Json = dict[str, Any]
 
 POD_SPEC: Json = {
     "volumes": [{"name": "v", "secret": {"secretName": "x"}}],

@@ -10,15 +10,14 @@ import base64
 import json
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from informers.objects.views import Json
 from pysedna.apiserver.registry.protobuf import ProtobufError, decode
 
-Json = dict[str, Any]
 LINES = (Path(__file__).parent / "encoded_by_go.tsv").read_text().splitlines()
 ENCODED = [(base64.b64decode(data), json.loads(text)) for data, text in (line.split("\t") for line in LINES)]
 BODIES = {obj["kind"]: body for body, obj in ENCODED}

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.apiserver.registry.rules import RULES, UNCHECKED, definition_problems
 from pysedna.apiserver.registry.schema import StructuralSchema
 
-Json = dict[str, Any]
 LIMITS = {
     "type": "object",
     "properties": {

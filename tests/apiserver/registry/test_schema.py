@@ -6,10 +6,9 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.apiserver.registry.schema import StructuralSchema
 from tests.support.widgets import widget_schema
-
-Json = dict[str, Any]
 
 
 @pytest.fixture

@@ -5,15 +5,13 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 from kubernetes import client, config
 
+from informers.objects.views import Json
 from pysedna.testing import Cluster
 from tests.support.kubectl import Kubectl
-
-Json = dict[str, Any]
 
 
 @pytest.fixture

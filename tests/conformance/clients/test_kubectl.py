@@ -11,11 +11,10 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.testing import Cluster
 from tests.conformance.manifests import unscheduled_pod
 from tests.support.kubectl import Kubectl
-
-Json = dict[str, Any]
 
 pytestmark = [
     pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH"),

@@ -5,17 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import pytest
 from kubernetes import client, dynamic, watch
 
+from informers.objects.views import Json
 from tests.conformance.manifests import unscheduled_pod
 
 if TYPE_CHECKING:
     from pysedna.testing import Cluster
-
-    Json = dict[str, Any]
 
 
 @pytest.mark.slow

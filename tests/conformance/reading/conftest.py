@@ -8,15 +8,13 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterator
 from contextlib import closing
-from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster
 from tests.conformance.reading.api import Api
-
-Json = dict[str, Any]
 
 
 @pytest.fixture(scope="session")

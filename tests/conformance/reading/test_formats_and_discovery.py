@@ -7,10 +7,9 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.conformance.manifests import unscheduled_pod
 from tests.conformance.reading.api import Api
-
-Json = dict[str, Any]
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"

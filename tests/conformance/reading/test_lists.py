@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.testing import Cluster
 from tests.conformance.manifests import unscheduled_pod
 from tests.conformance.reading.api import Api
 from tests.support.waiting import eventually
-
-Json = dict[str, Any]
 
 MATCH_FORBIDDEN = ("FieldValueForbidden", "resourceVersionMatch")
 

@@ -8,18 +8,16 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import Any
 
 import pytest
 import urllib3
 
 from informers import ExpiredError, SharedInformer
+from informers.objects.views import Json
 from pysedna.testing import Cluster, ControlPlane
 from tests.conformance.manifests import unscheduled_pod
 from tests.conformance.reading.api import Api
 from tests.support.waiting import eventually
-
-Json = dict[str, Any]
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 END = {"k8s.io/initial-events-end": "true"}

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import json
-from typing import Any
 
 from informers.errors import ApiError
+from informers.objects.views import Json
 from informers.rest.client import Client
 
-Json = dict[str, Any]
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 
 

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
 from tests.conformance.writing.api import Api
 
-Json = dict[str, Any]
 Make = Callable[..., Json]
 
 

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.conformance.writing.api import Api
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.needs_cluster
 
-Json = dict[str, Any]
 Family = Callable[..., Json]
 
 FINALIZER = "example.com/hold"

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import re
-from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
 from tests.conformance.writing.api import Api
-
-Json = dict[str, Any]
 
 
 def test_a_generated_name_is_its_prefix_and_five_characters(api: Api, core: str) -> None:

@@ -7,11 +7,10 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
 from tests.conformance.writing.api import Api
 from tests.support.waiting import eventually
-
-Json = dict[str, Any]
 
 FINALIZER = "example.com/hold"
 

@@ -8,11 +8,10 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from leaderelection import Config, LeaderElector, Leadership, LeaseLock
 from pysedna.testing import Cluster
 from tests.conformance.writing.api import Api
-
-Json = dict[str, Any]
 
 
 @pytest.fixture

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.conformance.manifests import workload
 from tests.conformance.writing.api import Api
 
-Json = dict[str, Any]
 Make = Callable[..., Json]
 
 

@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.conformance.manifests import workload
 from tests.conformance.writing.api import Api
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.needs_cluster
 
-Json = dict[str, Any]
 
 REVISION = "deployment.kubernetes.io/revision"
 NOW = "2026-01-01T00:00:00Z"

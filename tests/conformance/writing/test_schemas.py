@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.conformance.writing.api import Api
 from tests.support.waiting import eventually
 
-Json = dict[str, Any]
 Make = Callable[..., Json]
 Define = Callable[..., str]
 

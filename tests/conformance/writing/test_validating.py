@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from informers import ApiError, Client, Object
-
-if TYPE_CHECKING:
-    Json = dict[str, Any]
+from informers.objects.views import Json
 
 CONTAINER = {"name": "main", "image": "busybox:1"}
 LABELS = {"app": "a"}

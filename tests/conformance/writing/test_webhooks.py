@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from informers.errors import ApiError
+from informers.objects.views import Json
 from pysedna.admission import AdmissionServer, Certificate, Handler, Request, Response, allow, deny, patch
 from pysedna.testing import Cluster, install_webhooks
 from tests.conformance.manifests import bound_pod, workload
@@ -20,7 +20,6 @@ from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.needs_cluster
 
-Json = dict[str, Any]
 ADMISSION = "admissionregistration.k8s.io/v1"
 PODS: Json = {"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["*"]}
 MAPS: Json = {**PODS, "resources": ["configmaps"]}

@@ -9,12 +9,12 @@ import pytest
 
 from informers import LabelSelector, Object
 from informers.errors import ConflictError
+from informers.objects.views import Json
 from pysedna.controller import ControllerRefManager, owner_reference
 from pysedna.controller.util.adoption import Claim, decide_claim
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
 
-Json = dict[str, Any]
 SELECTOR, DELETED = {"matchLabels": {"app": "web"}}, {"deletionTimestamp": "2027-01-15T08:00:00Z"}
 MATCH, OTHER = {"labels": {"app": "web"}}, {"labels": {"app": "db"}}
 MINE = {"ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "o", "uid": "me", "controller": True}]}

@@ -8,11 +8,11 @@ import pytest
 
 from informers import Object
 from informers.errors import ForbiddenError, InternalError
+from informers.objects.views import Json
 from pysedna.controller import PodControl, rank_for_deletion
 from pysedna.testing import FakeClient, FakeRecorder
 from tests.controller.builders import make_object
 
-Json = dict[str, Any]
 NOW = 1_800_000_000.0
 COST = "controller.kubernetes.io/pod-deletion-cost"
 TEMPLATE = {

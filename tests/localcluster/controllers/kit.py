@@ -7,9 +7,9 @@ from typing import Any
 
 from informers import Client, Object
 from informers.errors import NotFoundError
+from informers.objects.views import Json
 
 WAIT = 60.0
-Json = dict[str, Any]
 
 
 class Kit:

@@ -8,11 +8,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from informers.objects.views import Json
 from pysedna.controller import rfc3339
 from pysedna.localcluster.controllers.completion_indexes import INDEX, parse_indexes, render_indexes
 from pysedna.localcluster.controllers.job_plan import TRACKING, JobPlan, plan
 
-Json = dict[str, Any]
 NOW = 1_000_000.0
 
 

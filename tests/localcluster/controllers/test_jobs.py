@@ -9,9 +9,9 @@ import pytest
 
 from informers import Object
 from informers.errors import InvalidError
+from informers.objects.views import Json
 from tests.localcluster.controllers.kit import Kit
 
-Json = dict[str, Any]
 API = {"api_version": "batch/v1"}
 SUCCEEDS = {"simulate.pysedna.io/run-seconds": "0"}
 FAILS = {**SUCCEEDS, "simulate.pysedna.io/exit-code": "1"}

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.localcluster.controllers.replica_set_plan import plan
 
 NOW = 1_800_000_000.0
-Json = dict[str, Any]
 
 
 def replica_set(replicas: int = 2, **more: Any) -> Json:

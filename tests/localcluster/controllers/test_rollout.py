@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from informers.objects.views import Json
 from pysedna.localcluster.controllers.rollout import (
     REVISION,
     Bounds,
@@ -22,7 +23,6 @@ from pysedna.localcluster.controllers.rollout import (
 )
 
 NOW = 1_800_000_000.0
-Json = dict[str, Any]
 
 
 def template(version: int = 1) -> Json:

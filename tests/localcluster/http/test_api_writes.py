@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
+from informers.objects.views import Json
 from tests.localcluster.api import Api
 from tests.support.objects import pod
-
-Json = dict[str, Any]
 
 PODS = "/api/v1/namespaces/default/pods"
 MAPS = "/api/v1/namespaces/default/configmaps"

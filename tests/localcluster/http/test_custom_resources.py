@@ -8,10 +8,9 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.localcluster.api import Api
 from tests.support.widgets import widget
-
-Json = dict[str, Any]
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 WIDGETS = "/apis/ex.io/v1/namespaces/default/widgets"

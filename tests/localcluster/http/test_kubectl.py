@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.localcluster.api import Api
 from tests.support.kubectl import Kubectl
 from tests.support.objects import pod
-
-Json = dict[str, Any]
 
 PODS = "/api/v1/namespaces/default/pods"
 

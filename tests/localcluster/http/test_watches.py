@@ -6,15 +6,13 @@ import socket
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from tests.localcluster.api import Api
 from tests.support.waiting import eventually
 from tests.support.widgets import widget
-
-Json = dict[str, Any]
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

@@ -13,6 +13,7 @@ from click.testing import CliRunner
 
 from informers import yaml
 from informers.errors import ApiError, InternalError
+from informers.objects.views import Json
 from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
 from pysedna.apiserver.registry.admission.responses import CallError, read
 from pysedna.apiserver.registry.admission.webhooks import apply_patch
@@ -23,7 +24,6 @@ from qrm.webhook import PATH, Rules
 from tests.localcluster.api import Api
 from tests.support.objects import pod
 
-Json = dict[str, Any]
 CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
 MAPS = "/api/v1/namespaces/default/configmaps"
 SERVICES = "/api/v1/namespaces/default/services"

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.localcluster.nodes.binding import choose
 from tests.support.objects import pod
 
-Json = dict[str, Any]
 CORDONED = "node(s) were unschedulable"
 TAINTED = "node(s) had untolerated taint(s)"
 ELSEWHERE = "node(s) didn't match Pod's node affinity/selector"

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.localcluster.nodes.node_options import PREFIX, NodeOptions
 from pysedna.localcluster.nodes.pod_lifecycle import PodLook, look
 
 T0 = 1_800_000_000.0  # a whole second
-Json = dict[str, Any]
 
 
 def pod(**spec: Any) -> Json:

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from informers import Client, Object
+from informers.objects.views import Json
 
 WAIT = 60.0
-Json = dict[str, Any]
 
 
 @dataclass(frozen=True)

@@ -8,15 +8,14 @@ from collections.abc import Callable
 from functools import cache
 from pathlib import Path
 from queue import Queue
-from typing import Any
 
 import pytest
 
 from informers import InvalidError, SharedInformerFactory, yaml
+from informers.objects.views import Json
 from pysedna.sedna.api import API_VERSION, KINDS, crds
 from pysedna.testing import Cluster
 
-Json = dict[str, Any]
 Change = Callable[[Json], object]
 HERE = Path(__file__).parent
 TIMER = "start and end must differ; for the whole day, use 00:00 and 24:00"

@@ -46,7 +46,7 @@ MAX_DELAY = 60.0
 Write: TypeAlias = tuple[str, GroupVersionKind, str]
 """What is done, and the kind and name of the object that it is done to."""
 
-STATUS: Write = ("Status", ("", ""), "")
+STATUS: Write = ("Status", GroupVersionKind("", ""), "")
 """The write of the job's own status."""
 # Seconds. After a failure that took longer, the other actions wait too. They would probably time out one by one,
 # while the status says nothing and other jobs wait for this thread.

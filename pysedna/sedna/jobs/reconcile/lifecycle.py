@@ -122,7 +122,7 @@ class RunsToCompletion:
             return Plan(leftovers(observed.of(POD).values(), job))
         if (left := end + kept - now) > 0:
             return Plan(leftovers(observed.of(POD).values(), job), requeue_after=left)
-        itself = (job.object.api_version, job.kind)
+        itself = GroupVersionKind(job.object.api_version, job.kind)
         return Plan(
             [Delete(itself, job.object.key, job.uid, f"it finished {kept} seconds ago (ttlSecondsAfterFinished)")]
         )
