@@ -3,20 +3,20 @@
 ControlPlaneError
 ├── BinariesMissingError    a program is not installed; the message says how to get it, and skips tests
 ├── InstallError            the programs could not be downloaded or verified
-├── StartError              a server did not start; the message has the end of its log
-├── NotRunningError         the call needs a running control plane
+├── ServerStartError        a server did not start; the message has the end of its log
+├── ServerNotRunningError   the call needs a running control plane
 ├── ExternalClusterError    the call is not allowed on the cluster of USE_EXISTING_CLUSTER
 └── SettingError            (also ValueError) an environment variable has an invalid value
 """
 
 __all__ = [
     "BinariesMissingError",
-    "InstallError",
     "ControlPlaneError",
     "ExternalClusterError",
-    "NotRunningError",
+    "InstallError",
+    "ServerNotRunningError",
+    "ServerStartError",
     "SettingError",
-    "StartError",
 ]
 
 
@@ -32,7 +32,7 @@ class InstallError(ControlPlaneError):
     """The programs of the control plane could not be downloaded or verified."""
 
 
-class StartError(ControlPlaneError):
+class ServerStartError(ControlPlaneError):
     """A server exited, or was not ready in time. `log` is the end of its log."""
 
     def __init__(self, message: str, *, log: str = "") -> None:
@@ -40,7 +40,7 @@ class StartError(ControlPlaneError):
         self.log = log
 
 
-class NotRunningError(ControlPlaneError):
+class ServerNotRunningError(ControlPlaneError):
     """The control plane, or one of its servers, has not been started or was stopped."""
 
 

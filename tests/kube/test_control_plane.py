@@ -21,7 +21,7 @@ from informers.errors import (
     RequestTimeout,
     TlsError,
 )
-from pysedna.testing import ControlPlane, ExternalClusterError, NotRunningError, Settings
+from pysedna.testing import ControlPlane, ExternalClusterError, ServerNotRunningError, Settings
 
 pytestmark = pytest.mark.kube
 READ_PODS = {"verbs": ["get", "list"], "apiGroups": [""], "resources": ["pods"]}
@@ -145,7 +145,7 @@ def test_a_killed_server_refuses_connections_and_comes_back_with_its_data(plane:
     plane.kill_api_server()
     with pytest.raises(ConnectionRefused):
         plane.client.raw("GET", "/readyz")
-    with pytest.raises(NotRunningError):
+    with pytest.raises(ServerNotRunningError):
         plane.freeze()
     plane.restart_api_server()
     assert plane.address == address

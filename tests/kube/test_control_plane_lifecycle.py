@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.testing import ControlPlane, NotRunningError, Settings, StartError
+from pysedna.testing import ControlPlane, ServerNotRunningError, ServerStartError, Settings
 from pysedna.testing.control_plane import servers
 from pysedna.testing.control_plane.binaries import find_binaries
 from pysedna.testing.control_plane.ports import free_ports
@@ -59,7 +59,7 @@ def test_stop_leaves_no_process_and_no_folder() -> None:
     assert not folder.exists()
     assert plane.stop()
     for ask in (lambda: plane.client, lambda: plane.kubeconfig, plane.compact):
-        with pytest.raises(NotRunningError):
+        with pytest.raises(ServerNotRunningError):
             ask()
 
 
@@ -123,7 +123,7 @@ def test_a_port_that_is_taken_meanwhile_is_changed_for_another(
 
 
 def test_a_wrong_flag_is_told_by_the_end_of_the_log_and_nothing_is_left(tmp_path: Path) -> None:
-    with pytest.raises(StartError, match=r"(?s)kube-apiserver exited with status 1.*no-such-flag"):
+    with pytest.raises(ServerStartError, match=r"(?s)kube-apiserver exited with status 1.*no-such-flag"):
         ControlPlane(folder=tmp_path, api_server_args=["--no-such-flag"]).start()
     assert processes(tmp_path) == []
 
@@ -132,6 +132,6 @@ def test_a_start_that_takes_too_long_fails_and_leaves_no_process(tmp_path: Path)
     # On a busy machine etcd may be the one that is late, and neither may have logged anything yet.
     settings = replace(Settings.from_environment(), start_timeout=2.0)
     flags = ["--etcd-servers=http://127.0.0.1:1"]  # where nothing listens
-    with pytest.raises(StartError, match=r"(etcd|kube-apiserver) was not ready after 2 s: "):
+    with pytest.raises(ServerStartError, match=r"(etcd|kube-apiserver) was not ready after 2 s: "):
         ControlPlane(folder=tmp_path, settings=settings, api_server_args=flags).start()
     assert processes(tmp_path) == []

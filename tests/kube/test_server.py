@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.testing import NotRunningError, StartError
+from pysedna.testing import ServerNotRunningError, ServerStartError
 from pysedna.testing.control_plane.process import Server
 from tests.support.waiting import eventually
 
@@ -157,7 +157,7 @@ def test_a_frozen_server_stands_still_and_can_be_stopped(server: Server) -> None
 
 def test_a_server_that_ends_early_is_told_with_the_end_of_its_log(server: Server) -> None:
     server.start(("sh", "-c", "seq 100; echo no such flag >&2; exit 3"))
-    with pytest.raises(StartError, match=r"program exited with status 3") as caught:
+    with pytest.raises(ServerStartError, match=r"program exited with status 3") as caught:
         server.wait_until(lambda: False, timeout=WAIT)
     lines = caught.value.log.splitlines()
     assert (lines[0], lines[-1], len(lines)) == ("82", "no such flag", 20)
@@ -167,7 +167,7 @@ def test_a_server_that_ends_early_is_told_with_the_end_of_its_log(server: Server
 def test_a_server_that_is_not_ready_in_time_is_told_with_the_end_of_its_log(server: Server) -> None:
     server.start(("sh", "-c", "echo waiting for a miracle; sleep 600"))
     server.wait_until(lambda: bool(server.log_since_start()), timeout=WAIT)
-    with pytest.raises(StartError, match=r"(?s)not ready after 0.1 s.*miracle"):
+    with pytest.raises(ServerStartError, match=r"(?s)not ready after 0.1 s.*miracle"):
         server.wait_until(lambda: False, timeout=0.1)
 
 
@@ -176,7 +176,7 @@ def test_a_server_that_is_not_ready_in_time_is_reported_with_the_failure_of_the_
         raise ConnectionRefusedError("connection refused")
 
     server.start(SLEEP)
-    with pytest.raises(StartError, match=r"^program was not ready after 0 s: connection refused$"):
+    with pytest.raises(ServerStartError, match=r"^program was not ready after 0 s: connection refused$"):
         server.wait_until(ready, timeout=0)
 
 
@@ -190,14 +190,14 @@ def test_the_log_goes_on_over_restarts_and_the_tail_is_of_the_last(server: Serve
 
 def test_a_program_that_cannot_run_is_told(server: Server) -> None:
     server.start(("/no/such/program",))
-    with pytest.raises(StartError, match=r"(?s)exited with status 1.*/no/such/program"):
+    with pytest.raises(ServerStartError, match=r"(?s)exited with status 1.*/no/such/program"):
         server.wait_until(lambda: False, timeout=WAIT)
 
 
 def test_what_is_not_running_cannot_be_frozen(server: Server) -> None:
-    with pytest.raises(NotRunningError, match="program is not running"):
+    with pytest.raises(ServerNotRunningError, match="program is not running"):
         server.freeze()
     server.start(SLEEP)
     server.kill()
-    with pytest.raises(NotRunningError):
+    with pytest.raises(ServerNotRunningError):
         server.thaw()

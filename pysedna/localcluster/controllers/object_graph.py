@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from informers import Object
 
 if TYPE_CHECKING:
-    from pysedna.apiserver.registry.backend import Backend
+    from pysedna.apiserver.registry.backend import Registry
     from pysedna.apiserver.registry.kinds import Kind
     from pysedna.apiserver.store import Event, Json
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 class ObjectGraph:
     """The metadata of all objects of a backend. Create and update it on the backend's thread, read it on any."""
 
-    def __init__(self, backend: Backend) -> None:
+    def __init__(self, backend: Registry) -> None:
         self._backend = backend
         self._lock = threading.RLock()
         self._objects: dict[str, Json] = {}

@@ -31,7 +31,7 @@ from pysedna.sedna.demo.recorder import Recorder
 from pysedna.sedna.demo.replicas import Replicas
 from pysedna.sedna.demo.story import STEPS, Step, Story
 from pysedna.sedna.demo.view import Outcome, View, make_view, print_table
-from pysedna.testing import StartError
+from pysedna.testing import ServerStartError
 from pysedna.testing.control_plane.install import wait_until_served
 from pysedna.testing.control_plane.ports import free_ports
 from workqueue.clock import MonotonicClock
@@ -217,7 +217,7 @@ def _install_crds(client: Client, stack: contextlib.ExitStack) -> None:
         stack.callback(_remove, resource, made.key, made.uid)
     try:
         wait_until_served(client, crds(), timeout=SET_UP_SECONDS)
-    except StartError as error:
+    except ServerStartError as error:
         raise SetUpFailed(f"{client.server}: {error}") from error
 
 

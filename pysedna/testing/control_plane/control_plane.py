@@ -18,7 +18,7 @@ from pysedna.testing.control_plane.install import install_crds, install_webhooks
 from pysedna.testing.control_plane.servers import CONTROLLERS, Servers
 from pysedna.testing.control_plane.settings import PROGRAMS, Settings
 from pysedna.testing.control_plane.users import Rule, User, create_user, delete_user
-from pysedna.testing.errors import BinariesMissingError, ExternalClusterError, NotRunningError
+from pysedna.testing.errors import BinariesMissingError, ExternalClusterError, ServerNotRunningError
 
 
 class ControlPlane:
@@ -68,7 +68,7 @@ class ControlPlane:
         """Start the servers and block until they are ready, about ten seconds.
 
         :raises BinariesMissingError: a program is not installed, or this is not Linux
-        :raises StartError: a server exited or was not ready in time; all are stopped
+        :raises ServerStartError: a server exited or was not ready in time; all are stopped
         :raises RuntimeError: it is already started
         """
         if self._folder is not None:
@@ -142,20 +142,20 @@ class ControlPlane:
             return str(self._servers.kubeconfig)
         if self._settings.use_existing_cluster:
             return os.environ.get("KUBECONFIG") or str(Path("~/.kube/config").expanduser())
-        raise NotRunningError("the control plane is not running")
+        raise ServerNotRunningError("the control plane is not running")
 
     @property
     def client(self) -> Client:
         """A client with administrator rights. `stop` closes it."""
         if self._client is None:
-            raise NotRunningError("the control plane is not running")
+            raise ServerNotRunningError("the control plane is not running")
         return self._client
 
     @property
     def folder(self) -> Path:
         """The directory with ``etcd.log``, ``kube-apiserver.log`` and ``kube-controller-manager.log``."""
         if self._folder is None:
-            raise NotRunningError("the control plane is not running")
+            raise ServerNotRunningError("the control plane is not running")
         return self._folder
 
     @property
@@ -176,7 +176,7 @@ class ControlPlane:
 
         :param definitions: complete manifests, such as those of `pysedna.controller.crd`
         :raises ApiError: a definition is refused
-        :raises StartError: they are not served in time
+        :raises ServerStartError: they are not served in time
         """
         install_crds(self.client, definitions, timeout=self._settings.start_timeout)
 
@@ -201,7 +201,7 @@ class ControlPlane:
         :param rules: RBAC PolicyRules, such as ``{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}``
         :param namespace: where the rules apply; by default in the whole cluster
         :raises AlreadyExistsError: the name is taken
-        :raises StartError: the rules do not apply in time
+        :raises ServerStartError: the rules do not apply in time
         """
         user = create_user(
             self.client,
@@ -221,7 +221,7 @@ class ControlPlane:
         It may be frozen or killed. The controllers are restarted too, as they may wait for up to half a minute after
         several lost connections; this does not wait for them.
 
-        :raises StartError: it exited or was not ready in time
+        :raises ServerStartError: it exited or was not ready in time
         """
         self._own_servers("restart the API server").restart_api_server()
 
@@ -275,4 +275,4 @@ class ControlPlane:
             return self._servers
         if self._settings.use_existing_cluster:
             raise ExternalClusterError(action)
-        raise NotRunningError("the control plane is not running")
+        raise ServerNotRunningError("the control plane is not running")

@@ -13,7 +13,7 @@ from informers.errors import AlreadyExistsError, ApiError, ConflictError, NotFou
 from informers.key import ObjectKey
 from informers.objects.object import Object
 from informers.rest.client import Client
-from pysedna.testing.errors import StartError
+from pysedna.testing.errors import ServerStartError
 
 _POLL = 0.05
 
@@ -37,7 +37,7 @@ def create_or_replace(client: Client, definition: Definition) -> Object:
 
 
 def install_crds(client: Client, definitions: Iterable[Definition], *, timeout: float) -> None:
-    """Create or replace CustomResourceDefinitions, and wait until they are served. Raises ApiError, StartError."""
+    """Create or replace CustomResourceDefinitions, and wait until they are served. Raises ApiError, ServerStartError."""
     definitions = list(definitions)
     for definition in definitions:
         create_or_replace(client, definition)
@@ -47,7 +47,7 @@ def install_crds(client: Client, definitions: Iterable[Definition], *, timeout: 
 def wait_until_served(client: Client, definitions: Iterable[Definition], *, timeout: float) -> None:
     """Wait until all versions of the CustomResourceDefinitions can be listed and discovered.
 
-    An API server serves them some time after it has accepted them. Raises StartError after `timeout` seconds.
+    An API server serves them some time after it has accepted them. Raises ServerStartError after `timeout` seconds.
     """
     deadline = time.monotonic() + timeout
     for definition in definitions:
@@ -102,7 +102,7 @@ def _at_url(config: Mapping[str, Any], url: str, bundle: str) -> dict[str, Any]:
 def wait_until(condition: Callable[[], bool], what: str, deadline: float) -> None:
     """Block until `condition()` returns True. An ApiError counts as False. `deadline` is a time of time.monotonic.
 
-    Raises StartError with the last ApiError.
+    Raises ServerStartError with the last ApiError.
     """
     reason = ""
     while True:
@@ -112,5 +112,5 @@ def wait_until(condition: Callable[[], bool], what: str, deadline: float) -> Non
         except ApiError as error:
             reason = f": {error}"
         if time.monotonic() >= deadline:
-            raise StartError(f"timed out waiting for {what}{reason}")
+            raise ServerStartError(f"timed out waiting for {what}{reason}")
         time.sleep(_POLL)

@@ -14,7 +14,7 @@ from pathlib import Path
 from urllib3.exceptions import HTTPError
 
 from pysedna.testing.control_plane import supervisor
-from pysedna.testing.errors import NotRunningError, StartError
+from pysedna.testing.errors import ServerNotRunningError, ServerStartError
 
 _LOG_LINES = 20
 _POLL = 0.05
@@ -38,7 +38,7 @@ class Server:
 
     @property
     def pid(self) -> int:
-        """The process id. Raises NotRunningError."""
+        """The process id. Raises ServerNotRunningError."""
         self._running()
         return self._pid
 
@@ -69,7 +69,7 @@ class Server:
     def wait_until(self, ready: Callable[[], bool], *, timeout: float) -> None:
         """Block until `ready()` returns True, calling it 20 times a second. OSError and HTTPError count as False.
 
-        Raises StartError if the server exits or is not ready after `timeout` seconds, with the last exception and the
+        Raises ServerStartError if the server exits or is not ready after `timeout` seconds, with the last exception and the
         end of the log.
         """
         deadline = time.monotonic() + timeout
@@ -81,9 +81,9 @@ class Server:
             except (OSError, HTTPError) as error:  # connection refused, no certificate yet, unauthorized, ...
                 reason = f": {error or type(error).__name__}"
             if not self.running:
-                raise StartError(f"{self.name} exited with status {self.exit_status}", log=self.log_tail())
+                raise ServerStartError(f"{self.name} exited with status {self.exit_status}", log=self.log_tail())
             if time.monotonic() >= deadline:
-                raise StartError(f"{self.name} was not ready after {timeout:g} s{reason}", log=self.log_tail())
+                raise ServerStartError(f"{self.name} was not ready after {timeout:g} s{reason}", log=self.log_tail())
             time.sleep(_POLL)
 
     @property
@@ -104,7 +104,7 @@ class Server:
             return file.read().decode(errors="replace")
 
     def freeze(self) -> None:
-        """Suspend the program with SIGSTOP. Its connections stay open. Raises NotRunningError.
+        """Suspend the program with SIGSTOP. Its connections stay open. Raises ServerNotRunningError.
 
         Blocks until all of its threads have stopped.
         """
@@ -114,7 +114,7 @@ class Server:
             time.sleep(0.001)
 
     def thaw(self) -> None:
-        """Resume a frozen program. Does nothing if it is not frozen. Raises NotRunningError."""
+        """Resume a frozen program. Does nothing if it is not frozen. Raises ServerNotRunningError."""
         self._send(signal.SIGCONT)
 
     def kill(self) -> None:
@@ -131,7 +131,7 @@ class Server:
             return True
         graceful = self._exits_within(process, timeout)
         if not graceful:
-            with suppress(NotRunningError):
+            with suppress(ServerNotRunningError):
                 self._send(signal.SIGKILL)
             process.wait()
         assert process.stdin is not None
@@ -149,7 +149,7 @@ class Server:
 
     def _exits_within(self, process: subprocess.Popen[bytes], timeout: float) -> bool:
         if timeout > 0:
-            with suppress(NotRunningError):
+            with suppress(ServerNotRunningError):
                 self._send(signal.SIGTERM)
                 self._send(signal.SIGCONT)  # a frozen process handles no signals
         try:
@@ -164,9 +164,9 @@ class Server:
         try:
             stdin.write(bytes([number]))
         except BrokenPipeError:
-            raise NotRunningError(f"{self.name} has exited") from None
+            raise ServerNotRunningError(f"{self.name} has exited") from None
 
     def _running(self) -> subprocess.Popen[bytes]:
         if self._process is None or not self.running:
-            raise NotRunningError(f"{self.name} is not running")
+            raise ServerNotRunningError(f"{self.name} is not running")
         return self._process

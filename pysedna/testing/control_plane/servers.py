@@ -16,7 +16,7 @@ from pysedna.testing.control_plane import etcd
 from pysedna.testing.control_plane.credentials import admin_token_file, kubeconfig, signing_key
 from pysedna.testing.control_plane.ports import free_ports
 from pysedna.testing.control_plane.process import Server
-from pysedna.testing.errors import NotRunningError, StartError
+from pysedna.testing.errors import ServerNotRunningError, ServerStartError
 
 CONTROLLERS = (
     "garbage-collector-controller",
@@ -87,7 +87,7 @@ class Servers:
         return self._directory / "certificates" / "apiserver.key"
 
     def start(self) -> None:
-        """Start all servers and block until they are ready. Raises StartError.
+        """Start all servers and block until they are ready. Raises ServerStartError.
 
         If another process takes one of the ports in the meantime, they are started again on other ports.
         """
@@ -98,7 +98,7 @@ class Servers:
             try:
                 self._start_once()
                 return
-            except StartError as error:
+            except ServerStartError as error:
                 self.stop()
                 if _PORT_TAKEN not in error.log or attempt == _START_TRIES:
                     raise
@@ -126,10 +126,10 @@ class Servers:
     def restart_api_server(self) -> None:
         """Restart the API server on its port, then the controllers. It may be frozen or stopped.
 
-        Raises StartError.
+        Raises ServerStartError.
         """
         if not self.etcd.running:
-            raise NotRunningError("the control plane is not running")
+            raise ServerNotRunningError("the control plane is not running")
         deadline = time.monotonic() + self._stop_timeout + self._start_timeout
         self.api_server.stop(self._stop_timeout)
         while True:
@@ -137,7 +137,7 @@ class Servers:
             try:
                 self.api_server.wait_until(self._api_is_ready, timeout=self._start_timeout)
                 break
-            except StartError as error:
+            except ServerStartError as error:
                 self.api_server.kill()
                 if _PORT_TAKEN not in error.log or time.monotonic() >= deadline:
                     raise

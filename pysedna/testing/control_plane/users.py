@@ -48,7 +48,7 @@ def create_user(
     namespace: str | None,
     timeout: float,
 ) -> User:
-    """Create a user, and wait until its rules apply. Raises AlreadyExistsError, StartError."""
+    """Create a user, and wait until its rules apply. Raises AlreadyExistsError, ServerStartError."""
     home = namespace or "default"
     account = {"name": name, "namespace": home}
     admin.resource("v1", "ServiceAccount").create({"metadata": account})
