@@ -2,12 +2,14 @@
 
 import json
 import re
+from functools import lru_cache
 from typing import Any
 
 import jsonpath
 
 # Strings and numbers are matched so that their dots are skipped.
 _FIELD = re.compile(r"""'[^']*'|"[^"]*"|[=<>]\s*-?[\d.]+|(?P<dots>\.\.?)(?P<name>(?:\\.|[\w/-])+)""")
+_compile = lru_cache(maxsize=1000)(jsonpath.compile)
 
 
 class JSONPath:
@@ -15,7 +17,7 @@ class JSONPath:
 
     def __init__(self, text: str) -> None:
         try:
-            self._path = jsonpath.compile("$" + _FIELD.sub(_bracket, text.replace(".[", "[")))
+            self._path = _compile("$" + _FIELD.sub(_bracket, text.replace(".[", "[")))
         except jsonpath.JSONPathError as error:
             raise ValueError(f"invalid JSONPath {text!r}: {error.args[0]}") from error
 

@@ -37,7 +37,7 @@ def create_or_replace(client: Client, definition: Definition) -> Object:
 
 
 def install_crds(client: Client, definitions: Iterable[Definition], *, timeout: float) -> None:
-    """Create or replace CustomResourceDefinitions, and wait until they are served. Raises ApiError, ServerStartError."""
+    """Create or replace definitions, and wait until they are served. Raises ApiError, ServerStartError."""
     definitions = list(definitions)
     for definition in definitions:
         create_or_replace(client, definition)

@@ -69,8 +69,8 @@ class Server:
     def wait_until(self, ready: Callable[[], bool], *, timeout: float) -> None:
         """Block until `ready()` returns True, calling it 20 times a second. OSError and HTTPError count as False.
 
-        Raises ServerStartError if the server exits or is not ready after `timeout` seconds, with the last exception and the
-        end of the log.
+        Raises ServerStartError if the server exits or is not ready after `timeout` seconds, with the last exception
+        and the end of the log.
         """
         deadline = time.monotonic() + timeout
         while True:
