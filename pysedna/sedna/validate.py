@@ -120,11 +120,11 @@ def _job_problems(obj: Json) -> FieldErrors:
 def _templates(value: Any, path: str) -> Iterator[tuple[str, Json]]:
     """The pod templates in a spec, with their paths."""
     if isinstance(value, dict):
-        for name, member in value.items():
-            if name == "template" and isinstance(member, dict):
-                yield f"{path}.{name}.", member
+        for name, child in value.items():
+            if name == "template" and isinstance(child, dict):
+                yield f"{path}.{name}.", child
             else:
-                yield from _templates(member, f"{path}.{name}")
+                yield from _templates(child, f"{path}.{name}")
     elif isinstance(value, list):
         for index, item in enumerate(value):
             yield from _templates(item, f"{path}[{index}]")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -14,7 +15,7 @@ from pysedna.sedna.jobs.children.workload import workloads_of
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING, workers
 from pysedna.sedna.jobs.reconcile import conditions as c
 from pysedna.sedna.jobs.reconcile import job_status
-from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from tests.sedna.jobs import make
 
 NOW = "2026-01-02T03:04:05Z"
@@ -34,19 +35,16 @@ def pods(*phases: str | None, **metadata: Any) -> list[Any]:
 
 def status(job: Any, pods: list[Any], *, problem: Problem | None, now: str) -> Any:
     observed = Observed({POD: {pod.name: pod for pod in pods}})
+    workloads = workloads_of(job, workers(job, JobOptions()), POD)
     return FEDERATED_LEARNING.lifecycle.status(
-        job,
-        workloads_of(job, workers(job, JobOptions()), POD),
-        ResolvedReferences(),
-        observed,
-        problem=problem,
-        now=now,
+        JobSnapshot(job, workloads, ResolvedReferences(), observed, now, problem)
     )
 
 
 def finishes(job: Any, pods: list[Any]) -> bool:
     observed = Observed({POD: {pod.name: pod for pod in pods}})
-    progress = job_status.Progress(job, workloads_of(job, workers(job, JobOptions()), POD), observed)
+    workloads = workloads_of(job, workers(job, JobOptions()), POD)
+    progress = job_status.Progress(JobSnapshot(job, workloads, ResolvedReferences(), observed, NOW))
     return progress.complete or progress.failure is not None
 
 
@@ -78,7 +76,7 @@ def test_counts_and_phase_of_a_job_on_its_way(phases: Any, phase: str, active: i
         "startTime": NOW,
         "observedGeneration": 1,
     }
-    assert not FEDERATED_LEARNING.lifecycle.is_finished(change.conditions)
+    assert not FEDERATED_LEARNING.lifecycle.phase(change.conditions)
 
 
 def test_a_job_has_succeeded_when_every_worker_has() -> None:
@@ -152,7 +150,7 @@ def test_an_edit_of_a_finished_job_is_answered_by_a_condition_and_once_by_an_eve
     assert "create a new job" in said["message"]
     assert condition(change, "Complete")["status"] == "True"
     assert [note.reason for note in change.events] == ["JobFinished"]
-    again = status(job.with_status({**job.status, "conditions": change.conditions}), [], problem=None, now="later")
+    again = status(replace(job, status={**job.status, "conditions": change.conditions}), [], problem=None, now="later")
     assert (list(again.conditions), again.events) == (list(change.conditions), [])
 
 
@@ -170,7 +168,7 @@ def test_a_problem_is_a_condition_and_an_event_once_and_goes_when_it_is_solved()
     }
     assert "startTime" not in first.fields
     assert [(note.type, note.reason) for note in first.events] == [("Warning", "ModelNotFound")]
-    job = job.with_status({**first.fields, "conditions": first.conditions})
+    job = replace(job, status={**first.fields, "conditions": first.conditions})
     again = status(job, [], problem=problem, now="later")
     assert (list(again.conditions), again.events) == (list(first.conditions), [])
     solved = status(job, pods(*["Running"] * 3), problem=None, now="later")
@@ -209,7 +207,7 @@ def test_a_round_that_the_edge_has_reported_is_not_overwritten() -> None:
         {"type": "Training", "status": "True", "reason": "DoTraining", "message": "Round 2"},
         {"type": "Custom", "status": "True"},
     ]
-    job = make.federated_job().with_status({"conditions": reported})
+    job = replace(make.federated_job(), status={"conditions": reported})
     change = status(job, pods(*["Running"] * 3), problem=None, now=NOW)
     assert list(change.conditions) == reported
 
@@ -219,17 +217,17 @@ def test_reported_rounds_outlive_a_worker_that_starts_again_and_the_end() -> Non
         {"type": "Training", "status": "True", "reason": "DoTraining", "message": f"Round {number}"}
         for number in (1, 2)
     ]
-    job = make.federated_job().with_status({"conditions": rounds})
+    job = replace(make.federated_job(), status={"conditions": rounds})
     waiting = status(job, pods("Running", "Running", "Pending"), problem=None, now=NOW)
     assert list(waiting.conditions)[:2] == rounds
     assert condition(waiting, "Training")["reason"] == "WorkersStarting"
-    job = job.with_status({"conditions": waiting.conditions})
+    job = replace(job, status={"conditions": waiting.conditions})
     assert status(job, pods("Running", "Running", "Pending"), problem=None, now="later").conditions == (
         waiting.conditions
     )
     again = status(job, pods(*["Running"] * 3), problem=None, now=NOW)
     assert [condition["reason"] for condition in again.conditions] == ["DoTraining", "DoTraining", "WorkersRunning"]
-    job = job.with_status({"conditions": again.conditions})
+    job = replace(job, status={"conditions": again.conditions})
     ended = status(job, pods(*["Succeeded"] * 3), problem=None, now=NOW)
     assert list(ended.conditions)[:2] == rounds
     assert condition(ended, "Training")["status"] == "False"

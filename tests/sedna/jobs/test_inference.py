@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from typing import Any
 
 import pytest
 
 from informers.kinds import AUTOSCALER, DEPLOYMENT, SERVICE
 from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Children, manifests
 from pysedna.sedna.jobs.joint_inference import JOINT_INFERENCE
 from pysedna.sedna.jobs.reconcile import conditions as c
 from pysedna.sedna.jobs.reconcile.diff import Create, Delete, Replace, diff, names_taken
-from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.sedna.jobs.reconcile.service_status import status
 from tests.sedna.jobs import make
 
@@ -283,7 +285,7 @@ def test_limits_make_change_and_unmake_an_autoscaler() -> None:
 def state(*deployments: Any, pods: Any = (), problem: Any = None, job: Any = None) -> Any:
     job = job or make.inference_service()
     observed = Observed({DEPLOYMENT: {deployment.name: deployment for deployment in deployments}}, pods=pods)
-    return status(job, make.workloads(JOINT_INFERENCE, job), observed, problem=problem, now=NOW)
+    return status(JobSnapshot(job, make.workloads(JOINT_INFERENCE, job), ResolvedReferences(), observed, NOW, problem))
 
 
 def said(change: Any, type: str) -> tuple[Any, ...]:
@@ -358,7 +360,7 @@ def test_a_crash_looping_edge_worker_shows_and_is_forgotten_when_it_is_well() ->
     assert (change.fields["active"], change.fields["failed"]) == (1, 1)
     assert said(change, "Failed") == ("True", "CrashLoopBackOff", message)
     assert [(note.type, note.reason, note.message) for note in change.events] == [("Warning", "workerFailed", message)]
-    job = make.inference_service().with_status({**change.fields, "conditions": change.conditions})
+    job = replace(make.inference_service(), status={**change.fields, "conditions": change.conditions})
     assert state(cloud, make.live(stuck), pods=[crashing_pod(children, "edge")], job=job).events == []
     well = state(cloud, edge, job=job)
     assert said(well, "Failed")[0] == "False"
@@ -410,7 +412,7 @@ def test_a_rollout_that_is_stuck_is_a_failure_with_the_deployments_own_words(
 
 def test_metrics_and_conditions_of_others_are_not_touched() -> None:
     others = [{"type": "Custom", "status": "True"}]
-    job = make.inference_service().with_status({"metrics": [{"key": "a", "value": "1"}], "conditions": others})
+    job = replace(make.inference_service(), status={"metrics": [{"key": "a", "value": "1"}], "conditions": others})
     change = state(*everything(wanted(), status=AVAILABLE)[:2], job=job)
     assert "metrics" not in change.fields
     assert others[0] in change.conditions

@@ -127,7 +127,7 @@ def test_a_worse_model_is_not_deployed(learning_scene: NewScene) -> None:
 
 
 def test_with_hot_updates_the_inference_worker_loads_the_new_model_while_it_runs(learning_scene: NewScene) -> None:
-    spec = learning_scene().make.spec_of("IncrementalLearningJob")["deploySpec"]
+    spec = make.spec_of("IncrementalLearningJob")["deploySpec"]
     spec["template"]["spec"]["nodeName"] = "edge-1"
     scene = running(learning_scene(), deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
     scene.until(lambda: scene.state() == "Deploy/Running")
@@ -163,7 +163,7 @@ def test_the_folder_for_hot_updates_stays_while_the_inference_worker_runs(learni
 
 
 def test_workers_run_on_other_nodes_than_the_dataset(learning_scene: NewScene) -> None:
-    spec = learning_scene().make.spec_of("IncrementalLearningJob")
+    spec = make.spec_of("IncrementalLearningJob")
     for part in ("trainSpec", "evalSpec"):
         spec[part]["template"]["spec"]["nodeName"] = "edge-1"
     scene = running(learning_scene(), **spec)

@@ -55,7 +55,7 @@ def test_a_failed_write_waits_twice_as_long_each_time_up_to_a_minute() -> None:
     failed = FailedWrites(("uid", 1), FakeClock())
     delays = []
     for _ in range(8):
-        failed.failed({STATUS: None})
+        failed.record_failures({STATUS: None})
         delays.append(failed.retry_after([STATUS]))
     assert delays == [1, 2, 4, 8, 16, 32, 60, 60]
 
@@ -64,7 +64,7 @@ def test_a_message_with_a_very_long_word_does_not_block_the_manager() -> None:
     """With quadratic work this would take hours."""
     failed = FailedWrites(("uid", 1), FakeClock())
     refusal = Problem(REJECTED, f'Invalid value: "{"a" * 1_000_000}"')
-    failed.failed({STATUS: refusal})
+    failed.record_failures({STATUS: refusal})
     assert failed.problems([STATUS]) == [refusal]
 
 

@@ -6,8 +6,8 @@ The status is not decoded, because other writers (local controllers, older manag
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
-from typing import Any, Generic, Self, TypeVar
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
 
 import msgspec
 
@@ -44,10 +44,6 @@ class Job(Generic[S]):
         """The conditions of the status, in their order."""
         found = self.status.get("conditions")
         return found if isinstance(found, Sequence) else ()
-
-    def with_status(self, status: Mapping[str, Any]) -> Self:
-        """The same job with another status."""
-        return replace(self, status=status)
 
 
 def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:

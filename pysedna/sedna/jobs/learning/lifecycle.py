@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from informers import Object, ObjectKey
-from informers.kinds import POD, GroupVersionKind
+from informers.kinds import POD
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model
 from pysedna.sedna.edge import stages
@@ -45,35 +45,25 @@ from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusEvent, status_message
 from pysedna.sedna.jobs.reconcile.diff import Action, Patch, deletions, names_taken, pod_actions
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
-from pysedna.sedna.jobs.reconcile.lifecycle import Plan
-from pysedna.sedna.jobs.reconcile.observed import Observed, old_workers
+from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
 from pysedna.sedna.jobs.reconcile.status import StatusChange
 
 NOT_SENT = "NotSentToNode"
 """The reason of a condition if a node cannot get the job. `LearningClaims` sets and removes it."""
 
 
-class LearnsInRounds:
+class LearnsInRounds(Lifecycle):
     """One pod for inference, and one for the current stage. Each is replaced on its own."""
 
-    workload_kind: GroupVersionKind = POD
-
-    def plan(
-        self,
-        job: Job[Any],
-        workloads: Sequence[Workload],
-        found: ResolvedReferences,
-        observed: Observed,
-        invalid: Problem | None,
-        *,
-        now: str = "",
-    ) -> Plan:
+    def plan(self, snapshot: JobSnapshot) -> Plan:
         """Creates the workers that are due, and removes those whose stage is over.
 
         The inference worker does not wait for what only the others need.
         """
-        if invalid is not None:
-            return Plan(problem=invalid)
+        if snapshot.problem is not None:
+            return Plan(problem=snapshot.problem)
+        job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
         lacking = check_references(job, [workload.worker for workload in workloads], found)
         if history.is_inherited(job.conditions):  # `status` converts them first
             return Plan(problem=lacking)
@@ -94,34 +84,25 @@ class LearnsInRounds:
                 actions += pod_actions(
                     {POD: {workload.name: wanted[POD][workload.name]}}, replace(observed, owned=own), job
                 )
-        failed, pause = _failed_inference(due, observed, now)
+        failed, pause = _failed_inference(due, observed, snapshot.now)
         actions += deletions(failed, job, "it has failed")
         missing_pods = any(workload.name not in pods for workload in [*due, *soon])
         old = old_workers(observed.earlier) if missing_pods else []
-        left = seconds_left(job.conditions, now)
+        left = seconds_left(job.conditions, snapshot.now)
         requeue_after = min([wait for wait in (left, pause) if wait is not None and wait > 0], default=None)
         waits = combine([*problems.values(), *old, *names_taken(wanted, observed, job)])
         return Plan(actions, lacking or waits, requeue_after)
 
-    def status(
-        self,
-        job: Job[Any],
-        workloads: Sequence[Workload],
-        found: ResolvedReferences,
-        observed: Observed,
-        *,
-        problem: Problem | None,
-        now: str,
-    ) -> StatusChange:
+    def status(self, snapshot: JobSnapshot) -> StatusChange:
         """The next step of the job, or what it waits for."""
-        inputs = _step_inputs(job, workloads, found, observed, blocked=problem is not None)
+        job, found, problem, now = snapshot.job, snapshot.references, snapshot.problem, snapshot.now
+        inputs = _step_inputs(snapshot)
         conditions = job.conditions
         if not history.is_inherited(conditions):
             conditions = step(conditions, inputs, now)
         elif inputs.basis:
-            current = _current(job, workloads)
-            conditions = history.convert(job, inputs, observed.of(POD).get(current.name) if current else None, now)
-        trouble = problem or _worker_problem(job, workloads, observed)
+            conditions = history.convert(job, inputs, _current_pod(snapshot), now)
+        trouble = problem or _worker_problem(snapshot)
         if trouble is not None or conditions[-1].get("reason") != NOT_SENT:
             conditions = with_problem(conditions, trouble)
         fields = {} if job.status.get("startTime") else {"startTime": now}
@@ -165,16 +146,9 @@ def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedRefere
     )
 
 
-def _step_inputs(
-    job: Job[Any],
-    workloads: Sequence[Workload],
-    found: ResolvedReferences,
-    observed: Observed,
-    *,
-    blocked: bool = False,
-) -> RoundInputs:
-    current = _current(job, workloads)
-    pod = observed.of(POD).get(current.name) if current is not None else None
+def _step_inputs(snapshot: JobSnapshot) -> RoundInputs:
+    job, workloads, found = snapshot.job, snapshot.workloads, snapshot.references
+    current, pod = _current(job, workloads), _current_pod(snapshot)
     at_work = state(job.conditions)[1] in stages.AT_WORK
     if pod is not None and current is not None and at_work and not _is_up_to_date(pod, current, job):
         pod = None  # it is about to be replaced
@@ -187,7 +161,7 @@ def _step_inputs(
     return replace(
         round_inputs(job, [workload.worker for workload in workloads], found),
         generation=job.generation,
-        blocked=blocked,
+        blocked=snapshot.problem is not None,
         worker=None if pod is None else pod_state(pod),
         failure=failed,
         unfit=check_results(job, found),
@@ -199,6 +173,11 @@ def _current(job: Job[Any], workloads: Sequence[Workload]) -> Workload | None:
     """What runs the worker of the current stage; None in the stage Deploy, which has none."""
     stage, _ = state(job.conditions)
     return next((workload for workload in workloads if workload.worker.type == stage.lower()), None)
+
+
+def _current_pod(snapshot: JobSnapshot) -> Object | None:
+    current = _current(snapshot.job, snapshot.workloads)
+    return None if current is None else snapshot.observed.of(POD).get(current.name)
 
 
 def _failed_inference(due: Sequence[Workload], observed: Observed, now: str) -> tuple[list[Object], float | None]:
@@ -278,16 +257,15 @@ def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusE
     return [StatusEvent("Warning", "ModelNotTruncated", message)]
 
 
-def _worker_problem(job: Job[Any], workloads: Sequence[Workload], observed: Observed) -> Problem | None:
+def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
     """Why the workers do not run, if it is known."""
-    pods = list(observed.of(POD).values())
+    pods = list(snapshot.observed.of(POD).values())
     troubles = [trouble for pod in pods if (trouble := pod_problem(pod)) is not None]
     waits = [detail for pod in pods if (detail := pending_message(pod))]
-    current = _current(job, workloads)
-    old = observed.of(POD).get(current.name) if current is not None else None
+    old = _current_pod(snapshot)
     if old is not None and pod_state(old) is PodState.STOPPING:
         waits.append(lingering_message(old))
-    if old is not None and pod_state(old) is PodState.SUCCEEDED and state(job.conditions)[1] in stages.AT_WORK:
+    if old is not None and pod_state(old) is PodState.SUCCEEDED and state(snapshot.job.conditions)[1] in stages.AT_WORK:
         message = f"pod {old.name} has succeeded; the local controller of its node has yet to report the result"
         troubles.append(Problem("WaitingForResult", message))
     return combine([*troubles, *(Problem("WorkersStarting", detail) for detail in waits)])

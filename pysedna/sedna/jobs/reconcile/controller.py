@@ -45,7 +45,7 @@ from pysedna.sedna.jobs.reconcile.executor import (
 )
 from pysedna.sedna.jobs.reconcile.indexes import label_index, owner_index
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
-from pysedna.sedna.jobs.reconcile.observed import Observed, any_newer, edge_nodes
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, any_newer, edge_nodes
 from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields, write_status
 from pysedna.sedna.jobs.reconcile.takeover import take_over
 from workqueue import Clock, ItemExponentialFailureRateLimiter
@@ -177,11 +177,9 @@ class JobReconciler(Generic[S]):
         )
         forbidden = check_access(job, workers, self._options.host_paths, self._options.reserved_accounts)
         invalid = forbidden or self._kind.check(job) or check(job, workloads)
-        now = self._now()
-        takeover = take_over(job, workloads, found, observed)
-        workloads, observed = list(takeover.workloads), takeover.observed
-        plan = lifecycle.plan(job, workloads, found, observed, invalid, now=now)
-        actions = [*takeover.actions, *plan.actions]
+        adoptions, snapshot = take_over(JobSnapshot(job, workloads, found, observed, self._now(), invalid))
+        plan = lifecycle.plan(snapshot)
+        actions = [*adoptions, *plan.actions]
         due = failed.due(actions)
         outcome = ExecutionResult()
         if due:
@@ -199,11 +197,11 @@ class JobReconciler(Generic[S]):
             conditions = stored.get("conditions") or ()
             if lifecycle.phase(conditions) != lifecycle.phase(job.conditions):
                 return StatusChange(conditions=conditions)
-            change = lifecycle.status(job.with_status(stored), workloads, found, observed, problem=problem, now=now)
+            change = lifecycle.status(replace(snapshot, job=replace(job, status=stored), problem=problem))
             return change if done else change.without("observedGeneration")
 
         self._write(context, seen, status, failed)
-        self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(job, workloads, observed)})
+        self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
         if outcome.failures:
             raise ChildrenNotWritten(f"{job.kind} {seen.key}", outcome.failures)
         return _BEHIND if outcome.behind else _retry(failed, writes, plan.requeue_after)

@@ -46,7 +46,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     pending,
     set_condition,
 )
-from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields
 from workqueue.rate_limiters import exponential_delay
 
@@ -130,9 +130,10 @@ class Progress:
     - `delay`: seconds until the missing workers may start; `left`: until the job has failed, if it has a deadline
     """
 
-    def __init__(self, job: Job[Any], workloads: Sequence[Workload], observed: Observed, now: str = "") -> None:
-        limits, time = limits_of(job.spec), unix_time(now, 0.0)
-        tries = attempts(job, workloads, observed, limits.retries)
+    def __init__(self, snapshot: JobSnapshot) -> None:
+        job, observed = snapshot.job, snapshot.observed
+        limits, time = limits_of(job.spec), unix_time(snapshot.now, 0.0)
+        tries = attempts(job, snapshot.workloads, observed, limits.retries)
         self.workloads, self.pods = tries.workloads, tries.pods
         states = {name: pod_state(pod) for name, pod in self.pods.items()}
         current = {
@@ -186,24 +187,17 @@ def _failure(limits: Limits, tries: Attempts, failed: Sequence[Object], left: fl
     return None
 
 
-def status(
-    job: Job[Any],
-    workloads: Sequence[Workload],
-    observed: Observed,
-    types: ConditionTypes,
-    *,
-    problem: Problem | None,
-    now: str,
-) -> StatusChange:
-    """The status of a job. `problem`: why workers cannot be created; `now`: the time as RFC 3339."""
+def status(snapshot: JobSnapshot, types: ConditionTypes) -> StatusChange:
+    """The status of a job."""
+    job, now = snapshot.job, snapshot.now
     if types.is_finished(job.conditions):
-        return _final_status(job, observed, types, now)
-    progress = Progress(job, workloads, observed, now)
+        return _final_status(job, snapshot.observed, types, now)
+    progress = Progress(snapshot)
     if progress.complete:
         return _success_status(job, progress, types, now)
     if progress.failure is not None:
         return _failure_status(job, progress, progress.failure, types, now)
-    return _active_status(job, progress, types, problem, now)
+    return _active_status(job, progress, types, snapshot.problem, now)
 
 
 def _active_status(

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any, Protocol
+from typing import Any
 
 from informers.kinds import DEPLOYMENT, POD, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.jobs.children import deployments
 from pysedna.sedna.jobs.children.job import Job, limits_of
 from pysedna.sedna.jobs.children.problems import Problem, combine
-from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.reconcile import job_status, service_status
 from pysedna.sedna.jobs.reconcile.conditions import FAILED, Condition, ConditionUpdate, find, is_true, pending
 from pysedna.sedna.jobs.reconcile.diff import Action, Delete, diff, leftovers, names_taken, old_pods, surplus
 from pysedna.sedna.jobs.reconcile.job_status import ConditionTypes
-from pysedna.sedna.jobs.reconcile.observed import Observed, old_workers
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
 from pysedna.sedna.jobs.reconcile.status import StatusChange
 
 
@@ -30,76 +30,63 @@ class Plan:
     requeue_after: float | None = None
 
 
-class Lifecycle(Protocol):
-    """How the workers of a job run."""
+class Lifecycle(ABC):
+    """How the workers of a job run. `workload_kind` is the kind of object that runs a worker."""
 
-    @property
-    def workload_kind(self) -> GroupVersionKind:
-        """The kind of object that runs a worker."""
+    workload_kind: GroupVersionKind = POD
 
-    def plan(
-        self,
-        job: Job[Any],
-        workloads: Sequence[Workload],
-        found: ResolvedReferences,
-        observed: Observed,
-        invalid: Problem | None,
-        *,
-        now: str = "",
-    ) -> Plan:
-        """What to do for a job that is not being deleted. `invalid`: what is wrong with its spec; `now`: RFC 3339."""
+    @abstractmethod
+    def plan(self, snapshot: JobSnapshot) -> Plan:
+        """Return which children to create, change and delete.
 
-    def status(
-        self,
-        job: Job[Any],
-        workloads: Sequence[Workload],
-        found: ResolvedReferences,
-        observed: Observed,
-        *,
-        problem: Problem | None,
-        now: str,
-    ) -> StatusChange:
-        """What the status should say. `problem`: why a worker cannot be created; `now`: the time as RFC 3339."""
+        :param snapshot: a job that is not being deleted. Its `problem` is what is wrong with the spec.
+        """
+
+    @abstractmethod
+    def status(self, snapshot: JobSnapshot) -> StatusChange:
+        """Return what the status should say.
+
+        :param snapshot: the job with its latest status. Its `problem` is why a worker cannot be created.
+        """
 
     def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
-        """The conditions of a job whose spec cannot be read, and the events to record."""
+        """Return the conditions of a job whose spec cannot be decoded, and the events to record.
+
+        :param conditions: the stored `status.conditions`.
+        :param problem: names the invalid field.
+        :param now: the time as RFC 3339.
+        """
+        return pending(conditions, problem, now=now)
 
     def phase(self, conditions: Sequence[Condition]) -> object:
-        """What the conditions say about which workers are needed.
+        """Return a value that changes whenever the job needs other workers. Nothing is written while the cache lags.
 
-        If the server has conditions with another phase than the cache, nothing is done until the cache has them too.
+        :param conditions: `status.conditions`, from the cache or from the server.
         """
+        return None
 
 
 @dataclass(frozen=True, slots=True)
-class RunsToCompletion:
+class RunsToCompletion(Lifecycle):
     """One pod per worker. The job is complete when they have succeeded, and has failed when one of them has.
 
     The workers belong together: none is created before all can be, and all are replaced when one of them changes. A job
-    whose spec is a `JobWorker` has the limits and retries of a Kubernetes Job.
+    whose spec is a `JobWorker` has the limits and retries of a Kubernetes Job (`pkg/controller/job`).
+
+    :param types: the conditions that say that the job runs, and that it is complete.
     """
 
     types: ConditionTypes = field(default_factory=ConditionTypes)
-    workload_kind: GroupVersionKind = POD
 
-    def plan(
-        self,
-        job: Job[Any],
-        workloads: Sequence[Workload],
-        found: ResolvedReferences,
-        observed: Observed,
-        invalid: Problem | None,
-        *,
-        now: str = "",
-    ) -> Plan:
-        """Creates nothing for a finished job, nor for one whose pods have just decided that it is finished."""
-        if self.is_finished(job.conditions):
-            return self._clean_up(job, observed, unix_time(now, 0.0))
-        progress = job_status.Progress(job, workloads, observed, now)
+    def plan(self, snapshot: JobSnapshot) -> Plan:
+        job, observed = snapshot.job, snapshot.observed
+        if self.types.is_finished(job.conditions):
+            return self._clean_up(job, observed, unix_time(snapshot.now, 0.0))
+        progress = job_status.Progress(snapshot)
         if progress.failure or progress.complete:
             return Plan()
-        wanted, problems = manifests(job, progress.workloads, found)
-        problem = invalid or combine(list(problems.values()))
+        wanted, problems = manifests(job, progress.workloads, snapshot.references)
+        problem = snapshot.problem or combine(list(problems.values()))
         if problem is not None:
             return Plan(problem=problem if progress.missing else None, requeue_after=progress.left)
         later = set(progress.missing if progress.delay else progress.queued) - progress.pods.keys()
@@ -127,51 +114,23 @@ class RunsToCompletion:
             [Delete(itself, job.object.key, job.uid, f"it finished {kept} seconds ago (ttlSecondsAfterFinished)")]
         )
 
-    def status(
-        self,
-        job: Job[Any],
-        workloads: Sequence[Workload],
-        found: ResolvedReferences,
-        observed: Observed,
-        *,
-        problem: Problem | None,
-        now: str,
-    ) -> StatusChange:
-        """See `job_status`."""
-        return job_status.status(job, workloads, observed, self.types, problem=problem, now=now)
-
-    def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
-        """Pending."""
-        return pending(conditions, problem, now=now)
+    def status(self, snapshot: JobSnapshot) -> StatusChange:
+        return job_status.status(snapshot, self.types)
 
     def phase(self, conditions: Sequence[Condition]) -> bool:
-        """Whether the job is complete or has failed."""
-        return self.is_finished(conditions)
-
-    def is_finished(self, conditions: Sequence[Condition]) -> bool:
-        """Whether a job with these conditions has finished for good."""
         return self.types.is_finished(conditions)
 
 
-class KeepsRunning:
+class KeepsRunning(Lifecycle):
     """One Deployment per worker. The workers are independent: each is created and replaced on its own."""
 
     workload_kind: GroupVersionKind = DEPLOYMENT
 
-    def plan(
-        self,
-        job: Job[Any],
-        workloads: Sequence[Workload],
-        found: ResolvedReferences,
-        observed: Observed,
-        invalid: Problem | None,
-        *,
-        now: str = "",
-    ) -> Plan:
-        """Creates what can be created. A problem counts only if its worker is missing or out of date."""
-        if invalid is not None:
-            return Plan(problem=invalid)
-        wanted, problems = manifests(job, workloads, found)
+    def plan(self, snapshot: JobSnapshot) -> Plan:
+        job, workloads, observed = snapshot.job, snapshot.workloads, snapshot.observed
+        if snapshot.problem is not None:
+            return Plan(problem=snapshot.problem)
+        wanted, problems = manifests(job, workloads, snapshot.references)
         waiting = [
             Problem(problem.reason, f"{workload.worker.type} worker: {problem.message}")
             for workload in workloads
@@ -182,25 +141,8 @@ class KeepsRunning:
         gone = surplus({workload.name for workload in workloads}, observed, job)
         return Plan([*gone, *diff(wanted, observed, job)], problem)
 
-    def status(
-        self,
-        job: Job[Any],
-        workloads: Sequence[Workload],
-        found: ResolvedReferences,
-        observed: Observed,
-        *,
-        problem: Problem | None,
-        now: str,
-    ) -> StatusChange:
-        """See `service_status`."""
-        return service_status.status(job, workloads, observed, problem=problem, now=now)
-
-    def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
-        """Pending."""
-        return pending(conditions, problem, now=now)
-
-    def phase(self, conditions: Sequence[Condition]) -> None:
-        """Always the same: a service runs until it is deleted."""
+    def status(self, snapshot: JobSnapshot) -> StatusChange:
+        return service_status.status(snapshot)
 
 
 def _is_current(workload: Workload, observed: Observed, job: Job[Any]) -> bool:

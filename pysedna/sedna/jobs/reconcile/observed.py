@@ -6,7 +6,7 @@ that was made for a later generation of the job than the one in hand is left alo
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -16,6 +16,7 @@ from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import lingering_message
 from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Workload
 
 
@@ -53,6 +54,26 @@ class Observed:
         return [pod for pod in self.pods if labels.worker_of(pod.labels, kind) == (worker.type, index)]
 
 
+@dataclass(frozen=True, slots=True)
+class JobSnapshot:
+    """All that a reconcile knows about a job.
+
+    :param workloads: the pods or Deployments that the spec asks for.
+    :param references: the Models, Datasets and Secrets that they refer to.
+    :param observed: the children that exist.
+    :param now: the time as RFC 3339.
+    :param problem: what keeps workers from being created: a mistake in the spec or, once the plan is executed, whatever
+        has stood in its way.
+    """
+
+    job: Job[Any]
+    workloads: Sequence[Workload]
+    references: ResolvedReferences
+    observed: Observed
+    now: str
+    problem: Problem | None = None
+
+
 def is_newer(child: Object, job: Job[Any]) -> bool:
     """Whether a child was made for a later generation than the job in hand.
 
@@ -84,17 +105,18 @@ def name_taken(kind: GroupVersionKind, child: Object, job: Job[Any]) -> Problem:
     )
 
 
-def edge_nodes(job: Job[Any], workloads: Iterable[Workload], observed: Observed) -> Sequence[str]:
+def edge_nodes(snapshot: JobSnapshot) -> Sequence[str]:
     """The nodes of the workers at the edge: those that the templates name, or else those that the pods are bound to."""
+    job = snapshot.job
     nodes: dict[str, None] = {}
-    for workload in workloads:
+    for workload in snapshot.workloads:
         if not workload.worker.at_edge:
             continue
         named = workload.template["spec"].get("nodeName")
         if named:
             nodes[named] = None
             continue
-        for pod in observed.pods_of(workload, job):
+        for pod in snapshot.observed.pods_of(workload, job):
             bound = (pod.get("spec") or {}).get("nodeName")
             if bound and labels.spec_hash_of(pod, job.kind) in (workload.spec_hash, ""):  # "": adopted Deployment
                 nodes[bound] = None

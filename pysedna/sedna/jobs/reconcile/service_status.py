@@ -35,7 +35,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     set_condition,
     warn,
 )
-from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields
 
 
@@ -49,11 +49,10 @@ class _State:
     trouble: Problem | None = None
 
 
-def status(
-    job: Job[Any], workloads: Sequence[Workload], observed: Observed, *, problem: Problem | None, now: str
-) -> StatusChange:
-    """The status of a service. `problem`: why a worker cannot be created; `now`: the time as RFC 3339."""
-    states = [_state(job, workload, observed) for workload in workloads]
+def status(snapshot: JobSnapshot) -> StatusChange:
+    """The status of a service."""
+    job, observed, problem, now = snapshot.job, snapshot.observed, snapshot.problem, snapshot.now
+    states = [_state(job, workload, observed) for workload in snapshot.workloads]
     troubles = [
         Problem(state.trouble.reason, f"{state.worker} worker: {state.trouble.message}")
         for state in states

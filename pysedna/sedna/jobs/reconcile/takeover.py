@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 
 from informers import Object
@@ -26,7 +26,7 @@ from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.diff import Action, Patch, Replace
-from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
 _OUTDATED = "outdated"  # the spec hash of a pod that runs an earlier spec
 _WHY = "adopted from Sedna's Global Manager"
@@ -36,20 +36,12 @@ _ORDERED = ("command", "args")
 _QUANTITIES = ("resources", "sizeLimit", "divisor")
 
 
-@dataclass(frozen=True, slots=True)
-class Takeover:
-    """The writes that adopt children, and the job's workloads and children as if those writes were done.
+def take_over(snapshot: JobSnapshot) -> tuple[list[Action], JobSnapshot]:
+    """Return the writes that adopt what Sedna's manager has left, and the snapshot as if they were done.
 
     A failed write therefore costs no worker.
     """
-
-    actions: Sequence[Action]
-    workloads: Sequence[Workload]
-    observed: Observed
-
-
-def take_over(job: Job[Any], workloads: Sequence[Workload], found: ResolvedReferences, observed: Observed) -> Takeover:
-    """Adopt the children that Sedna's manager has left. For other jobs, nothing changes."""
+    job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
     actions: list[Action] = []
     pods = {pod.name: pod for pod in observed.pods if pod.controller is not None and pod.controller.uid == job.uid}
     pods |= observed.of(POD)
@@ -83,10 +75,10 @@ def take_over(job: Job[Any], workloads: Sequence[Workload], found: ResolvedRefer
     adopted = {
         labels.worker_of(pod.labels, job.kind): pod for pod in pods.values() if labels.ADOPTED in pod.annotations
     }
-    return Takeover(
-        actions,
-        [_stand_in(workload, adopted.get(_slot(workload))) for workload in workloads],
-        replace(
+    return actions, replace(
+        snapshot,
+        workloads=[_stand_in(workload, adopted.get(_slot(workload))) for workload in workloads],
+        observed=replace(
             observed,
             owned={**observed.owned, POD: pods, DEPLOYMENT: live},
             pods=[pods.get(pod.name, pod) for pod in observed.pods],
