@@ -14,12 +14,15 @@ from typing import Annotated, Any, Literal, Self, TypeAlias
 import msgspec
 from msgspec import Meta
 
+from informers.kinds import GroupVersionKind
 from pysedna.sedna.api import pod_template
 from pysedna.sedna.api.errors import InvalidResource
 
 GROUP = "sedna.io"
 VERSION = "v1alpha1"
 API_VERSION = f"{GROUP}/{VERSION}"
+MODEL = GroupVersionKind(API_VERSION, "Model")
+DATASET = GroupVersionKind(API_VERSION, "Dataset")
 
 _OPEN = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 

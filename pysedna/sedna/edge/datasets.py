@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from informers import Object, ObjectKey
 from informers.kinds import SECRET
 from pysedna.controller import Context, Manager, Watch
-from pysedna.sedna.api.common import API_VERSION
+from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.edge.claims import EdgeSink
 from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
 from pysedna.sedna.edge.locations import HostPaths, check_location
@@ -18,7 +18,7 @@ _BY_SECRET = "edge-secret"
 
 def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPaths) -> None:
     """Add the controller to a manager. Credentials are read from the Secret that a Dataset names."""
-    datasets = manager.informers.informer(API_VERSION, "Dataset")
+    datasets = manager.informers.informer(DATASET)
     datasets.add_index(_BY_SECRET, _secret_of)
     recorder = manager.recorder("dataset-controller")
 
@@ -41,9 +41,7 @@ def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPat
 
         claim_with_credentials(sink, dataset, wanted, recorder)
 
-    manager.controller(
-        "edge-dataset", (API_VERSION, "Dataset"), reconcile, watches=[Watch(SECRET, of_secret, metadata_only=True)]
-    )
+    manager.controller("edge-dataset", DATASET, reconcile, watches=[Watch(SECRET, of_secret, metadata_only=True)])
 
 
 def _secret_of(dataset: Object) -> list[str]:

@@ -58,9 +58,7 @@ def decode(frame: str | bytes) -> Report | None:
 
     Returns None for the greeting (a header without a frame) and for empty reports. Raises BadFrame.
     """
-    message = parse_json(frame, "the frame")
-    if not isinstance(message, dict):
-        raise BadFrame(f"the frame: expected a JSON object, got {type(message).__name__}")
+    message = _parse_object(frame, "the frame")
     if "header" not in message and "resourceKind" in message:
         return None
     header = message.get("header")
@@ -74,26 +72,26 @@ def decode(frame: str | bytes) -> Report | None:
         content = base64.b64decode(encoded, validate=True)
     except (ValueError, TypeError) as error:
         raise BadFrame(f"the content is not base64: {error}") from error
-    report = parse_json(content, "the content") if content else None
-    if report is None:
+    if not content or content.strip() == b"null":
         return None
-    if not isinstance(report, dict):
-        raise BadFrame(f"the content: expected a JSON object, got {type(report).__name__}")
     key = Key(header["resourceKind"].lower(), header["namespace"], header["resourceName"])
-    return Report(key, report, decoded_size(content))
+    return Report(key, _parse_object(content, "the content"), decoded_size(content))
 
 
-def parse_json(text: str | bytes, what: str) -> Any:
-    """Decode JSON from a client. Raises BadFrame, whose message calls it `what`."""
+def _parse_object(text: str | bytes, what: str) -> dict[str, Any]:
+    """Decode a JSON object from a client. Raises BadFrame, whose message calls it `what`."""
     data = text.encode(errors="surrogatepass") if isinstance(text, str) else text
     try:
         check_decoded_size(data, _MAX_DECODED)
     except ValueError as error:
         raise BadFrame(f"{what} is too large: {error}") from error
     try:
-        return json.loads(data.decode())
+        value = json.loads(data.decode())
     except (ValueError, RecursionError) as error:
         raise BadFrame(f"{what} is not JSON: {error}") from error
+    if not isinstance(value, dict):
+        raise BadFrame(f"{what}: expected a JSON object, got {type(value).__name__}")
+    return value
 
 
 def worker_report(body: bytes) -> Report:
@@ -101,9 +99,7 @@ def worker_report(body: bytes) -> Report:
 
     Sedna's library gives federated workers an owner of the kind "default", so their owner follows from their name.
     """
-    message = parse_json(body, "the report")
-    if not isinstance(message, dict):
-        raise BadFrame(f"the report: expected a JSON object, got {type(message).__name__}")
+    message = _parse_object(body, "the report")
     kind, name = message.get("ownerKind"), message.get("ownerName")
     if kind == _UNNAMED_KIND and (worker := _FEDERATED_WORKER.fullmatch(str(message.get("name")))):
         kind, name = "federatedlearningjob", worker[1]

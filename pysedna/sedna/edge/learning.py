@@ -75,7 +75,7 @@ def edge_learning_job(
             _ROUNDS: str(rounds),
             SAMPLES: str(samples),
         }
-        status = {"conditions": [_complete(_with_scores(condition, job)) for condition in shown]}
+        status = {"conditions": [_with_all_fields(condition) for condition in shown]}
         # JobConfig is the local controller's own state. It stays nil if the job cannot be set up, as on a read-only
         # disk, and then deleting the job panics. Decoding an empty one allocates it, and leaves an existing one alone.
         return content_of(job, spec, annotations, status=status, JobConfig={})
@@ -93,7 +93,7 @@ def edge_learning_job(
         rehearsal = content([starting_point, waiting], patient, base.get("samples", 0))
     return EdgeObject(
         Key.of(job),
-        content([_IDLE] if rests else _visible_conditions(conditions, starting_point), spec, samples),
+        content([_IDLE] if rests else _visible_conditions(job, conditions, starting_point), spec, samples),
         digest(job.uid, str(base.get("start", 0)), *epoch),
         secret=credential is not None,
         needs=_NEEDS.get(current, Memory.UNKNOWN) if decides else Memory.UNKNOWN,
@@ -112,7 +112,7 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
     return Memory.COMPLETE if reported == (TRAIN, READY) else Memory.UNKNOWN
 
 
-def _visible_conditions(conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:
+def _visible_conditions(job: Object, conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:
     """The last condition, after the results that a local controller looks up in its stage."""
     stage, _ = state(conditions)
     if stage == TRAIN:
@@ -120,9 +120,7 @@ def _visible_conditions(conditions: Sequence[Condition], starting_point: Conditi
     trained, evaluated = (models_of(newest(conditions, done, COMPLETED), "output") for done in (TRAIN, EVAL))
     results = [_result(TRAIN, [model_reference(model) for model in trained])]
     if stage == DEPLOY:
-        results.append(
-            _result(EVAL, [{**model_reference(model), "metrics": model.get("metrics")} for model in evaluated])
-        )
+        results.append(_result(EVAL, _with_scores(evaluated, job)))
     return [*results, conditions[-1]]
 
 
@@ -162,16 +160,16 @@ def _spec(job: Object) -> dict[str, Any]:
     return spec
 
 
-def _with_scores(condition: Condition, job: Object) -> Condition:
-    """The result of an evaluation with only the numbers to compare. Other conditions stay as they are."""
-    if job.kind != "IncrementalLearningJob" or state([condition]) != (EVAL, COMPLETED):
-        return condition
+def _with_scores(models: Sequence[Mapping[str, Any]], job: Object) -> list[dict[str, Any]]:
+    """The models of an evaluation. Those of an incremental job have only the number to compare."""
+    if job.kind != "IncrementalLearningJob":
+        return [{**model_reference(model), "metrics": model.get("metrics")} for model in models]
     trigger = job["spec"]["deploySpec"]["trigger"]["condition"]["metric"]
-    models = [{**model, "metrics": edge_metrics(model, trigger)} for model in models_of(condition, "output")]
-    return {**condition, "data": to_json({"output": {"models": [model for model in models if model["metrics"]]}})}
+    scores = [(model, edge_metrics(model, trigger)) for model in models]
+    return [{**model_reference(model), "metrics": metrics} for model, metrics in scores if metrics]
 
 
-def _complete(condition: Condition) -> dict[str, Any]:
+def _with_all_fields(condition: Condition) -> dict[str, Any]:
     """A condition with every field, because local controllers keep the old value of a missing one.
 
     What the job waits for does not concern them, and each change of it would be another frame.

@@ -18,9 +18,8 @@ from pysedna.sedna.edge.stages import FAILED, put, put_report, state
 Status: TypeAlias = Mapping[str, Any]
 Fields: TypeAlias = dict[str, Any]
 
-_ROUND = ("Training", "DoTraining")
-"""The type and reason of the condition that says which round a federated job is in."""
 MAX_KNOWLEDGE_LENGTH = 64 << 10  # characters of JSON
+_ROUND = ("Training", "DoTraining")
 
 
 def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects, now: str) -> Fields | None:
@@ -47,6 +46,11 @@ def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects
     if fields and kind == "LifelongLearningJob" and (known := knowledge_base(_models(report.content))):
         fields["knowledgeBase"] = known
     return fields
+
+
+def is_round(condition: Mapping[str, Any]) -> bool:
+    """Return whether this is the condition that says which round a federated job is in."""
+    return (condition.get("type"), condition.get("reason")) == _ROUND
 
 
 def federated_metrics(content: Mapping[str, Any]) -> list[dict[str, str]]:
@@ -82,7 +86,7 @@ def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | Non
     )
     if type(number) is not int or not 0 < number < 2**31 or finished:
         return None
-    earlier = [condition for condition in conditions if (condition.get("type"), condition.get("reason")) == _ROUND]
+    earlier = [condition for condition in conditions if is_round(condition)]
     if earlier and str(earlier[-1].get("message", "")).startswith(f"Round {number} "):
         return None
     type_, reason = _ROUND

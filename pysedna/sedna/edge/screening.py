@@ -19,7 +19,18 @@ from informers.redaction import redact_url
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.edge.errors import BadReport
 from pysedna.sedna.edge.model_metrics import is_number, metric_name
-from pysedna.sedna.edge.stages import COMPLETED, DEPLOY, EVAL, READY, TRAIN, WAITING, Condition, base_models, state
+from pysedna.sedna.edge.stages import (
+    COMPLETED,
+    DEPLOY,
+    DEVICES,
+    EVAL,
+    READY,
+    TRAIN,
+    WAITING,
+    Condition,
+    base_models,
+    state,
+)
 
 MAX_MODELS = 32  # in one report
 MAX_RESULT_BYTES = 192 << 10  # of JSON; a status has several results, and etcd stores 1.5 MiB per object
@@ -146,10 +157,10 @@ def _models(given: Any) -> list[dict[str, Any]]:
 
 
 def _model(model: Mapping[str, Any], url: str) -> dict[str, Any]:
-    format, devices = model.get("format") or "", model.get("device_soc_versions") or []
+    format, devices = model.get("format") or "", model.get(DEVICES) or []
     if not isinstance(devices, list) or not all(map(_is_text, [format, *devices])):
         raise BadReport("models: expected a string as format, and a list of strings as device_soc_versions")
-    return {"format": format, "url": url} | ({"device_soc_versions": devices} if devices else {})
+    return {"format": format, "url": url} | ({DEVICES: devices} if devices else {})
 
 
 def _below(directory: str, url: Any, pattern: str = ".+") -> str | None:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pysedna.controller import Controller, Manager
+from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.edge import EdgeSink
-from pysedna.sedna.jobs.children.kinds import MODEL
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 from pysedna.sedna.jobs.reconcile.references import add_reference_controller

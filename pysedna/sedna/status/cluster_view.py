@@ -11,8 +11,8 @@ from informers import Client, InformersError, NotFoundError, Object, ObjectKey
 from informers.errors import ForbiddenError, KindNotFoundError
 from informers.kinds import POD
 from informers.objects.timestamps import rfc3339, unix_time
+from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.kinds import DATASET
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.status.observe import JobRows, Pairs, Warnings, is_stuck, node_of, troubled_datasets, warnings_of
 from pysedna.sedna.status.snapshot import Leader, Node, Server, Snapshot, Unreadable

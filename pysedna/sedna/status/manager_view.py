@@ -16,9 +16,9 @@ from informers import Client, InformerStatus, Object, SharedInformerFactory, Syn
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import Manager
 from pysedna.controller.events.event_correlator import EventRecord
+from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.jobs import cached_jobs
-from pysedna.sedna.jobs.children.kinds import DATASET
 from pysedna.sedna.status.cluster_view import read_warnings
 from pysedna.sedna.status.observe import (
     JobRows,

@@ -21,7 +21,9 @@ from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.pod_state import (
     CRASH_LOOP,
     PodState,
+    container_statuses,
     failure_message,
+    node_name,
     pod_problem,
     pod_state,
     restarts,
@@ -219,7 +221,7 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
     return Worker(
         role=role,
         pod=pod.name,
-        node=str((pod.get("spec") or {}).get("nodeName") or ""),
+        node=node_name(pod),
         state=state,
         since=_since(pod),
         restarts=restarts(pod),
@@ -236,7 +238,7 @@ def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
     Between two crashes a container runs for a moment, which does not make it healthy.
     """
     status = pod.get("status") or {}
-    for container in [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]:
+    for container in container_statuses(status):
         state = container.get("state") or {}
         if (state.get("waiting") or {}).get("reason") not in (None, "ContainerCreating", "PodInitializing"):
             return dict(container)

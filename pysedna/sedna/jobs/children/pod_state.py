@@ -79,7 +79,7 @@ def pod_problem(pod: Object) -> Problem | None:
     if not is_active(pod):
         return None
     status = pod.get("status") or {}
-    for container in _containers(status):
+    for container in container_statuses(status):
         waiting = (container.get("state") or {}).get("waiting") or {}
         reason = waiting.get("reason")
         if reason in _WAITING_TROUBLE:
@@ -102,7 +102,7 @@ def pending_message(pod: Object) -> str:
     status = pod.get("status") or {}
     if pod_state(pod) is not PodState.WAITING or status.get("startTime") or pod_problem(pod) is not None:
         return ""
-    node = _node(pod)
+    node = node_name(pod)
     if not node:
         return f"pod {pod.name} is not scheduled yet"
     return f"node {node} has not accepted pod {pod.name}: check that the node exists and is ready"
@@ -110,7 +110,7 @@ def pending_message(pod: Object) -> str:
 
 def lingering_message(pod: Object) -> str:
     """Why an old pod that others wait for still exists, and what to do if it stays."""
-    where = f" on node {_node(pod)}" if _node(pod) else ""
+    where = f" on node {node_name(pod)}" if node_name(pod) else ""
     if pod.deletion_timestamp is not None:
         return f"pod {pod.name} is stopping{where} (if that node is lost: kubectl delete pod {pod.name} --force)"
     owner = pod.controller
@@ -123,7 +123,7 @@ def failure_message(pod: Object) -> str:
     status = pod.get("status") or {}
     cause = status if status.get("reason") else _disruption(status) or status
     parts = [part for part in (cause.get("reason"), cause.get("message")) if part]
-    for container in _containers(status):
+    for container in container_statuses(status):
         ended = (container.get("state") or {}).get("terminated") or {}
         if ended.get("exitCode"):
             parts.append(f"container {container.get('name')} {_exit(ended)}")
@@ -132,7 +132,7 @@ def failure_message(pod: Object) -> str:
 
 def restarts(pod: Object) -> int:
     """How often the containers of a pod have been started again."""
-    return sum(int(container.get("restartCount") or 0) for container in _containers(pod.get("status") or {}))
+    return sum(int(container.get("restartCount") or 0) for container in container_statuses(pod.get("status") or {}))
 
 
 def _disruption(status: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -160,11 +160,13 @@ def _crash(pod: Object, container: Mapping[str, Any]) -> Problem | None:
     return Problem("ContainerExited", f"pod {pod.name}: container {name} {_exit(ended)}")
 
 
-def _node(pod: Object) -> str:
-    return str((pod.get("spec") or {}).get("nodeName") or "")
+def node_name(pod: Object | None) -> str:
+    """The node that a pod is bound to; empty if there is none."""
+    return "" if pod is None else str((pod.get("spec") or {}).get("nodeName") or "")
 
 
-def _containers(status: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def container_statuses(status: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """The statuses of the init containers and the containers in the status of a pod."""
     return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
 
 

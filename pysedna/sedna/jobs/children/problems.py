@@ -5,7 +5,7 @@ A problem is a result, not an exception. It becomes a condition and an event of 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 INVALID_SPEC = "InvalidSpec"
@@ -38,8 +38,9 @@ class Problem:
     message: str
 
 
-def combine(problems: Sequence[Problem]) -> Problem | None:
+def combine(results: Iterable[Problem | None]) -> Problem | None:
     """Several problems as one: the first reason, every different message. None if there are none."""
+    problems = [problem for problem in results if problem is not None]
     if not problems:
         return None
     messages = list(dict.fromkeys(problem.message for problem in problems))

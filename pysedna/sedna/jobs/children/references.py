@@ -12,10 +12,10 @@ from informers import Object
 from informers.kinds import SECRET, GroupVersionKind
 from informers.redaction import redact_url
 from pysedna.sedna.api import Dataset, Model
+from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.api.errors import InvalidResource
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
-from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import Source, Storage, credential, needs_credential, storage
 from pysedna.sedna.jobs.children.worker import Input

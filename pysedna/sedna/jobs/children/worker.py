@@ -6,7 +6,7 @@ references to Models and Datasets, checks, and in the end the status.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
@@ -66,3 +66,8 @@ class Worker:
     adoptable: bool = True
     shape: Any = None
     autoscaling: HorizontalPodAutoscaling | None = None
+
+
+def inputs_of(workers: Iterable[Worker]) -> list[Input]:
+    """The inputs of all these workers."""
+    return [input_ for worker in workers for input_ in worker.inputs]

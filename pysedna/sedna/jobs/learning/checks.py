@@ -8,7 +8,7 @@ from pathlib import PurePosixPath
 from typing import Any, TypeAlias
 
 from informers.redaction import redact_url
-from pysedna.sedna.api import IncrementalLearningJobSpec, LifelongLearningJobSpec, Model
+from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, LifelongLearningJobSpec, Model
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.locations import check_location
 from pysedna.sedna.edge.model_metrics import score
@@ -16,7 +16,7 @@ from pysedna.sedna.edge.stages import model_reference, models_of, newest, state
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import DATASET_INVALID, HOST_PATH_FORBIDDEN, INVALID_SPEC, Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exist, storage_of
-from pysedna.sedna.jobs.children.worker import Input, Worker
+from pysedna.sedna.jobs.children.worker import Input, Worker, inputs_of
 
 LearningSpec: TypeAlias = IncrementalLearningJobSpec | LifelongLearningJobSpec
 
@@ -36,7 +36,7 @@ def check(job: Job[Any]) -> Problem | None:
 def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedReferences) -> Problem | None:
     """Find mistakes in the objects that a job refers to."""
     spec: LearningSpec = job.spec
-    if problem := check_exist([input_ for worker in workers for input_ in worker.inputs], found):
+    if problem := check_exist(inputs_of(workers), found):
         return problem
     # The local controller reads and writes these itself, and it sees all files of its node.
     for kind, objects in (("Dataset", found.datasets), ("Model", found.models)):
@@ -44,20 +44,19 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedRe
             if not isinstance(obj, Problem) and (refusal := found.host_paths.check_url(obj.spec.url)):
                 return Problem(HOST_PATH_FORBIDDEN, f"{kind} {name}: {refusal}")
     dataset = found.datasets[spec.dataset.name]
+    if isinstance(dataset, Problem):
+        return dataset
     formats = ("txt",) if isinstance(spec, IncrementalLearningJobSpec) else ("txt", "csv")
-    if not isinstance(dataset, Problem) and dataset.spec.format.lower() not in formats:
+    if dataset.spec.format.lower() not in formats:
         detail = f"format must be {' or '.join(formats)} for this kind of job, got {dataset.spec.format!r}"
         return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {detail}")
     output = Input("spec.outputDir", url=spec.output_dir.rstrip("/") + "/", secret=spec.credential_name)
     storage = storage_of([output], found)
-    return storage if isinstance(storage, Problem) else _check_locations(spec, found)
+    return storage if isinstance(storage, Problem) else _check_locations(spec, dataset, found)
 
 
-def _check_locations(spec: LearningSpec, found: ResolvedReferences) -> Problem | None:
+def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedReferences) -> Problem | None:
     """The local controller reads the Dataset with the Dataset's keys. It writes with the job's keys, also to Models."""
-    dataset = found.datasets[spec.dataset.name]
-    if isinstance(dataset, Problem):
-        return dataset
     if obstacle := check_location(dataset.spec.url, dataset.spec.credential_name):
         return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {obstacle}")
     targets = {"outputDir": spec.output_dir}

@@ -19,6 +19,7 @@ from informers import Client, Lister, Object, ObjectKey
 from informers.kinds import POD, SECRET, GroupVersionKind
 from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
+from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge import EdgeObject, EdgeSink, Key, edge_dataset, stages
 from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
 from pysedna.sedna.edge.learning import edge_learning_job
@@ -26,11 +27,10 @@ from pysedna.sedna.edge.objects import edge_model
 from pysedna.sedna.edge.stages import Condition, put, state
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
-from pysedna.sedna.jobs.children.pod_state import PodState, pod_state
+from pysedna.sedna.jobs.children.pod_state import PodState, node_name, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references, resolve
-from pysedna.sedna.jobs.children.worker import Worker
+from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.learning.checks import check_references, check_results
 from pysedna.sedna.jobs.learning.lifecycle import NOT_SENT, round_inputs, with_problem
 from pysedna.sedna.jobs.learning.rounds import is_based_on
@@ -61,7 +61,7 @@ class _ExpectedReport:
 class _Timer:
     """Since when the manager has waited for an answer without interruption, and when it last checked."""
 
-    answer: _ExpectedReport
+    expected: _ExpectedReport
     started: float
     checked: float
 
@@ -129,7 +129,7 @@ class LearningClaims:
             return None
         workers = self._kind.workers(job, self._options)
         find = functools.cache(functools.partial(self._find, job))  # once each, because they may be deleted meanwhile
-        found = resolve((input_ for worker in workers for input_ in worker.inputs), find, self._options.host_paths)
+        found = resolve(inputs_of(workers), find, self._options.host_paths)
         if self._kind.check(job) or check_references(job, workers, found):
             self._sink.claim(Key.of(seen), {})
             return None
@@ -147,8 +147,8 @@ class LearningClaims:
         if obstacle is not None or job.conditions[-1].get("reason") == NOT_SENT:
             self._write(job, functools.partial(_with_obstacle, obstacle=obstacle), context)
             return None
-        answer = self._expected_report(job, found.datasets[job.spec.dataset.name])
-        return None if answer is None else self._expect(job, answer, timer, context)
+        expected = self._expected_report(job, found.datasets[job.spec.dataset.name])
+        return None if expected is None else self._expect(job, expected, timer, context)
 
     def _find(self, job: Job[Any], of: GroupVersionKind, name: str) -> Object | None:
         return self._listers[of].get(ObjectKey(job.namespace, name))
@@ -161,7 +161,7 @@ class LearningClaims:
         find: Callable[[GroupVersionKind, str], Object | None],
     ) -> Mapping[str, Iterable[EdgeObject]]:
         """The objects for each node."""
-        named = references(input_ for worker in workers for input_ in worker.inputs)
+        named = references(inputs_of(workers))
         objects = [found for of, name in named if of in (MODEL, DATASET) and (found := find(of, name))]
         root = self._options.local_controller_root
         models = [edge_model(obj, credential_of(obj, client), root=root) for obj in objects if obj.kind == MODEL[1]]
@@ -181,7 +181,7 @@ class LearningClaims:
         types = [stage.lower()] if type in stages.AT_WORK else []
         if isinstance(job.spec, IncrementalLearningJobSpec) and job.spec.deploy_spec.model.hot_update_enabled:
             types.append(INFERENCE)
-        return [node for type in types if (node := _node_of(self._pod(job, type)))]
+        return [node for type in types if (node := node_name(self._pod(job, type)))]
 
     def _pod(self, job: Job[Any], type: str) -> Object | None:
         """The pod of a worker. It is found by its labels, because an adopted pod has a random name."""
@@ -195,39 +195,41 @@ class LearningClaims:
         if type == stages.WAITING and stage != stages.TRAIN:
             return _ExpectedReport(dataset.spec.node_name, ANSWER_SECONDS)
         if (stage, type) == (stages.DEPLOY, stages.RUNNING) and isinstance(job.spec, IncrementalLearningJobSpec):
-            node = _node_of(self._pod(job, INFERENCE)) or dataset.spec.node_name
+            node = node_name(self._pod(job, INFERENCE)) or dataset.spec.node_name
             return _ExpectedReport(node, HOT_UPDATE_SECONDS + job.spec.deploy_spec.model.poll_period_seconds)
         pod = self._pod(job, stage.lower()) if type in stages.AT_WORK else None
         if pod is not None and pod_state(pod) is PodState.SUCCEEDED:
             return _ExpectedReport(
-                _node_of(pod), RESULT_SECONDS, "NoResult", f"has not reported the result of pod {pod.name}"
+                node_name(pod), RESULT_SECONDS, "NoResult", f"has not reported the result of pod {pod.name}"
             )
         return None
 
-    def _expect(self, job: Job[Any], answer: _ExpectedReport, timer: _Timer | None, context: Context) -> Result | None:
+    def _expect(
+        self, job: Job[Any], expected: _ExpectedReport, timer: _Timer | None, context: Context
+    ) -> Result | None:
         """Let the stage fail if the answer is overdue."""
         key, now = job.object.key, self._clock.now()
-        told = self._sink.told_since(answer.node, Key.of(job.object))
+        told = self._sink.told_since(expected.node, Key.of(job.object))
         if told is None:
             return Result(requeue_after=CHECK_SECONDS)
         started = now
-        if timer is not None and timer.answer == answer:
+        if timer is not None and timer.expected == expected:
             # Raises while the API server is away: the answer may have arrived, and be waiting to be written.
             context.client.resource(self._kind.resource).get(key)
             if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
                 started = max(timer.started, told)
-        left = started + answer.seconds - now
+        left = started + expected.seconds - now
         if left > 0:
-            self._timers[key] = _Timer(answer, started, now)
+            self._timers[key] = _Timer(expected, started, now)
             return Result(requeue_after=min(left, CHECK_SECONDS))
         stage, _ = state(job.conditions)
-        message = f"node {answer.node} is connected, but {answer.omission} for {answer.seconds:g} seconds"
+        message = f"node {expected.node} is connected, but {expected.omission} for {expected.seconds:g} seconds"
 
         def fail(conditions: Sequence[Condition]) -> list[Condition]:
-            return put(conditions, stage, stages.FAILED, rfc3339(self._now()), reason=answer.reason, message=message)
+            return put(conditions, stage, stages.FAILED, rfc3339(self._now()), reason=expected.reason, message=message)
 
         self._write(job, fail, context)
-        self._recorder.event(job.object, "Warning", answer.reason, message)
+        self._recorder.event(job.object, "Warning", expected.reason, message)
         return None
 
     def _write(
@@ -248,8 +250,3 @@ def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> 
     if conditions[-1].get("reason") not in (None, "", NOT_SENT):
         return conditions
     return with_problem(conditions, Problem(NOT_SENT, obstacle) if obstacle is not None else None)
-
-
-def _node_of(pod: Object | None) -> str:
-    """The node that a pod is bound to; empty if there is none."""
-    return "" if pod is None else str((pod.get("spec") or {}).get("nodeName") or "")

@@ -16,12 +16,12 @@ from informers import Object, ObjectKey
 from informers.kinds import POD
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model
+from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.model_metrics import status_metrics
 from pysedna.sedna.edge.stages import Condition, models_of, newest, state
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import RETRIES, Job
-from pysedna.sedna.jobs.children.kinds import MODEL
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
@@ -36,7 +36,7 @@ from pysedna.sedna.jobs.children.pod_state import (
 )
 from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exist
-from pysedna.sedna.jobs.children.worker import Worker
+from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.learning import history
 from pysedna.sedna.jobs.learning.checks import check_references, check_results
@@ -128,9 +128,7 @@ def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedRefere
     spec = msgspec.to_builtins(job.spec)
     dataset = found.datasets.get(spec["dataset"]["name"])
     models = [found.models[name] for name in sorted(found.models)]
-    if not isinstance(dataset, Dataset) or check_exist(
-        (input_ for worker in workers for input_ in worker.inputs), found
-    ):
+    if not isinstance(dataset, Dataset) or check_exist(inputs_of(workers), found):
         return RoundInputs()
     for part in ("trainSpec", "evalSpec", "deploySpec"):
         for of_workers in ("template", "hardExampleMining"):

@@ -19,16 +19,15 @@ from informers.errors import ForbiddenError, InformersError
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SECRET, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
-from pysedna.sedna.api.common import Base
+from pysedna.sedna.api.common import DATASET, MODEL, Base
 from pysedna.sedna.edge import EdgeSink, Key, NullSink, edge_object
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.checks import check_access
 from pysedna.sedna.jobs.children.job import Job, read_job
-from pysedna.sedna.jobs.children.kinds import DATASET, MODEL
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import resolve
-from pysedna.sedna.jobs.children.worker import Worker
+from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workload_name, workloads_of
 from pysedna.sedna.jobs.errors import ChildrenNotWritten
 from pysedna.sedna.jobs.reconcile import indexes
@@ -171,7 +170,7 @@ class JobReconciler(Generic[S]):
         lifecycle = self._kind.lifecycle
         workloads = workloads_of(job, workers, lifecycle.workload_kind)
         found = resolve(
-            (input_ for worker in workers for input_ in worker.inputs),
+            inputs_of(workers),
             lambda kind, name: self._listers[kind].get(ObjectKey(job.namespace, name)),
             self._options.host_paths,
         )
@@ -190,7 +189,7 @@ class JobReconciler(Generic[S]):
             else:
                 outcome = execute(due, failed, client=context.client, recorder=self._recorder, job=job)
         writes = [write_of(action) for action in actions]
-        problem = combine([*([plan.problem] if plan.problem else []), *outcome.problems, *failed.problems(writes)])
+        problem = combine([plan.problem, *outcome.problems, *failed.problems(writes)])
         done = not outcome.behind and failed.retry_after(writes) is None
 
         def status(stored: Mapping[str, Any]) -> StatusChange:

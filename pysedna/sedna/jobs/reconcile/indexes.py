@@ -15,6 +15,7 @@ from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references
+from pysedna.sedna.jobs.children.worker import inputs_of
 from pysedna.sedna.jobs.children.workload import child_names
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 
@@ -69,7 +70,7 @@ def by_name(kind: JobKind[Any], options: JobOptions) -> IndexFunction:
         if isinstance(job, Problem):
             return []
         workers = kind.workers(job, options)
-        named = references(input_ for worker in workers for input_ in worker.inputs)
+        named = references(inputs_of(workers))
         named += child_names(job, workers, kind.lifecycle.workload_kind)
         return [_value(of, obj.namespace, name) for of, name in named]
 

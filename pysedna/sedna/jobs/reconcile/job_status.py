@@ -17,6 +17,7 @@ from typing import Any
 from informers import Object
 from informers.kinds import POD
 from informers.objects.timestamps import unix_time
+from pysedna.sedna.edge.reports import is_round
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job, Limits, limits_of
 from pysedna.sedna.jobs.children.pod_state import (
@@ -37,7 +38,6 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     PENDING,
     RUNNING,
     SPEC_CHANGED,
-    TRAINING,
     Condition,
     StatusEvent,
     clear,
@@ -52,7 +52,6 @@ from workqueue.rate_limiters import exponential_delay
 
 FIRST_DELAY = 10.0  # seconds; as Kubernetes waits between the pods of a Job
 MAX_DELAY = 360.0
-_ROUND = "DoTraining"  # the reason under which local controllers report rounds
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,7 +207,7 @@ def _active_status(
         **progress.counts,
         "phase": "Running" if _has_started(progress) else "Pending",
         "observedGeneration": job.generation,
-        **problem_fields(combine([*([problem] if problem else []), *([waiting] if waiting else [])])),
+        **problem_fields(combine([problem, waiting])),
     }
     if not job.status.get("startTime") and problem is None:
         fields["startTime"] = now
@@ -240,7 +239,7 @@ def _update_running(
     if waiting is not None:
         return _set_running(conditions, types, False, now=now, reason=waiting.reason, message=waiting.message)
     old = find(conditions, types.running)
-    if old is not None and old.get("status") == "True" and _is_round(old):
+    if old is not None and old.get("status") == "True" and is_round(old):
         return list(conditions)  # a local controller has reported more than we know: the current round
     all_run = not progress.succeeded and not progress.queued
     message = "all workers are running" if all_run else f"still running: {', '.join(progress.running)}"
@@ -257,19 +256,15 @@ def _set_running(
     message: str = "",
 ) -> list[Condition]:
     """Set our condition, as the newest of its type. The rounds that local controllers have reported stay."""
-    ours = [condition for condition in conditions if not _is_round(condition)]
+    ours = [condition for condition in conditions if not is_round(condition)]
     changed = set_condition(ours, types.running, status, now=now, reason=reason, message=message)
     if len(ours) == len(conditions):
         return changed
     newest = find(changed, types.running)
     if newest is None or newest == find(conditions, types.running):
         return list(conditions)
-    kept = [condition for condition in conditions if condition.get("type") != types.running or _is_round(condition)]
+    kept = [condition for condition in conditions if condition.get("type") != types.running or is_round(condition)]
     return [*kept, newest]
-
-
-def _is_round(condition: Condition) -> bool:
-    return condition.get("type") == TRAINING and condition.get("reason") == _ROUND
 
 
 def _success_status(job: Job[Any], progress: Progress, types: ConditionTypes, now: str) -> StatusChange:

@@ -14,7 +14,7 @@ from informers import Object
 from informers.kinds import POD, GroupVersionKind
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.pod_state import lingering_message
+from pysedna.sedna.jobs.children.pod_state import lingering_message, node_name
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Workload
@@ -117,7 +117,7 @@ def edge_nodes(snapshot: JobSnapshot) -> Sequence[str]:
             nodes[named] = None
             continue
         for pod in snapshot.observed.pods_of(workload, job):
-            bound = (pod.get("spec") or {}).get("nodeName")
+            bound = node_name(pod)
             if bound and labels.spec_hash_of(pod, job.kind) in (workload.spec_hash, ""):  # "": adopted Deployment
                 nodes[bound] = None
     return list(nodes)

@@ -69,7 +69,7 @@ def status(snapshot: JobSnapshot) -> StatusChange:
     conditions, events = pending(job.conditions, problem, now=now)
     conditions = _set_running(conditions, waiting, now)
     conditions, more = _set_failed(conditions, combine(troubles), now)
-    fields |= problem_fields(combine([*([problem] if problem else []), *troubles]) or waiting)
+    fields |= problem_fields(combine([problem, *troubles]) or waiting)
     return StatusChange(fields, conditions, [*events, *more])
 
 
