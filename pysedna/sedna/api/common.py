@@ -123,7 +123,11 @@ class SednaResource(Base, frozen=True, kw_only=True):
 
     @classmethod
     def from_dict(cls, obj: Mapping[str, Any]) -> Self:
-        """Parse an object of this kind. Raises `InvalidResource` with the path of the invalid field."""
+        """Parse an object of this kind.
+
+        :param obj: the manifest, with the field names of the API.
+        :raises InvalidResource: with the path of the invalid field.
+        """
         try:
             return msgspec.convert(obj, cls)
         except msgspec.ValidationError as error:

@@ -23,27 +23,30 @@ class EdgeSink(Protocol):
     """Takes claims of controllers."""
 
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
-        """State which objects `owner` needs on which nodes. It needs nothing else: this replaces its earlier claim.
+        """Replace the claim of an owner. Call it in each reconcile. Thread-safe, and does not wait for the network.
 
-        `owner` is the job or Dataset that needs them. Claim in each reconcile, and an empty mapping when the owner is
-        gone. Must not block on the network. Thread-safe.
+        :param owner: the job or Dataset that needs the objects.
+        :param wanted: the objects by the name of their node; empty when the owner is gone.
+        :raises InsecureConnection: if an object has credentials that the connections may not carry.
         """
 
     def told_since(self, node: str, key: Key) -> float | None:
         """Return when a node was told the claimed content of an object, by `time.monotonic()`. Thread-safe.
 
         None if the node has no connection, or has yet to be told.
+
+        :param node: the name of the Node.
+        :param key: the object, which need not be the owner of the claim.
         """
 
 
-class NullSink:
+class NullSink(EdgeSink):
     """Ignores all claims."""
 
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
-        """Do nothing."""
+        pass
 
     def told_since(self, node: str, key: Key) -> float | None:
-        """Return None."""
         return None
 
 
@@ -55,11 +58,11 @@ class NodeStatus:
     outstanding: int
 
 
-class Claims:
-    """The state of all nodes.
+class Claims(EdgeSink):
+    """The state of all nodes. Thread-safe.
 
-    `wake(node)` is called, without the lock, when `next(node)` may return something else than before. `secure`: the
-    connections are encrypted and authenticated, so they may carry credentials.
+    :param secure: the connections are encrypted and authenticated, so they may carry credentials.
+    :param wake: called with the name of a node, without the lock, when `next` may have something new for it.
     """
 
     def __init__(self, *, secure: bool = False, wake: Callable[[str], None] = lambda node: None) -> None:
@@ -74,7 +77,6 @@ class Claims:
         self._leftovers: dict[Key, set[str]] = {}
 
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
-        """`owner` wants these objects on these nodes, and nothing elsewhere. Raises InsecureConnection."""
         fresh = {(node, obj.key): obj for node, objects in wanted.items() for obj in objects}
         if not self._secure and (secrets := [str(key) for (_, key), obj in fresh.items() if obj.secret]):
             raise InsecureConnection(
@@ -89,15 +91,19 @@ class Claims:
         self._wake(touched)
 
     def have_claimed(self, owners: Iterable[Key]) -> bool:
-        """Return whether all these owners have claimed. After `restore`, the answer is always True."""
+        """Return whether all these owners have claimed. After `restore`, the answer is always True.
+
+        :param owners: jobs and Datasets. An empty claim counts too.
+        """
         with self._lock:
             return self._heard is None or self._heard.issuperset(owners)
 
     def restore(self, ledger: Mapping[str, Record], existing: Iterable[Key]) -> None:
         """Take over from an earlier manager, before the first node connects.
 
-        `existing`: the objects of the ledger that exist in the cluster. Their controllers will claim, so what they left
-        on nodes stays until they have. A Model, which belongs to no single job, stays until all have claimed.
+        :param ledger: by node, the objects that it may have, with their identities.
+        :param existing: those of them that exist in the cluster. They stay on the nodes until their controllers have
+            claimed. A Model, which belongs to no single job, stays until all have.
         """
         with self._lock:
             present, heard = set(existing), self._heard or set()
@@ -112,28 +118,47 @@ class Claims:
             self._release(decided | (heard & self._leftovers.keys()))
 
     def next(self, node: str, now: float) -> Send | Save | Wait:
-        """Return what to do for a node now. See `EdgeNode.next`."""
+        """Return what to do for a node now. See `EdgeNode.next`.
+
+        :param node: the name of the Node.
+        :param now: seconds of `time.monotonic()`.
+        """
         with self._lock:
             return self._node(node).next(now)
 
     def connect(self, node: str, now: float) -> None:
-        """A connection to this node has begun."""
+        """A connection to this node has begun.
+
+        :param node: the name of the Node.
+        :param now: seconds of `time.monotonic()`.
+        """
         with self._lock:
             self._node(node).connect(now)
 
     def disconnect(self, node: str) -> None:
-        """The connection to this node has ended."""
+        """The connection to this node has ended.
+
+        :param node: the name of the Node.
+        """
         with self._lock:
             self._node(node).disconnect()
             self._drop_if_empty(node)
 
     def acknowledge(self, node: str, now: float) -> None:
-        """The node has read the last frame."""
+        """The node has read the last frame.
+
+        :param node: the name of the Node.
+        :param now: seconds of `time.monotonic()`.
+        """
         with self._lock:
             self._node(node).acknowledge(now)
 
     def on_saved(self, node: str, record: Record) -> None:
-        """The ledger has this record of the node."""
+        """The ledger has this record of the node.
+
+        :param node: the name of the Node.
+        :param record: that of the `Save` which `next` has returned.
+        """
         with self._lock:
             self._node(node).on_saved(record)
             self._drop_if_empty(node)
@@ -142,6 +167,8 @@ class Claims:
     def on_report(self, node: str, key: Key, needs: Memory = Memory.UNKNOWN) -> bool:
         """The node reports on an object. Returns False if the object does not concern it.
 
+        :param node: the name of the Node.
+        :param key: the object that the report is about.
         :param needs: the memory without which the report does not count either.
         """
         with self._lock:
@@ -150,7 +177,6 @@ class Claims:
             return state.wants(key) and state.memory(key) >= needs
 
     def told_since(self, node: str, key: Key) -> float | None:
-        """See `EdgeSink.told_since`."""
         with self._lock:
             state = self._nodes.get(node)
             return None if state is None else state.told_since(key)

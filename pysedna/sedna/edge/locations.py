@@ -46,7 +46,10 @@ class HostPaths:
                 raise ValueError(f"expected an absolute path without '..', got {path!r}")
 
     def check(self, path: str) -> str | None:
-        """Return why jobs may not use this path of a node, or None if they may."""
+        """Return why jobs may not use this path of a node, or None if they may.
+
+        :param path: a file or directory. A relative path, or one with `..`, is refused.
+        """
         subject = f"host path {redact_url(path)!r}"
         if not _is_plain(path):
             return f"{subject} must be absolute and must not contain '..'"
@@ -63,7 +66,10 @@ class HostPaths:
         return None
 
     def check_url(self, url: str) -> str | None:
-        """Like `check`, for a URL that a local controller opens. A URL with a scheme is not a path of the node."""
+        """Like `check`, for a URL that a local controller opens. A URL with a scheme is not a path of the node.
+
+        :param url: the `spec.url` of a Model or Dataset.
+        """
         return None if _SCHEME.match(url) else self.check(url)
 
 

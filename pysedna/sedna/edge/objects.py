@@ -33,7 +33,10 @@ class Key(NamedTuple):
 
     @classmethod
     def of(cls, obj: Object) -> Key:
-        """Return the key of an object."""
+        """Return the key of an object.
+
+        :param obj: a job, Model or Dataset.
+        """
         return cls(obj.kind.lower(), obj.namespace, obj.name)
 
     def __str__(self) -> str:
@@ -76,7 +79,10 @@ class EdgeObject:
 
 
 def edge_object(obj: Object) -> EdgeObject:
-    """Return what a local controller needs of an object on which it only relays reports."""
+    """Return what a local controller needs of an object on which it only relays reports.
+
+    :param obj: a job or service. Its templates, annotations and status are left out.
+    """
     return EdgeObject(Key.of(obj), content_of(obj, obj.to_dict()["spec"], {}), digest(obj.uid))
 
 
@@ -94,10 +100,13 @@ def edge_model(obj: Object, credential: Mapping[str, str] | None = None, *, root
 
 
 def edge_dataset(obj: Object, credential: Mapping[str, str] | None = None) -> EdgeObject:
-    """Return what a local controller needs of a Dataset. `credential`: the annotations and data of its Secret.
+    """Return what a local controller needs of a Dataset.
 
     Samples are counted at the URL of the first insert, so another URL is another identity. The count is reported once,
     so until it has arrived, the Dataset is sent again after each interruption.
+
+    :param obj: the Dataset, with its status.
+    :param credential: the S3 settings in its Secret: `s3-endpoint`, `ACCESS_KEY_ID` and so on.
     """
     spec = dict(obj.to_dict()["spec"])
     spec["format"] = spec["format"].lower()  # incremental learning reads "txt" only in lower case

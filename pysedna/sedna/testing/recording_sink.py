@@ -24,7 +24,6 @@ class RecordingSink(EdgeSink):
             return dict(self._claims)
 
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
-        """See `EdgeSink.claim`."""
         claim = {node: list(objects) for node, objects in wanted.items()}
         with self._lock:
             self._claims.pop(owner, None)
@@ -32,5 +31,4 @@ class RecordingSink(EdgeSink):
                 self._claims[owner] = claim
 
     def told_since(self, node: str, key: Key) -> float | None:
-        """See `EdgeSink.told_since`."""
         return self.told.get((node, key))

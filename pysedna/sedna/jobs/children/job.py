@@ -97,5 +97,8 @@ def limits_of(spec: Base) -> Limits:
 
 
 def completions(spec: JobWorker) -> int:
-    """How many workers have to succeed: without `completions`, as many as run at the same time."""
+    """How many workers have to succeed: without `completions`, as many as run at the same time.
+
+    :param spec: a spec with the fields of a `batch/v1` JobSpec.
+    """
     return spec.completions or spec.parallelism or 1

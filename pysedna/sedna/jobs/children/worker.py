@@ -35,20 +35,22 @@ class Input:
 class Worker:
     """One worker of a job.
 
-    - `type`: part of its name and a label, such as "train"
-    - `template`: the pod template of the spec, as the user wrote it
-    - `environment`: what Sedna's worker library expects, apart from the inputs
-    - `index`: its number among the workers of its type, if there can be several
-    - `replicas`: the number of its pods in a service; with None, it belongs to the user or an autoscaler
-    - `port`: the worker listens there, and a Service leads to all workers of its type
-    - `exclusive`: the worker is stopped before its replacement starts, because the two would read the same camera
-    - `at_edge`: the same, and the local controller of its node is told about the job
-    - `host_network`: use the network of the node, whatever the template says
-    - `independent`: its pod is not replaced when another worker of the job changes
-    - `must_succeed`: the job is complete when all workers with this mark have succeeded
-    - `adoptable`: a pod that Sedna's Global Manager has started for this worker may keep running
-    - `shape`: further parts of the spec that replace the worker when they change. The template and the inputs always
-      do. The environment does not, so a new release of the manager restarts no worker
+    :param type: part of its name and a label, such as "train".
+    :param template: the pod template of the spec, as the user wrote it.
+    :param environment: what Sedna's worker library expects, apart from the inputs.
+    :param inputs: the Models, Datasets and URLs that it reads or writes.
+    :param index: its number among the workers of its type, if there can be several.
+    :param replicas: the number of its pods in a service; with None, it belongs to the user or an autoscaler.
+    :param port: the worker listens there, and a Service leads to all workers of its type.
+    :param exclusive: the worker is stopped before its replacement starts, because the two would read the same camera.
+    :param at_edge: the same, and the local controller of its node is told about the job.
+    :param host_network: use the network of the node, whatever the template says.
+    :param independent: its pod is not replaced when another worker of the job changes.
+    :param must_succeed: the job is complete when all workers with this mark have succeeded.
+    :param adoptable: a pod that Sedna's Global Manager has started for this worker may keep running.
+    :param shape: further parts of the spec that replace the worker when they change. The template and the inputs always
+        do. The environment does not, so a new release of the manager restarts no worker.
+    :param autoscaling: the limits of a HorizontalPodAutoscaler for its Deployment.
     """
 
     type: str

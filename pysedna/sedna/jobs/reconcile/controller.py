@@ -57,7 +57,13 @@ _BEHIND = Result(requeue_after=1.0)
 def add_job_controller(
     manager: Manager, kind: JobKind[S], *, options: JobOptions | None, sink: EdgeSink | None
 ) -> Controller:
-    """Add the controller of one kind of job to a manager. Without a `sink`, edge nodes are not told about jobs."""
+    """Add the controller of one kind of job to a manager.
+
+    :param manager: a manager that has not started yet.
+    :param kind: the spec, the workers and the lifecycle of the jobs.
+    :param options: the settings of the operator; None for the defaults.
+    :param sink: takes what edge nodes need to know. With None, they are not told about jobs.
+    """
     options = options if options is not None else JobOptions()
     name, job = kind.name, kind.resource
     children = (kind.lifecycle.workload_kind, SERVICE)
@@ -89,7 +95,10 @@ def add_job_controller(
 
 
 def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
-    """The jobs of all job controllers of a manager, each with the pods whose labels have its name, from the caches."""
+    """The jobs of all job controllers of a manager, each with the pods whose labels have its name, from the caches.
+
+    :param manager: a running manager. Until its caches have synced, the result is incomplete.
+    """
     reconcilers = [controller.reconciler for controller in manager.controllers()]
     return [pair for reconciler in reconcilers if isinstance(reconciler, JobReconciler) for pair in reconciler.jobs()]
 

@@ -21,13 +21,14 @@ S = TypeVar("S", bound=Base)
 class JobOptions:
     """What an operator sets for all jobs of a manager.
 
-    - `local_controller_server`: the address at which workers reach the local controller of their node (LC_SERVER)
-    - `local_controller_root`: where local controllers see the file system of their node; empty if they run outside of a
-      container
-    - `knowledge_base_server`: the address of the knowledge base of lifelong learning (KB_SERVER)
-    - `workers`: how many jobs of the same kind are reconciled at the same time
-    - `host_paths`: the paths of nodes that jobs may use
-    - `reserved_accounts`: service accounts that workers may not use, as `NAMESPACE:NAME`, or `NAME` for any namespace
+    :param local_controller_server: the address at which workers reach the local controller of their node (LC_SERVER).
+    :param local_controller_root: where local controllers see the file system of their node; empty if they run outside
+        of a container.
+    :param knowledge_base_server: the address of the knowledge base of lifelong learning (KB_SERVER).
+    :param workers: how many jobs of the same kind are reconciled at the same time.
+    :param host_paths: the paths of nodes that jobs may use.
+    :param reserved_accounts: service accounts that workers may not use, as `NAMESPACE:NAME`, or `NAME` for any
+        namespace.
     """
 
     local_controller_server: str = "http://localhost:9100"
@@ -42,10 +43,12 @@ class JobOptions:
 class JobKind(Generic[S]):
     """One kind of job.
 
-    - `name`, `api_version` and `spec`: the kind in the API, and the type of its spec
-    - `lifecycle`: whether the workers run to completion or keep running
-    - `workers`: lists the workers of a job. It is called once per reconcile, and for an invalid spec too
-    - `check`: says what is wrong with a job, apart from what is checked for all kinds
+    :param name: the kind in the API, such as "ReidJob".
+    :param api_version: its group and version.
+    :param spec: the type into which its spec is decoded.
+    :param lifecycle: whether the workers run to completion or keep running.
+    :param workers: lists the workers of a job. It is called once per reconcile, and for an invalid spec too.
+    :param check: says what is wrong with a job, apart from what is checked for all kinds.
     """
 
     name: str
