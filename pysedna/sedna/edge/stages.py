@@ -52,6 +52,12 @@ def data_of(condition: Condition | None) -> dict[str, Any]:
     return value if isinstance(value, dict) else {}
 
 
+def with_data(condition: Condition, data: Mapping[str, Any]) -> Condition:
+    """Return the condition with this data instead of its own."""
+    rest = {name: value for name, value in condition.items() if name != "data"}
+    return {**rest, "data": json.dumps(data, sort_keys=True)} if data else rest
+
+
 def put(
     conditions: Sequence[Condition],
     stage: str,
@@ -65,10 +71,8 @@ def put(
     """Return the conditions with a new last one. `now`: the time as RFC 3339."""
     times = {"lastHeartbeatTime": now, "lastTransitionTime": now}
     new = {"type": type, "status": "True", "stage": stage, **times, "reason": reason, "message": redact(message)}
-    if data:
-        new["data"] = json.dumps(data, sort_keys=True)
     kept = [condition for condition in conditions if state([condition]) != (stage, type)]
-    return [*kept, {name: value for name, value in new.items() if value}]
+    return [*kept, with_data({name: value for name, value in new.items() if value}, data or {})]
 
 
 def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now: str) -> list[Condition] | None:

@@ -105,12 +105,18 @@ def test_a_better_model_is_deployed_by_a_new_inference_pod(learning_scene: NewSc
     assert model["status"]["metrics"] == [{"key": "precision", "value": "[0.9]"}]
 
 
+def test_a_model_gets_its_metrics_although_the_clock_of_the_api_server_is_ahead(learning_scene: NewScene) -> None:
+    scene = learning_scene()
+    scene.cluster.time += 86400
+    running(scene).until(lambda: scene.rounds() == 1)
+    assert scene.cluster.find(world.MODEL, "model")["status"]["metrics"] == [{"key": "precision", "value": "[0.9]"}]
+
+
 def test_a_model_that_was_created_again_does_not_get_the_metrics_of_the_old_one(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.rounds() == 1)
     scene.cluster.delete(world.MODEL, "model")
     scene.pass_time(2)
-    scene.cluster.time += scene.now
     scene.cluster.create(make.model("model", "/models/deployed.pb"))
     scene.pass_time(5)
     assert "metrics" not in scene.cluster.find(world.MODEL, "model").get("status", {})

@@ -15,11 +15,11 @@ import msgspec
 from informers import Object, ObjectKey
 from informers.kinds import POD
 from informers.objects.timestamps import unix_time
-from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model
+from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model, ModelStatus
 from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.model_metrics import status_metrics
-from pysedna.sedna.edge.stages import Condition, models_of, newest, state
+from pysedna.sedna.edge.stages import Condition, data_of, models_of, newest, state, with_data
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import RETRIES, Job
 from pysedna.sedna.jobs.children.labels import spec_hash
@@ -40,7 +40,7 @@ from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.learning import history
 from pysedna.sedna.jobs.learning.checks import check_references, check_results
-from pysedna.sedna.jobs.learning.rounds import RoundInputs, seconds_left, step
+from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds_left, step
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusEvent, status_message
 from pysedna.sedna.jobs.reconcile.diff import Action, Patch, deletions, names_taken, pod_actions
@@ -99,7 +99,7 @@ class LearnsInRounds(Lifecycle):
         inputs = _step_inputs(snapshot)
         conditions = job.conditions
         if not history.is_inherited(conditions):
-            conditions = step(conditions, inputs, now)
+            conditions = step(_mark_replaced_model(job, found, inputs), inputs, now)
         elif inputs.basis:
             conditions = history.convert(job, inputs, _current_pod(snapshot), now)
         trouble = problem or _worker_problem(snapshot)
@@ -211,24 +211,42 @@ def _delete_past_workers(
     return deletions(old, job, "its stage is over")
 
 
+def _deployed_model(job: Job[Any], found: ResolvedReferences) -> Model | None:
+    is_incremental = isinstance(job.spec, IncrementalLearningJobSpec)
+    model = found.models.get(job.spec.deploy_spec.model.name) if is_incremental else None
+    return model if isinstance(model, Model) else None
+
+
+def _revision(model: Model) -> str:
+    """Changes when the Model gets new metrics or is created again."""
+    status = model.status or ModelStatus()
+    return spec_hash([model.metadata.uid, status.update_time, msgspec.to_builtins(status.metrics)])
+
+
+def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: RoundInputs) -> Sequence[Condition]:
+    """The conditions, in which a new Deploy/Ready names the revision of the Model that it replaces."""
+    model, conditions = _deployed_model(job, found), job.conditions
+    if model is None or state(conditions) != (stages.DEPLOY, stages.READY) or not is_based_on(conditions, inputs):
+        return conditions
+    return [*conditions[:-1], with_data(conditions[-1], data_of(conditions[-1]) | {"replaces": _revision(model)})]
+
+
 def _update_model(job: Job[Any], found: ResolvedReferences) -> list[Action]:
-    """Writes the metrics of a new model into the status of the Model that was updated."""
-    if not isinstance(job.spec, IncrementalLearningJobSpec):
+    """Writes the metrics of a new model into the Model, while that still has the revision that was replaced.
+
+    Timestamps cannot tell which is newer: those of the Model come from the API server and from other managers.
+    """
+    model, deployed = _deployed_model(job, found), newest(job.conditions, stages.DEPLOY, stages.READY)
+    if model is None or deployed is None or data_of(deployed).get("replaces") != _revision(model):
         return []
-    deployed = newest(job.conditions, stages.DEPLOY, stages.READY)
-    model = found.models.get(job.spec.deploy_spec.model.name)
-    if deployed is None or not isinstance(model, Model):
-        return []
-    time, updated = deployed.get("lastTransitionTime"), model.status.update_time if model.status is not None else None
-    before = max(unix_time(stamp, 0.0) for stamp in (updated, model.metadata.creation_timestamp))
     # The report of a deployment has the metrics of the training, so take those of the evaluation before it.
     evaluation = newest(job.conditions[: job.conditions.index(deployed)], stages.EVAL, stages.COMPLETED)
     metrics = status_metrics(next(iter(models_of(evaluation, "output")), {}).get("metrics"))
-    if unix_time(time, 0.0) <= before or not metrics:
+    if not metrics:
         return []
     patch = {
         "metadata": {"resourceVersion": model.metadata.resource_version},
-        "status": {"updateTime": time, "metrics": metrics},
+        "status": {"updateTime": deployed.get("lastTransitionTime"), "metrics": metrics},
     }
     key = ObjectKey(job.namespace, model.metadata.name)
     return [Patch(MODEL, key, patch, f"{job.kind} {job.name} has deployed a new version", subresource="status")]
