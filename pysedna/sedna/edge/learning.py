@@ -33,6 +33,7 @@ from pysedna.sedna.edge.stages import (
     model_reference,
     models_of,
     newest,
+    reported_state,
     round_of,
     state,
 )
@@ -108,8 +109,7 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
     While it is cut off, it may start several trainings, each with a part of the new samples. Accepting one would lose
     the others. It gets a waiting job anew after each interruption, and then starts one training with all of them.
     """
-    reported = tuple(str(content.get(name)).capitalize() for name in ("phase", "status"))
-    return Memory.COMPLETE if reported == (TRAIN, READY) else Memory.UNKNOWN
+    return Memory.COMPLETE if reported_state(content) == (TRAIN, READY) else Memory.UNKNOWN
 
 
 def _visible_conditions(job: Object, conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:

@@ -38,7 +38,7 @@ def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects
     if not has_turn(report.node, obj, related):
         return None
     try:
-        fields = _stage(status, screen(report.content, obj, related), now)
+        fields = _stage(status, screen(report.content, obj, lambda name: related.spec("Model", name).get("url")), now)
     except BadReport as error:
         stage, _ = state(status["conditions"])
         message = f"refused a report from {f'node {report.node}' if report.node else 'a worker'}: {error}"

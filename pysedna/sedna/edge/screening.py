@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Protocol
 
 from informers.redaction import redact_url
@@ -29,6 +29,7 @@ from pysedna.sedna.edge.stages import (
     WAITING,
     Condition,
     base_models,
+    reported_state,
     state,
 )
 
@@ -37,6 +38,9 @@ MAX_RESULT_BYTES = 192 << 10  # of JSON; a status has several results, and etcd 
 _MAX_LENGTH = 1024  # of a location or a format
 _SPECIAL = re.compile(r"[;?#\\]|%(2e|2f|5c)", re.IGNORECASE)  # `;` separates the locations in MODEL_URLS
 _WORKERS = {TRAIN: ("trainSpec", "train"), EVAL: ("evalSpec", "eval"), DEPLOY: ("deploySpec", "inference")}
+
+ModelUrl = Callable[[str], str | None]
+"""Returns the URL of the Model with a name; None if there is no such Model."""
 
 
 class RelatedObjects(Protocol):
@@ -66,16 +70,16 @@ def has_turn(node: str | None, job: Mapping[str, Any], related: RelatedObjects) 
     return node in related.nodes({f"{prefix}/uid": job["metadata"]["uid"], f"{prefix}/worker-type": worker})
 
 
-def screen(content: Mapping[str, Any], job: Mapping[str, Any], related: RelatedObjects) -> dict[str, Any]:
-    """Return the parts of a report that may be stored. The report must fit the state of the job.
+def screen(content: Mapping[str, Any], job: Mapping[str, Any], model_url: ModelUrl) -> dict[str, Any]:
+    """Return the parts of a report that may be stored.
 
+    :param job: its spec and, if it can be trusted, its status.
     :raises BadReport: if a location does not follow from the spec, or the report is malformed or too large.
     """
-    stage, _ = state(_conditions(job))
-    status = str(content.get("status")).capitalize()
+    stage, status = reported_state(content)
     screened: dict[str, Any] = {"phase": stage, "status": status}
     if status == READY:
-        screened["input"] = _input(content.get("input"), stage, job, related)
+        screened["input"] = _input(content.get("input"), stage, job, model_url)
     elif status == COMPLETED and stage != DEPLOY:
         screened["output"] = {"models": _result(content.get("output"), stage, job["spec"])}
     if (size := len(json.dumps(screened))) > MAX_RESULT_BYTES:
@@ -83,14 +87,14 @@ def screen(content: Mapping[str, Any], job: Mapping[str, Any], related: RelatedO
     return screened
 
 
-def _input(given: Any, stage: str, job: Mapping[str, Any], related: RelatedObjects) -> dict[str, Any]:
+def _input(given: Any, stage: str, job: Mapping[str, Any], model_url: ModelUrl) -> dict[str, Any]:
     """Screen what a local controller has prepared for a stage."""
     if not isinstance(given, dict):
         raise BadReport(f"input: expected an object, got {type(given).__name__}")
     output = job["spec"]["outputDir"]
     if stage == DEPLOY:
         return {"models": [_model(model, _below(output, model.get("url")) or "") for model in _models(given)]}
-    urls = [url for name in _model_names(job["spec"], stage) if (url := related.spec("Model", name).get("url"))]
+    urls = [url for name in _model_names(job["spec"], stage) if (url := model_url(name))]
     screened: dict[str, Any] = {
         "models": [_model(model, _input_url(model.get("url"), urls, job)) for model in _models(given)]
     }

@@ -38,6 +38,11 @@ def state(conditions: Sequence[Condition]) -> tuple[str, str]:
     return str(last.get("stage", "")), str(last.get("type", ""))
 
 
+def reported_state(content: Mapping[str, Any]) -> tuple[str, str]:
+    """Return the stage and type that a report names."""
+    return str(content.get("phase")).capitalize(), str(content.get("status")).capitalize()
+
+
 def newest(conditions: Sequence[Condition], stage: str, type: str) -> Condition | None:
     """Return the newest condition of a stage and type."""
     return next((condition for condition in reversed(conditions) if state([condition]) == (stage, type)), None)
@@ -82,7 +87,7 @@ def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now:
     controller can say that a stage is ready: it also says with which input.
     """
     stage, type = state(conditions)
-    phase, status = (str(content.get(name, "")).capitalize() for name in ("phase", "status"))
+    phase, status = reported_state(content)
     # A local controller that decides against a new model reports that the deployment is completed.
     fits = type in _FITS.get(status, ()) or (stage, type, status) == (DEPLOY, WAITING, COMPLETED)
     if phase != stage or not fits or (status == READY and not content.get("input")):

@@ -216,17 +216,19 @@ ROUND = [f"{stage}/{type}" for stage in ("Train", "Eval") for type in STEPS]
 ROUND += ["Deploy/Waiting", "Deploy/Ready", "Deploy/Completed"]
 
 
-def history(number: int, states: list[str]) -> list[dict[str, str]]:
+def history(number: int, states: list[str], kind: str = INCREMENTAL) -> list[dict[str, str]]:
     """The conditions of one round. Only those that a local controller has reported have data."""
     old = {"format": "pb", "url": "/models/deployed.pb", "metrics": {"precision": [0.5]}}
     new = {"format": "pb", "url": f"/output/train/{number}/model.pb", "metrics": {"precision": [0.9]}}
     training = {"dataURL": f"/output/data/train/{number}/data.txt", "outputDir": f"/output/train/{number}"}
+    base = {"format": "pb", "url": f"/output/train/{number - 1}/model.pb" if number > 1 else "/models/initial.pb"}
+    bases, compared = ([base], [new, old]) if kind == INCREMENTAL else ([], [new])
     reports = {
-        "Train/Ready": {"input": {"models": [old], **training}},
+        "Train/Ready": {"input": {"models": bases, **training}},
         "Train/Completed": {"output": {"models": [new]}},
-        "Eval/Ready": {"input": {"models": [new, old], "dataURL": f"/output/data/eval/{number}/data.txt"}},
-        "Eval/Completed": {"output": {"models": [new, old]}},
-        "Deploy/Ready": {"input": {"models": [new, old]}},
+        "Eval/Ready": {"input": {"models": compared, "dataURL": f"/output/data/eval/{number}/data.txt"}},
+        "Eval/Completed": {"output": {"models": compared}},
+        "Deploy/Ready": {"input": {"models": compared}},
     }
     common = {"status": "True", "lastTransitionTime": f"2001-01-0{number}T00:00:00Z"}
     return [
@@ -242,7 +244,7 @@ def inherit(scene: Any, second_round: list[dict[str, str]], **spec: Any) -> Upst
     scene.create(**spec)
     scene.samples(40)
     scene.cluster.patch(world.DATASET, "samples", {"status": {"numberOfSamples": 40}}, subresource="status")
-    conditions = [*history(1, [*ROUND[:5], *ROUND[4:]]), *second_round]
+    conditions = [*history(1, [*ROUND[:5], *ROUND[4:]], scene.kind[1]), *second_round]
     scene.cluster.patch(scene.kind, "a", {"status": {"conditions": conditions}}, subresource="status")
     upstream = Upstream(scene.cluster, scene.kind[1])
     upstream.pod("inference", upstream.spec["deploySpec"])
@@ -257,7 +259,7 @@ def inherit(scene: Any, second_round: list[dict[str, str]], **spec: Any) -> Upst
 )
 def test_a_learning_job_goes_on_from_every_state(learning_scene: NewScene, kind: str, state: str) -> None:
     scene = learning_scene(kind)
-    upstream = inherit(scene, history(2, ROUND[: ROUND.index(state) + 1]))
+    upstream = inherit(scene, history(2, ROUND[: ROUND.index(state) + 1], kind))
     stage, type = state.lower().split("/")
     has_worker = stage != "deploy" and type in ("ready", "starting", "running")
     if has_worker:
@@ -309,3 +311,38 @@ def test_the_user_can_state_how_many_samples_were_used(learning_scene: NewScene)
     inherit(scene, history(2, ["Train/Waiting"]))
     scene.cluster.patch(scene.kind, "a", {"metadata": {"annotations": {"sedna.io/number-of-samples": "20"}}})
     scene.until(lambda: scene.state() == "Train/Running", 60)
+
+
+@pytest.mark.parametrize(
+    ("kind", "forged", "states", "trains"),
+    [
+        (INCREMENTAL, "/output/data/train/2", ROUND[:2], 2),
+        (INCREMENTAL, "/output/train/2", ROUND[:4], 2),
+        (INCREMENTAL, "/output/data/eval/2", ROUND[:7], 2),
+        (INCREMENTAL, "/output/train/2/model.pb", ROUND, 2),
+        (LIFELONG, "/output/train/2/model.pb", [*ROUND, "Train/Waiting"], 3),
+    ],
+)
+def test_an_inherited_location_that_does_not_follow_from_the_spec_is_not_used(
+    learning_scene: NewScene, kind: str, forged: str, states: list[str], trains: int
+) -> None:
+    scene = learning_scene(kind)
+    conditions = history(2, states, kind)
+    conditions[0]["data"] = json.dumps({"input": {}})  # a node can report this state too
+    inherit(scene, json.loads(json.dumps(conditions).replace(forged, "/other-tenant/2")))
+    scene.pass_time(1)
+    assert "other-tenant" not in str([condition.get("data") for condition in scene.conditions()])
+    assert "BadReport" in [event.reason for event in scene.recorder.events]
+    scene.samples(10)
+    scene.until(lambda: "a-train-0" in scene.pods())
+    assert "other-tenant" not in str(scene.pods())
+    assert "/output/train/1/model.pb" in str(scene.environment("a-train-0"))
+    assert f"/train/{trains}/" in scene.environment("a-train-0")["TRAIN_DATASET_URL"]
+
+
+def test_a_trainer_keeps_running_if_its_locations_are_only_spelled_differently(learning_scene: NewScene) -> None:
+    scene = learning_scene()
+    upstream = inherit(scene, json.loads(json.dumps(history(2, ROUND[:4])).replace("/output/", "/output//")))
+    trainer = upstream.pod("train", upstream.spec["trainSpec"])
+    scene.pass_time(3)
+    assert [name for name in scene.pods() if "train" in name] == [trainer]

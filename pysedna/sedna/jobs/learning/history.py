@@ -2,21 +2,27 @@
 
 That manager appends conditions without end and keeps no counts. The round follows from the last Train/Ready. The number
 of used samples exists only in the memory of the local controller, so it is estimated.
+
+It also stores whatever nodes report, so the data of its conditions is screened like a new report.
 """
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Sequence
 from typing import Any
 
 from informers import Object
+from pysedna.sedna.api import Model
+from pysedna.sedna.edge.errors import BadReport
 from pysedna.sedna.edge.learning import SAMPLES
+from pysedna.sedna.edge.screening import screen
 from pysedna.sedna.edge.stages import (
+    AT_WORK,
     COMPLETED,
     DEPLOY,
     EVAL,
+    FAILED,
     READY,
     RUNNING,
     STARTING,
@@ -30,28 +36,43 @@ from pysedna.sedna.edge.stages import (
     put,
     round_of,
     state,
+    with_data,
 )
 from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.learning.rounds import RoundInputs
+from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusEvent
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
+_REPORTED = {"input", "output"}  # all that Sedna's manager stores as data
 _RESULT_DUE = {(TRAIN, COMPLETED): TRAIN, (EVAL, WAITING): TRAIN, (EVAL, COMPLETED): EVAL, (DEPLOY, WAITING): EVAL}
 
 
 def is_inherited(conditions: Sequence[Condition]) -> bool:
     """Return whether Sedna's manager has begun the current round."""
-    waiting = newest(conditions, TRAIN, WAITING)
-    return waiting is not None and not data_of(waiting)
+    return bool(conditions) and data_of(newest(conditions, TRAIN, WAITING)).keys() <= _REPORTED
 
 
-def convert(job: Job[Any], inputs: RoundInputs, pod: Object | None, now: str) -> list[Condition]:
-    """Return inherited conditions as this manager would have written them.
+def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> ConditionUpdate:
+    """Return inherited conditions as this manager would have written them. A round with a bad report has failed.
 
     :param pod: the newest pod of the current stage.
-    :param now: the time as RFC 3339.
     """
-    start = max(index for index, condition in enumerate(job.conditions) if state([condition]) == (TRAIN, WAITING))
-    past, current = _compact(job.conditions[:start]), _compact(job.conditions[start:])
-    current = _resume(current, pod, now)
+    job, now = snapshot.job, snapshot.now
+    conditions, errors = _screen([*put([], TRAIN, WAITING, now), *job.conditions], job, snapshot.references)
+    start = max(index for index, condition in enumerate(conditions) if state([condition]) == (TRAIN, WAITING))
+    past, current = _compact(conditions[:start]), _resume(_compact(conditions[start:]), pod, now)
+    stage, type = state(current)
+    if type in AT_WORK and stage != DEPLOY and newest(current, stage, READY) is None:
+        errors[start] = f"the stage {stage} has started without an input"
+    events = []
+    if errors:
+        message = f"refused a report that Sedna's manager has stored: {errors[max(errors)]}"
+        if max(errors) >= start:
+            del conditions[start:]
+            current = put(current, TRAIN, FAILED, now, reason="BadReport", message=message)
+        else:
+            events.append(StatusEvent("Warning", "BadReport", message))
     number = round_of(newest(job.conditions, TRAIN, READY))
     used = inputs.samples if number else 0
     if (stated := job.annotations.get(SAMPLES, "")).isdecimal() and len(stated) < 19:
@@ -59,7 +80,7 @@ def convert(job: Job[Any], inputs: RoundInputs, pod: Object | None, now: str) ->
     before = {"round": number, "samples": used}
     if newest(current, TRAIN, READY) is not None:
         before = {"round": max(0, number - 1), "samples": max(0, used - _smallest_round(job)) if number > 1 else 0}
-    origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(job.conditions)}
+    origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(conditions)}
     added: dict[tuple[str, str], dict[str, Any]] = {
         (TRAIN, WAITING): {**before, **origin, "start": 0, "failures": 0},
         (TRAIN, READY): {"samples": used},
@@ -67,11 +88,26 @@ def convert(job: Job[Any], inputs: RoundInputs, pod: Object | None, now: str) ->
     }
     past = [condition for condition in past if newest(current, *state([condition])) is None]
     return [
-        {**condition, "data": json.dumps(data_of(condition) | data, sort_keys=True)}
-        if (data := added.get(state([condition])))
-        else condition
-        for condition in (*past, *current)
-    ]
+        with_data(condition, data_of(condition) | added.get(state([condition]), {})) for condition in (*past, *current)
+    ], events
+
+
+def _screen(
+    conditions: Sequence[Condition], job: Job[Any], found: ResolvedReferences
+) -> tuple[list[Condition], dict[int, str]]:
+    """Return the conditions with only the data that a node may report, and by index why some have lost theirs."""
+    urls = {name: model.spec.url for name, model in found.models.items() if isinstance(model, Model)}
+    trusted = {"spec": job.object.to_dict()["spec"]}
+    screened, errors = [], {}
+    for index, condition in enumerate(conditions):
+        (stage, type), data = state([condition]), data_of(condition)
+        if data or (stage, type) == (TRAIN, READY):
+            try:
+                data = screen({**data, "phase": stage, "status": type}, trusted, urls.get)
+            except BadReport as error:
+                data, errors[index] = {}, str(error)
+        screened.append(with_data(condition, {side: data[side] for side in _REPORTED & data.keys()}))
+    return screened, errors
 
 
 def _compact(conditions: Sequence[Condition]) -> list[Condition]:

@@ -62,11 +62,11 @@ class LearnsInRounds(Lifecycle):
         The inference worker does not wait for what only the others need.
         """
         if snapshot.problem is not None:
-            return Plan(problem=snapshot.problem)
+            return Plan(problem=snapshot.problem, adopt=False)
         job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
         lacking = check_references(job, [workload.worker for workload in workloads], found)
-        if history.is_inherited(job.conditions):  # `status` converts them first
-            return Plan(problem=lacking)
+        if history.is_inherited(job.conditions):  # `status` converts them first, which may change the spec hashes
+            return Plan(problem=lacking, adopt=False)
         _, type = state(job.conditions)
         current = _current(job, workloads) if lacking is None else None
         due = [
@@ -98,10 +98,11 @@ class LearnsInRounds(Lifecycle):
         job, found, problem, now = snapshot.job, snapshot.references, snapshot.problem, snapshot.now
         inputs = _step_inputs(snapshot)
         conditions = job.conditions
+        events: list[StatusEvent] = []
         if not history.is_inherited(conditions):
             conditions = step(_mark_replaced_model(job, found, inputs), inputs, now)
         elif inputs.basis:
-            conditions = history.convert(job, inputs, _current_pod(snapshot), now)
+            conditions, events = history.convert(snapshot, inputs, _current_pod(snapshot))
         trouble = problem or _worker_problem(snapshot)
         if trouble is not None or conditions[-1].get("reason") != NOT_SENT:
             conditions = with_problem(conditions, trouble)
@@ -110,7 +111,7 @@ class LearnsInRounds(Lifecycle):
         detail = (last.get("reason", ""), last.get("message", ""))
         is_trouble = problem is not None or last.get("type") == stages.FAILED
         is_news = is_trouble and detail != (before.get("reason", ""), before.get("message", ""))
-        events = [StatusEvent("Warning", *detail)] if is_news else []
+        events += [StatusEvent("Warning", *detail)] if is_news else []
         return StatusChange(fields, conditions, [*events, *_overwrite_warning(job, found)])
 
     def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:

@@ -187,7 +187,7 @@ class JobReconciler(Generic[S]):
         invalid = forbidden or self._kind.check(job) or check(job, workloads)
         adoptions, snapshot = take_over(JobSnapshot(job, workloads, found, observed, self._now(), invalid))
         plan = lifecycle.plan(snapshot)
-        actions = [*adoptions, *plan.actions]
+        actions = [*adoptions, *plan.actions] if plan.adopt else plan.actions
         due = failed.due(actions)
         outcome = ExecutionResult()
         if due:

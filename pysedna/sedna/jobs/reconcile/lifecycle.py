@@ -23,11 +23,16 @@ from pysedna.sedna.jobs.reconcile.status import StatusChange
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What to do now, and why something else cannot be done. `requeue_after`: seconds until there is more to do."""
+    """What to do now, and why something else cannot be done.
+
+    :param requeue_after: seconds until there is more to do, if known.
+    :param adopt: False postpones the adoption of workers that Sedna's manager has left.
+    """
 
     actions: Sequence[Action] = ()
     problem: Problem | None = None
     requeue_after: float | None = None
+    adopt: bool = True
 
 
 class Lifecycle(ABC):
