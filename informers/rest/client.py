@@ -49,7 +49,7 @@ class ClientOptions(TypedDict, total=False):
 class Client:
     """REST access to one API server. Thread-safe; a context manager. Created by one of the `from_` methods.
 
-    `resource` returns access to a kind. All objects read through a client share one bounded cache of decoded members.
+    `resource` returns access to a kind. All objects read through a client share one bounded cache of decoded fields.
     After `close`, requests in flight raise ClientClosed.
 
     It corresponds to client-go's dynamic client with a REST mapper.

@@ -1,7 +1,7 @@
 """`ObjectDecoder`: decodes responses into objects, pages of a list and watch events.
 
-`fast_decoder` decodes pages and events in one pass if their objects have only the members that were seen before. Other
-objects are decoded by the slower code here, which then adds their members to the fast decoder. One invalid item does
+`fast_decoder` decodes pages and events in one pass if their objects have only the fields that were seen before. Other
+objects are decoded by the slower code here, which then adds their fields to the fast decoder. One invalid item does
 not affect the others: an invalid list item is skipped, logged and named in `ObjectList.unreadable`; an invalid event
 becomes a `Malformed`. An `ObjectDecoder` belongs to one resource of one client, and is thread-safe.
 """
@@ -28,7 +28,7 @@ __all__ = ["Malformed", "ObjectDecoder"]
 
 _log = logging.getLogger(__name__)
 
-_Members = dict[str, msgspec.Raw]
+_Fields = dict[str, msgspec.Raw]
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,7 +41,7 @@ class Malformed:
 
 
 class _Page(msgspec.Struct, gc=False):
-    items: list[_Members] | None
+    items: list[_Fields] | None
     metadata: ListMeta = msgspec.field(default_factory=ListMeta)
     kind: str | None = None
 
@@ -54,7 +54,7 @@ class _LoosePage(msgspec.Struct, gc=False):
 
 class _Event(msgspec.Struct, gc=False):
     type: str
-    object: _Members
+    object: _Fields
 
 
 class _LooseEvent(msgspec.Struct, gc=False):
@@ -66,7 +66,7 @@ _decode_page = msgspec.json.Decoder(_Page).decode
 _decode_loose_page = msgspec.json.Decoder(_LoosePage).decode
 _decode_event = msgspec.json.Decoder(_Event).decode
 _decode_loose_event = msgspec.json.Decoder(_LooseEvent).decode
-_decode_members = msgspec.json.Decoder(_Members).decode
+_decode_fields = msgspec.json.Decoder(_Fields).decode
 _decode_any = msgspec.json.Decoder().decode
 
 _CHANGES = frozenset(("ADDED", "MODIFIED", "DELETED"))
@@ -97,7 +97,7 @@ class ObjectDecoder:
     def object(self, body: bytes) -> Object:
         """Decode the response to a request for one object. Raises MalformedResponseError."""
         try:
-            return self._build(_decode_members(body))
+            return self._build(_decode_fields(body))
         except (*BROKEN, KeyError) as error:
             raise MalformedResponseError(f"the response is not an object: {_why(error)}; it {_begins(body)}") from error
 
@@ -114,7 +114,7 @@ class ObjectDecoder:
         return _object_list(page, items, unreadable, len(body))
 
     def _uneven_page(self, body: bytes) -> ObjectList:
-        """Decode a list whose objects have unknown members or are invalid."""
+        """Decode a list whose objects have unknown fields or are invalid."""
         try:
             page = _decode_page(body)
         except BROKEN:
@@ -122,19 +122,19 @@ class ObjectDecoder:
         items: list[Object] = []
         unreadable: list[ObjectKey | None] = []
         seen: set[str] = set()
-        for members in page.items or ():
+        for fields in page.items or ():
             try:
-                names = [*members]
-                obj = self._build(members)
+                names = [*fields]
+                obj = self._build(fields)
             except (*BROKEN, KeyError) as error:
-                unreadable.append(self._unreadable(_readable_key(members.get("metadata")), error))
+                unreadable.append(self._unreadable(_readable_key(fields.get("metadata")), error))
                 continue
             if obj.key.name:
                 seen.update(names)
                 items.append(obj)
             else:
                 unreadable.append(self._unreadable(None, KeyError("name")))
-        self._shape = self._shape.with_members(seen)
+        self._shape = self._shape.with_fields(seen)
         return _object_list(page, items, unreadable, len(body))
 
     def _loose_page(self, body: bytes) -> ObjectList:
@@ -147,7 +147,7 @@ class ObjectDecoder:
         unreadable: list[ObjectKey | None] = []
         for raw in page.items or ():
             try:
-                obj = self._build(_decode_members(raw))
+                obj = self._build(_decode_fields(raw))
                 if not obj.key.name:
                     raise KeyError("name")
             except (*BROKEN, KeyError) as error:
@@ -189,7 +189,7 @@ class ObjectDecoder:
         return [*map(WatchEvent, types, self._make(items))]
 
     def _uneven_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
-        """Decode an event whose object has unknown members or is invalid."""
+        """Decode an event whose object has unknown fields or is invalid."""
         try:
             event = _decode_event(line)
             if event.type == "ERROR":
@@ -200,18 +200,18 @@ class ObjectDecoder:
             return _malformed_event(line, error)
         if not obj.key.name and event.type != "BOOKMARK":
             return Malformed(None, "metadata.name is missing", event.type)
-        self._shape = self._shape.with_members(names)
+        self._shape = self._shape.with_fields(names)
         return WatchEvent(event.type, obj)
 
-    def _build(self, members: _Members) -> Object:
-        return build(members, self.source, managed_fields=self._managed_fields, drop_kind=self._partial)
+    def _build(self, fields: _Fields) -> Object:
+        return build(fields, self.source, managed_fields=self._managed_fields, drop_kind=self._partial)
 
 
 def _split_page(body: bytes) -> _LoosePage:
     try:
         return _decode_loose_page(body)
     except RecursionError:
-        parts = deep_json.members(body)
+        parts = deep_json.fields(body)
         meta = msgspec.json.decode(parts.get("metadata", b"{}"), type=ListMeta)
         return _LoosePage([msgspec.Raw(item) for item in deep_json.elements(parts["items"])], meta)
 
@@ -220,15 +220,15 @@ def _split_event(line: bytes | bytearray | memoryview) -> _LooseEvent:
     try:
         return _decode_loose_event(line)
     except RecursionError:
-        parts = deep_json.members(bytes(line))
+        parts = deep_json.fields(bytes(line))
         return _LooseEvent(msgspec.json.decode(parts["type"], type=str), msgspec.Raw(parts["object"]))
 
 
-def _split_members(raw: msgspec.Raw) -> _Members:
+def _split_fields(raw: msgspec.Raw) -> _Fields:
     try:
-        return _decode_members(raw)
+        return _decode_fields(raw)
     except RecursionError:
-        return {name: msgspec.Raw(value) for name, value in deep_json.members(bytes(raw)).items()}
+        return {name: msgspec.Raw(value) for name, value in deep_json.fields(bytes(raw)).items()}
 
 
 def _object_list(
@@ -259,17 +259,17 @@ def _malformed_event(line: bytes | bytearray | memoryview, error: Exception) -> 
 
 def _key_of_item(raw: msgspec.Raw) -> ObjectKey | None:
     try:
-        return _readable_key(_split_members(raw).get("metadata"))
+        return _readable_key(_split_fields(raw).get("metadata"))
     except (*BROKEN, ValueError):
         return None
 
 
 def _readable_key(metadata: msgspec.Raw | None) -> ObjectKey | None:
-    """Read the key member by member, so that an error in another member does not matter."""
+    """Read the key field by field, so that an error in another field does not matter."""
     if metadata is None:
         return None
     try:
-        parts = _split_members(metadata)
+        parts = _split_fields(metadata)
         name = _decode_any(parts["name"])
         namespace = _decode_any(parts["namespace"]) if "namespace" in parts else None
     except (*BROKEN, ValueError, KeyError):

@@ -1,7 +1,7 @@
 """Splits JSON that is nested too deeply for a recursive parser.
 
 A server may store an object with ten thousand levels of nesting; it must not keep the other items of a list from being
-read. This code is slow, and checks only what is needed to find the members and elements.
+read. This code is slow, and checks only what is needed to find the fields and elements.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from collections.abc import Iterator
 
 import msgspec
 
-__all__ = ["elements", "members"]
+__all__ = ["elements", "fields"]
 
 # An unterminated string matches to the end of the data. Trying again at each quote inside it would be quadratic.
 _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*(?:"|\\?\Z)|[][{},]', re.DOTALL)
-_MEMBER = re.compile(rb'\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:(.*)', re.DOTALL)
+_FIELD = re.compile(rb'\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:(.*)', re.DOTALL)
 _decode_name = msgspec.json.Decoder(str).decode
 
 
@@ -24,13 +24,13 @@ def elements(array: bytes) -> list[bytes]:
     return [*_pieces(array)]
 
 
-def members(mapping: bytes) -> dict[str, bytes]:
-    """Return the members of a JSON object, undecoded. Raises ValueError, or msgspec.DecodeError for an invalid name."""
+def fields(mapping: bytes) -> dict[str, bytes]:
+    """Return the fields of a JSON object, undecoded. Raises ValueError, or msgspec.DecodeError for an invalid name."""
     found: dict[str, bytes] = {}
     for piece in _pieces(mapping):
-        match = _MEMBER.fullmatch(piece)
+        match = _FIELD.fullmatch(piece)
         if match is None:
-            raise ValueError("an object member has no name")
+            raise ValueError("an object field has no name")
         found[_decode_name(match[1])] = match[2]
     return found
 

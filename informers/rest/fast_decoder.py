@@ -1,9 +1,9 @@
-"""`Shape`: decodes a list page or a watch event in one pass, given the member names of its objects.
+"""`Shape`: decodes a list page or a watch event in one pass, given the field names of its objects.
 
-Without known member names, an object must be split into a dict first, its metadata read in a second pass, and all of it
+Without known field names, an object must be split into a dict first, its metadata read in a second pass, and all of it
 copied a third time to remove managedFields. A `Shape` knows the names in advance: it decodes what identifies an object,
 keeps everything else as JSON, and encodes the parts again without the ones that were removed. Data that does not fit
-is rejected as a whole; the caller then uses the slower decoder and learns the new member names from it. Shapes are
+is rejected as a whole; the caller then uses the slower decoder and learns the new field names from it. Shapes are
 immutable.
 """
 
@@ -24,7 +24,7 @@ from informers.objects.source import ObjectSource
 __all__ = ["ABSENT", "COMMON", "Item", "ListMeta", "PageOf", "Shape", "maker"]
 
 ABSENT = msgspec.Raw()
-_MOST_MEMBERS = 32  # more than any Kubernetes object has; limits what a malicious server can make us store
+_MOST_FIELDS = 32  # more than any Kubernetes object has; limits what a malicious server can make us store
 _can_be_named = re.compile(r'[^"\\\x00-\x1f]*').fullmatch  # msgspec writes the names of fields as they are
 
 _Text = str | None | msgspec.UnsetType
@@ -59,7 +59,7 @@ class Metadata(msgspec.Struct, gc=False, forbid_unknown_fields=True, omit_defaul
 
 
 class Item(Protocol):
-    """A split object: its metadata, and all other members as JSON, always including `kind` and `apiVersion`."""
+    """A split object: its metadata, and all other fields as JSON, always including `kind` and `apiVersion`."""
 
     metadata: Metadata
     kind: msgspec.Raw
@@ -82,16 +82,16 @@ class EventOf(Protocol):
 
 
 class Shape:
-    """The member names of the objects of one kind, with decoders generated for them.
+    """The field names of the objects of one kind, with decoders generated for them.
 
-    `page` and `event` raise msgspec.MsgspecError for an object that has any other member.
+    `page` and `event` raise msgspec.MsgspecError for an object that has any other field.
     """
 
-    __slots__ = ("event", "members", "page")
+    __slots__ = ("event", "fields", "page")
 
-    def __init__(self, members: Iterable[str]) -> None:
-        self.members = frozenset(members) | {"apiVersion", "kind", "metadata"}
-        others = sorted(self.members - {"apiVersion", "kind", "metadata"})
+    def __init__(self, fields: Iterable[str]) -> None:
+        self.fields = frozenset(fields) | {"apiVersion", "kind", "metadata"}
+        others = sorted(self.fields - {"apiVersion", "kind", "metadata"})
         names = {attribute(name): name for name in others}
         item = _struct(
             "Item",
@@ -108,13 +108,13 @@ class Shape:
         self.page: Callable[[bytes], PageOf] = msgspec.json.Decoder(page).decode
         self.event: Callable[[bytes | bytearray | memoryview], EventOf] = msgspec.json.Decoder(event).decode
 
-    def with_members(self, members: Iterable[str]) -> Shape:
-        """Return a shape that also accepts these members; `self` if it already does, or if there would be too many.
+    def with_fields(self, fields: Iterable[str]) -> Shape:
+        """Return a shape that also accepts these fields; `self` if it already does, or if there would be too many.
 
         Names that need escaping in JSON are not supported: objects that have them always take the slower path.
         """
-        wanted = self.members.union(filter(_can_be_named, members))
-        if wanted == self.members or len(wanted) > _MOST_MEMBERS:
+        wanted = self.fields.union(filter(_can_be_named, fields))
+        if wanted == self.fields or len(wanted) > _MOST_FIELDS:
             return self
         return Shape(wanted)
 

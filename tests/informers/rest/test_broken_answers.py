@@ -1,4 +1,4 @@
-"""Answers that no good server gives: members of any name, nesting without end, texts that never stop being new."""
+"""Answers that no good server gives: fields of any name, nesting without end, texts that never stop being new."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ import pytest
 from informers import MalformedObjectError, Object, field_index
 from informers.objects.interned import StringInterner
 from informers.rest.decoder import ObjectDecoder
-from informers.rest.deep_json import members
+from informers.rest.deep_json import fields
 
-ODD_NAMES = ['a "quote"', "back\\slash", "new\nline", "\x00", "", "é", "\U0001f600", "member0"]
+ODD_NAMES = ['a "quote"', "back\\slash", "new\nline", "\x00", "", "é", "\U0001f600", "field0"]
 
 
 @pytest.mark.parametrize("name", ODD_NAMES)
-def test_a_member_of_any_name_costs_neither_its_object_nor_those_beside_it(name):
+def test_a_field_of_any_name_costs_neither_its_object_nor_those_beside_it(name):
     odd = {"metadata": {"name": "odd", "managedFields": []}, "spec": {}, name: {"a": 1}}
     even = {"metadata": {"name": "even"}, "spec": {}}
     decoder = ObjectDecoder("v1", "Pod")
@@ -45,7 +45,7 @@ def test_what_does_not_fit_a_type_without_a_name_is_malformed():
 
 def test_a_string_without_an_end_in_the_depths_is_found_broken_in_one_pass():
     with pytest.raises(ValueError, match="brackets"):
-        members(b'{"a":[],"b":"' + rb"\"" * 1_000_000)  # a look from each quote to the end would take hours
+        fields(b'{"a":[],"b":"' + rb"\"" * 1_000_000)  # a look from each quote to the end would take hours
 
 
 def test_equal_namespaces_and_equal_values_of_a_field_are_one_string():

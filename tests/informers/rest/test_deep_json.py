@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from informers import MalformedResponseError, ObjectKey
 from informers.rest.decoder import Malformed, ObjectDecoder
-from informers.rest.deep_json import elements, members
+from informers.rest.deep_json import elements, fields
 
 ABYSS = b"[" * 500_000 + b"]" * 500_000  # Python 3.14 uses the whole stack, which holds over 100,000 levels
 META = b'{"namespace":"ns","name":"deep","uid":"u","resourceVersion":"7"}'
@@ -32,9 +32,9 @@ def test_elements_are_what_a_parser_finds(array, indent):
 
 @settings(max_examples=50)
 @given(st.dictionaries(st.text(), values, max_size=5), st.booleans(), st.sampled_from([None, 1]))
-def test_members_are_what_a_parser_finds(mapping, ascii_only, indent):
+def test_fields_are_what_a_parser_finds(mapping, ascii_only, indent):
     text = json.dumps(mapping, ensure_ascii=ascii_only, indent=indent).encode()
-    assert {name: json.loads(piece) for name, piece in members(text).items()} == mapping
+    assert {name: json.loads(piece) for name, piece in fields(text).items()} == mapping
 
 
 @pytest.mark.parametrize("broken", [b"", b"5", b'"[1]"', b"[", b'{"a":1', b"[[1]"])
@@ -44,9 +44,9 @@ def test_brackets_that_do_not_match_are_refused(broken):
 
 
 @pytest.mark.parametrize("broken", [b"{5}", b'{"a"}', b'{"\\x":1}', b"{:1}"])
-def test_a_member_without_a_name_is_refused(broken):
+def test_a_field_without_a_name_is_refused(broken):
     with pytest.raises(ValueError, match=r"."):
-        members(broken)
+        fields(broken)
 
 
 def test_one_item_that_is_nested_too_deeply_is_named_and_the_others_are_read():

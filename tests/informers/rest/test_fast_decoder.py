@@ -35,7 +35,7 @@ metadata = st.builds(
     lambda known, more: more | known, known_metadata, st.dictionaries(st.text(max_size=6), json_values)
 )
 objects = st.builds(
-    lambda members, meta: members | {"metadata": meta},
+    lambda fields, meta: fields | {"metadata": meta},
     st.dictionaries(st.sampled_from(["spec", "status", "kind", "apiVersion", "data", "a b", "Metadata"]), json_values),
     metadata | known_metadata,
 )
@@ -71,8 +71,8 @@ def page(*items: dict) -> bytes:
     return json.dumps({"items": items}).encode()
 
 
-def named(name: str, **members: object) -> dict:
-    return {"metadata": {"name": name}, **members}
+def named(name: str, **fields: object) -> dict:
+    return {"metadata": {"name": name}, **fields}
 
 
 def test_managed_fields_are_cut_where_metadata_has_them_and_nowhere_else():
@@ -84,18 +84,18 @@ def test_managed_fields_are_cut_where_metadata_has_them_and_nowhere_else():
     assert found.to_dict() == obj
 
 
-def test_a_member_that_was_seen_once_is_known_from_then_on():
-    shape = COMMON.with_members(["data"])
-    assert shape.members == {"apiVersion", "kind", "metadata", "spec", "status", "data"}
+def test_a_field_that_was_seen_once_is_known_from_then_on():
+    shape = COMMON.with_fields(["data"])
+    assert shape.fields == {"apiVersion", "kind", "metadata", "spec", "status", "data"}
     assert [*shape.page(page(named("a", data=1))).items]
     with pytest.raises(msgspec.ValidationError):
         shape.page(page(named("a", other=1)))
-    assert shape.with_members(["data"]) is shape
+    assert shape.with_fields(["data"]) is shape
 
 
-def test_members_without_end_teach_nothing():
-    shape = Shape(f"member{number}" for number in range(29))
-    assert shape.with_members(["one more", "and another"]) is shape
+def test_fields_without_end_teach_nothing():
+    shape = Shape(f"field{number}" for number in range(29))
+    assert shape.with_fields(["one more", "and another"]) is shape
     decoder = ObjectDecoder()
     for number in range(100):
         (found,) = decoder.page(page(named("a", **{f"m{number}": number}))).items
