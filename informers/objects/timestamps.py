@@ -19,7 +19,10 @@ _RFC3339 = re.compile(r"(\d{4}-\d\d-\d\d)[Tt](\d\d:\d\d:\d\d)(?:\.(\d+))?([Zz]|[
 
 
 def rfc3339(seconds: float) -> str:
-    """Format Unix time (`time.time()`) as the API's Time: UTC, whole seconds."""
+    """Format a time as the API does (``metav1.Time``): UTC, whole seconds.
+
+    :param seconds: Unix time, as from `time.time()`
+    """
     return _rfc3339(math.floor(seconds))
 
 
