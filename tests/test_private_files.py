@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from informers.private_files import trusted_path, write_private
-from pysedna.localcluster import FolderError, StateFileError
-from pysedna.localcluster.processes.nodes import private_folder
+from pysedna.localcluster import DirectoryError, StateFileError
+from pysedna.localcluster.processes.nodes import private_directory
 from pysedna.localcluster.state_file import StateFile
 from qrm.plugin.state_file import StateFile as AgentStateFile
 
 NOBODY = 65534
-REFUSED = (PermissionError, StateFileError, FolderError)
+REFUSED = (PermissionError, StateFileError, DirectoryError)
 Writer = Callable[[Path], object]
 
 
@@ -39,7 +39,7 @@ def public_files(folder: Path) -> list[Path]:
     return [path for path in folder.rglob("*") if path.stat().st_mode & 0o077]
 
 
-each_writer = pytest.mark.parametrize("write", [cluster_state, agent_state, kubeconfig, private_folder])
+each_writer = pytest.mark.parametrize("write", [cluster_state, agent_state, kubeconfig, private_directory])
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to another user")
 
 

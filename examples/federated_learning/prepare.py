@@ -1,4 +1,4 @@
-"""Puts data on the nodes of a cluster: python prepare.py FOLDER, which is the --folder of the cluster.
+"""Puts data on the nodes of a cluster: python prepare.py FOLDER, which is the --directory of the cluster.
 
 Three factories measure their machines, and want to tell six kinds of faults apart. Each of them has seen only a few
 kinds.

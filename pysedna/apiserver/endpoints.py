@@ -149,7 +149,7 @@ class Endpoints:
             resource_version_match=query.get("resourceVersionMatch"),
             **_selectors(query),
         )
-        return ApiResponse(view.many(listing))
+        return ApiResponse(view.encode_list(listing))
 
     async def _create(self, request: ApiRequest, target: Target, options: WriteOptions) -> ApiResponse:
         kind = target.kind
@@ -164,7 +164,7 @@ class Endpoints:
             review = reviews.evaluate(self._registry.decode(kind, None, decoded, None, options))
             return ApiResponse(msgspec.json.encode(review), status=201)
         stored = await self._writes.create(kind, target.namespace, decoded, options)
-        return ApiResponse(view.one(stored), status=201)
+        return ApiResponse(view.encode_object(stored), status=201)
 
     async def _replace(self, request: ApiRequest, target: Target, options: WriteOptions) -> ApiResponse:
         kind = target.kind
@@ -213,10 +213,10 @@ class Endpoints:
             listing = await self._writes.delete_collection(
                 target.kind, deletion, options, namespace=target.namespace, **_selectors(query)
             )
-            return ApiResponse(view.many(listing))
+            return ApiResponse(view.encode_list(listing))
         deleted = await self._writes.delete(target.kind, target.key, deletion, options)
         if not deleted.gone or target.kind.returns_deleted:
-            return ApiResponse(view.one(deleted.stored))
+            return ApiResponse(view.encode_object(deleted.stored))
         resource = target.kind.resource
         group = {"group": resource.group} if resource.group else {}
         uid = deleted.stored.object["metadata"]["uid"]
@@ -243,7 +243,7 @@ class Endpoints:
 
     def _render(self, target: Target, view: View, stored: Stored) -> bytes:
         if target.subresource != "scale":
-            return view.one(stored)
+            return view.encode_object(stored)
         return msgspec.json.encode(scale.from_object(target.kind, stored.object))
 
 

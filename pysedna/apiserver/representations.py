@@ -46,13 +46,13 @@ class View:
             text = f"includeObject: Invalid value: \"{self.rows_hold}\": must be 'Metadata', 'Object', 'None', or empty"
             raise BadRequestError(f"Unable to convert to Table as requested: {text}")
 
-    def one(self, stored: Stored) -> bytes:
+    def encode_object(self, stored: Stored) -> bytes:
         """The response body for one object."""
         if self.form == "table":
             return self._table([stored], {"resourceVersion": str(stored.version)})
         return self._render(stored)
 
-    def many(self, listing: Listing) -> bytes:
+    def encode_list(self, listing: Listing) -> bytes:
         """The response body for a list."""
         metadata: Json = {"resourceVersion": str(listing.version)}
         if listing.continue_:

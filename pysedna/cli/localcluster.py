@@ -47,9 +47,9 @@ _ALL = "*"  # the value of --processes without names
     help="With --processes: what to run in containers of this image that have no command. Repeatable.",
 )
 @click.option(
-    "--folder",
+    "--directory",
     type=click.Path(file_okay=False),
-    help="With --processes: keep the files of the nodes in this folder. Default: a temporary one.",
+    help="With --processes: keep the files of the nodes in this directory. Default: a temporary one.",
 )
 @click.option("--allow-root", is_flag=True, help="With --processes: run pods even as root.")
 @click.option(
@@ -65,7 +65,7 @@ def command(
     nodes: str,
     processes: str | None,
     images: tuple[str, ...],
-    folder: str | None,
+    directory: str | None,
     allow_root: bool,
     kubeconfig_out: str | None,
     log_level: str,
@@ -83,9 +83,9 @@ def command(
     set_up_logging(log_level)
     from pysedna.localcluster import LocalCluster, LocalClusterError, ProcessOptions, StartError
 
-    options = ProcessOptions(images=_commands(images), folder=folder, allow_root=allow_root)
+    options = ProcessOptions(images=_commands(images), directory=directory, allow_root=allow_root)
     if processes is None and options != ProcessOptions():
-        raise click.UsageError("--image, --folder and --allow-root need --processes")
+        raise click.UsageError("--image, --directory and --allow-root need --processes")
     status = 0
     if program:
         signal.signal(signal.SIGCHLD, lambda *_: None)  # without a handler, macOS may discard it even while blocked

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from informers import BackoffConfig, Client, ReflectorConfig
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.store.naming import metadata_problems
-from pysedna.localcluster.errors import NotRunningError, StartError
+from pysedna.localcluster.errors import ClusterNotRunningError, StartError
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.http.server import ApiServer
 from pysedna.localcluster.processes.nodes import ProcessNodes, check_allowed
@@ -34,15 +34,27 @@ if TYPE_CHECKING:
 class LocalCluster:
     """An API server in this process, with controllers and nodes. A context manager.
 
-    `host`, `port`: where it listens; port 0 takes a free one. `state`: a file that keeps all objects across restarts.
-    `controllers`: without them there is only the API, and pods stay Pending. `nodes`: the names of the nodes. They
-    simulate their pods as `node_options` says. `processes`: the names of the nodes that run pods as processes of this
-    machine instead, or True for all nodes; `process_options` says how (see docs/howto/process-nodes.md). Invalid values
-    raise ValueError. A cluster cannot be started again after `stop`.
+    A cluster cannot be started again after `stop`.
 
-    With ``control_plane="real"``, the same nodes join a real etcd, kube-apiserver and kube-controller-manager (see
-    `pysedna.testing.ControlPlane`). The options of the embedded API server are then refused: `host`, `port`, `state`,
-    `history_limit`, `bookmark_interval` and `stall`.
+    >>> with LocalCluster() as cluster:
+    ...     cluster.client.resource("v1", "Namespace").get("default")["status"]["phase"]
+    'Active'
+
+    :param control_plane: with ``"real"``, the same nodes join a real etcd, kube-apiserver and kube-controller-manager
+        (see `pysedna.testing.ControlPlane`). The options of the embedded API server are then refused: `host`, `port`,
+        `state`, `history_limit`, `bookmark_interval` and `stall`.
+    :param host: the address to listen on. Everyone who can connect to it has full access.
+    :param port: the TCP port; 0 takes a free one.
+    :param state: an SQLite file that keeps all objects across restarts. By default they are only in memory.
+    :param controllers: without them there is only the API: no nodes, no garbage collection, and pods stay Pending.
+    :param nodes: the names of the nodes.
+    :param node_options: how nodes simulate their pods.
+    :param processes: the names of the nodes that run pods as processes of this machine instead, or True for all nodes.
+    :param process_options: how these nodes run their pods.
+    :param history_limit: the number of events that watches can resume from.
+    :param bookmark_interval: seconds between the bookmarks of a watch.
+    :param stall: seconds after which a client that does not read its watch is disconnected.
+    :raises ValueError: if the name of a node is invalid, repeated or unknown, or options contradict each other.
     """
 
     def __init__(
@@ -61,9 +73,6 @@ class LocalCluster:
         bookmark_interval: float = 10.0,
         stall: float = 30.0,
     ) -> None:
-        """`history_limit`: the number of events that watches can resume from. `bookmark_interval`: seconds between the
-        bookmarks of a watch. `stall`: seconds after which a client that does not read its watch is disconnected.
-        """
         self._options: dict[str, Any] = {
             "host": host,
             "port": port,
@@ -75,7 +84,7 @@ class LocalCluster:
         _check_control_plane(control_plane, self._options)
         self._real = control_plane == "real"
         self._with_controllers = controllers
-        self._nodes = _validated(nodes)
+        self._nodes = _check_node_names(nodes)
         self._node_options = node_options
         self._process_names = _process_names(processes, self._nodes)
         self._process_options = process_options if process_options is not None else ProcessOptions()
@@ -96,7 +105,9 @@ class LocalCluster:
     def start(self) -> None:
         """Start the cluster, and block until the API server listens.
 
-        :raises LocalClusterError: if an address, the state file or the folder cannot be used.
+        :raises StartError: if the address cannot be used, or the system is Windows.
+        :raises StateFileError: if the state file is damaged, in use or not private.
+        :raises DirectoryError: if the directory of the process nodes cannot be used.
         :raises pysedna.testing.ControlPlaneError: if the real control plane is not installed or does not start.
         """
         if sys.platform == "win32":
@@ -158,7 +169,11 @@ class LocalCluster:
         self._controllers.start()
 
     def stop(self, timeout: float | None = None) -> bool:
-        """Stop the cluster and remove the kubeconfig. False if a thread is still running after `timeout` seconds."""
+        """Stop the cluster and remove the kubeconfig.
+
+        :param timeout: seconds to wait for the controllers, and again for the server; None waits without a limit.
+        :return: False if a thread is still running.
+        """
         if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
             return True
         stopped = True
@@ -193,18 +208,22 @@ class LocalCluster:
     def kubeconfig(self) -> str:
         """The path of a kubeconfig for this cluster. `stop` removes the file."""
         if self._kubeconfig is None:
-            raise NotRunningError("the embedded cluster is not running")
+            raise ClusterNotRunningError("the embedded cluster is not running")
         return str(self._kubeconfig)
 
     @property
     def client(self) -> Client:
         """A client for this cluster. `stop` closes it."""
         if self._client is None:
-            raise NotRunningError("the embedded cluster is not running")
+            raise ClusterNotRunningError("the embedded cluster is not running")
         return self._client
 
     def install_crds(self, definitions: Iterable[Mapping[str, Any]]) -> None:
-        """Create CustomResourceDefinitions, or update existing ones. They are served when this returns."""
+        """Create CustomResourceDefinitions, or update existing ones. They are served when this returns.
+
+        :param definitions: complete manifests, as dicts.
+        :raises informers.errors.InvalidError: if the server refuses a definition.
+        """
         from pysedna.controller import create_or_update
 
         if self._plane is not None:
@@ -231,12 +250,15 @@ class LocalCluster:
         if self._plane is not None:
             return self._plane
         if self._server is None:
-            raise NotRunningError("the embedded cluster has not been started")
+            raise ClusterNotRunningError("the embedded cluster has not been started")
         return self._server
 
 
 def kubeconfig(address: str) -> dict[str, Any]:
-    """The content of a kubeconfig file for a cluster without authentication."""
+    """The content of a kubeconfig file for a cluster without authentication.
+
+    :param address: the URL of the API server, such as ``http://127.0.0.1:8001``.
+    """
     return {
         "apiVersion": "v1",
         "kind": "Config",
@@ -260,7 +282,7 @@ def _set_spec(spec: Mapping[str, Any], definition: dict[str, Any]) -> None:
     definition["spec"] = spec
 
 
-def _validated(nodes: Sequence[str]) -> list[str]:
+def _check_node_names(nodes: Sequence[str]) -> list[str]:
     if isinstance(nodes, str):
         raise ValueError(f"nodes: expected a list of names, got the string {nodes!r}")
     resource = built_in("Node").resource

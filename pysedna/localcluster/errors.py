@@ -1,11 +1,4 @@
-"""Exceptions of the embedded cluster. (Error responses of its API become `informers.errors.ApiError` in the client.)
-
-LocalClusterError
-├── StateFileError      the state file is damaged, in use, or does not belong to pysedna
-├── StartError          the server could not start, for example because the port is taken
-├── FolderError         the folder for the files of process nodes cannot be used
-└── NotRunningError     the call needs a running cluster
-"""
+"""Exceptions of the embedded cluster. Error responses of its API become `informers.errors.ApiError` in the client."""
 
 
 class LocalClusterError(Exception):
@@ -13,7 +6,11 @@ class LocalClusterError(Exception):
 
 
 class StateFileError(LocalClusterError):
-    """The state file cannot be used. It was not changed."""
+    """The state file cannot be used. It was not changed.
+
+    :param path: the path of the file.
+    :param problem: what is wrong with it.
+    """
 
     def __init__(self, path: str, problem: str) -> None:
         super().__init__(f"state file {path}: {problem}")
@@ -25,9 +22,16 @@ class StartError(LocalClusterError):
     """The server could not start. The message contains the address and the reason."""
 
 
-class NotRunningError(LocalClusterError):
+class ClusterNotRunningError(LocalClusterError):
     """The cluster has not been started, or was stopped."""
 
 
-class FolderError(LocalClusterError):
-    """The folder for the files of process nodes cannot be used. The message contains its path and the reason."""
+class DirectoryError(LocalClusterError):
+    """The directory for the files of process nodes cannot be used. The message contains its path and the reason."""
+
+
+class CreateContainerError(LocalClusterError):
+    """The container cannot be created as specified. The message becomes part of the pod's status.
+
+    The node tries again, because a missing object or directory may be created later.
+    """

@@ -28,7 +28,7 @@ def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes:
     if process_nodes is None:
         return cleanup.enter_context(ControlPlane(controllers=names, api_server_args=flags, settings=settings))
     # Access to etcd or to a node allows running programs as this user, so both require a client certificate.
-    certificate, key = self_signed(process_nodes.layout.folder, "127.0.0.1", *process_nodes.addresses.values())
+    certificate, key = self_signed(process_nodes.layout.directory, "127.0.0.1", *process_nodes.addresses.values())
     flags += [
         # Addresses that the relay can listen on; random, because all clusters of this machine share them.
         f"--service-cluster-ip-range=127.{secrets.choice(range(SERVICES, PODS))}.0.0/16",

@@ -51,9 +51,9 @@ class StateFile:
             self._database = sqlite3.connect(self._path, isolation_level=None, check_same_thread=False, timeout=0)
             self._open(first_version if fresh else None)
         except sqlite3.Error as error:
-            raise self._refused(error) from error
+            raise self._to_error(error) from error
         try:
-            self._trusted_files()  # in a folder such as /tmp, another user may have created the log meanwhile
+            self._trusted_files()  # in a directory such as /tmp, another user may have created the log meanwhile
         except OSError as error:
             self.close()
             raise StateFileError(self.path, f"cannot be used: {error.strerror}") from error
@@ -80,7 +80,7 @@ class StateFile:
         except sqlite3.Error as error:
             if self._database.in_transaction:
                 self._database.execute("ROLLBACK")
-            raise self._refused(error) from error
+            raise self._to_error(error) from error
 
     def reject(self, problem: str) -> NoReturn:
         """Close the file, and raise a `StateFileError` about its content."""
@@ -126,7 +126,7 @@ class StateFile:
             with closing(sqlite3.connect(f"{self._path.as_uri()}?mode=ro", uri=True, timeout=0)) as database:
                 self._check(database)
         except sqlite3.Error as error:
-            raise self._refused(error) from error
+            raise self._to_error(error) from error
 
     def _check(self, database: sqlite3.Connection) -> None:
         path = str(self._path)
@@ -150,7 +150,7 @@ class StateFile:
                 text = f"is damaged: {resource} {name} has version {version}, but the newest version is {row[0]}"
                 raise StateFileError(path, text)
 
-    def _refused(self, error: sqlite3.Error) -> StateFileError:
+    def _to_error(self, error: sqlite3.Error) -> StateFileError:
         text = str(error)
         if "locked" in text:
             text = "is in use by another process"

@@ -28,7 +28,7 @@ from informers.redaction import is_secret_path, redact, redact_secret_message, r
 from informers.rest.decoder import Malformed, ObjectDecoder
 from informers.rest.request import Request, ResourceInfo
 from informers.transport.connection import Cancellation
-from pysedna.apiserver.builtin.defaults import completed
+from pysedna.apiserver.builtin.defaults import set_server_fields
 from pysedna.apiserver.endpoints import ApiRequest, ApiResponse, Endpoints, Target
 from pysedna.apiserver.registry.backend import SUFFIX_ALPHABET, Registry, WriteOptions
 from pysedna.apiserver.registry.kinds import Kind
@@ -119,7 +119,7 @@ class FakeBackend:
         """Store an initial object with the fields that a server would set, unless the test has set them."""
         served = self.kind(obj["apiVersion"], obj["kind"])
         kind = served.resource
-        obj = completed(kind, self._registry.decode(served, None, obj, None, WriteOptions()))
+        obj = set_server_fields(kind, self._registry.decode(served, None, obj, None, WriteOptions()))
         problems = [*metadata_problems(kind, obj["metadata"])]
         if problems:
             raise invalid(kind.group, kind.kind, obj["metadata"]["name"], problems)

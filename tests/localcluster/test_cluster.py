@@ -10,7 +10,7 @@ import pytest
 
 from informers import ExpiredError
 from informers.objects.views import Json
-from pysedna.localcluster import LocalCluster, NotRunningError, StartError, StateFileError
+from pysedna.localcluster import ClusterNotRunningError, LocalCluster, StartError, StateFileError
 from tests.support.widgets import widget
 
 
@@ -28,7 +28,7 @@ def test_it_starts_serves_and_leaves_nothing_behind(widgets: Json, living_thread
     assert not kubeconfig.exists()
     assert living_threads() == []
     for use in (lambda: cluster.client, lambda: cluster.kubeconfig, cluster.compact):
-        with pytest.raises(NotRunningError):
+        with pytest.raises(ClusterNotRunningError):
             use()
 
 

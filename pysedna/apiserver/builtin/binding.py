@@ -6,10 +6,10 @@ from informers.objects.views import Json
 from pysedna.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.apiserver.store.types import ResourceType, Stored
 
-__all__ = ["bound"]
+__all__ = ["bind_pod"]
 
 
-def bound(resource: ResourceType, pod: Stored, binding: Json, now: float) -> Json:
+def bind_pod(resource: ResourceType, pod: Stored, binding: Json, now: float) -> Json:
     """Return the pod with the node from a Binding. Raises ConflictError if it already has one or is being deleted."""
     obj, name = pod.object, pod.key.name
     if binding["metadata"].get("name") != name:
@@ -24,6 +24,6 @@ def bound(resource: ResourceType, pod: Stored, binding: Json, now: float) -> Jso
         raise conflict(resource, name, f"pod {name} is being deleted", word="pods/binding")
     condition = {"type": "PodScheduled", "status": "True", "lastTransitionTime": rfc3339(now)}
     status = obj.get("status") or {}
-    others = [each for each in status.get("conditions") or [] if each.get("type") != "PodScheduled"]
+    others = [other for other in status.get("conditions") or [] if other.get("type") != "PodScheduled"]
     spec = {**obj["spec"], "nodeName": node}
     return {**obj, "spec": spec, "status": {**status, "conditions": [*others, condition]}}

@@ -1,7 +1,7 @@
 """Default values for the built-in kinds, as far as kubectl and controllers use them.
 
-`defaulted` adds those that belong to the writer of an object, `completed` those that the API server adds when it stores
-the object, and that nobody owns.
+`set_defaults` adds those that belong to the writer of an object, `set_server_fields` those that the API server adds
+when it stores the object, and that nobody owns.
 """
 
 import base64
@@ -27,14 +27,14 @@ _FILES = ("configMap", "downwardAPI", "projected", "secret")
 """Volumes whose files have a mode."""
 
 
-def defaulted(resource: ResourceType, obj: Json) -> Json:
+def set_defaults(resource: ResourceType, obj: Json) -> Json:
     """Return an object with the default values of its kind. Existing values are kept."""
     for path, default in _DEFAULTS.get(resource.qualified, {}).items():
         obj = _default_at(obj, path, default)
     return obj
 
 
-def completed(resource: ResourceType, obj: Json) -> Json:
+def set_server_fields(resource: ResourceType, obj: Json) -> Json:
     """Return an object that has its defaults with the values that admission and storage add."""
     name = type_of(resource.api_version, resource.kind)
     if name is not None:
@@ -53,8 +53,8 @@ def _default_at(value: Any, path: str, default: _Default) -> Any:
     return value if value.get(name) is None else {**value, name: _default_at(value[name], rest, default)}
 
 
-def _with(obj: Any, **members: Any) -> Json:
-    return {**members, **(obj or {})}
+def _with(obj: Any, **defaults: Any) -> Json:
+    return {**defaults, **(obj or {})}
 
 
 def _pod(obj: Json) -> Json:
@@ -71,15 +71,15 @@ def pod_spec(spec: Json) -> Json:
     spec = {**_POD_SPEC, **spec}
     for field in ("containers", "initContainers"):
         if field in spec:
-            spec[field] = [_container(each) for each in spec[field]]
+            spec[field] = [_container(item) for item in spec[field]]
     if spec.get("volumes"):
-        spec["volumes"] = [_volume(each) for each in spec["volumes"]]
+        spec["volumes"] = [_volume(item) for item in spec["volumes"]]
     return spec
 
 
 def _volume(volume: Json) -> Json:
     files = {name: _with(volume[name], defaultMode=0o644) for name in _FILES if volume.get(name) is not None}
-    return _default_at({**volume, **files}, "hostPath", {"type": ""})
+    return dict(_default_at({**volume, **files}, "hostPath", {"type": ""}))
 
 
 def _container(container: Json) -> Json:
@@ -157,7 +157,7 @@ def _job(obj: Json) -> Json:
     return {**obj, "metadata": metadata, "spec": spec}
 
 
-def selecting_job(job: Json) -> Json:
+def set_job_selector(job: Json) -> Json:
     """Return a new Job with the labels and the selector that identify its pods, unless it brings its own ones."""
     metadata, spec = job["metadata"], job["spec"]
     if spec["manualSelector"]:

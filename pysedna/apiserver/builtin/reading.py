@@ -53,7 +53,7 @@ class _Unreadable(Exception):
 def read(resource: ResourceType, obj: Json, old: Json | None = None) -> tuple[Json, list[str]]:
     """Return a copy of an object as the API server decodes it, and the paths of the dropped fields.
 
-    A patched object shares members with `old`, which are not decoded again. For custom resources only the metadata is
+    A patched object shares fields with `old`, which are not decoded again. For custom resources only the metadata is
     decoded; the rest depends on their schema. Raises BadRequestError.
     """
     dropped: list[str] = []
@@ -83,10 +83,10 @@ def _reader(type: str) -> Reader:
         return _list_of(type, _reader(type.removeprefix(_LIST)))
     if type.startswith(_MAP):
         return _map_of(type, _reader(type.removeprefix(_MAP)))
-    members = fields(type)
-    if members is None:
+    declared = fields(type)
+    if declared is None:
         return _anything
-    return _reader(members[""].type) if "" in members else _struct(type)
+    return _reader(declared[""].type) if "" in declared else _struct(type)
 
 
 def _struct(type: str) -> Reader:
@@ -95,16 +95,16 @@ def _struct(type: str) -> Reader:
             raise _mismatch(value, place, type)
         plan = _plan(type)
         result = dict(empty(type))
-        for name, member in value.items():
-            of_member = plan.get(name)
-            if of_member is None:
+        for name, content in value.items():
+            rule = plan.get(name)
+            if rule is None:
                 _drop((place, name, type))
-            elif member is not None:
-                reader, exact, optional = of_member
-                if member.__class__ is not exact:
-                    member = reader(member, (place, name, type))
-                if member or not optional:
-                    result[name] = member
+            elif content is not None:
+                reader, exact, optional = rule
+                if content.__class__ is not exact:
+                    content = reader(content, (place, name, type))
+                if content or not optional:
+                    result[name] = content
         return _with_addresses(result) if type == "core.v1.PodStatus" else result
 
     return read
@@ -156,8 +156,8 @@ def empty(type: str) -> Json:
 
 
 def _is_struct(type: str) -> bool:
-    members = fields(type)
-    return members is not None and "" not in members
+    declared = fields(type)
+    return declared is not None and "" not in declared
 
 
 def _list_of(type: str, item: Reader) -> Reader:
@@ -166,7 +166,9 @@ def _list_of(type: str, item: Reader) -> Reader:
     def read(value: Any, place: Place) -> list[Any]:
         if not isinstance(value, list):
             raise _mismatch(value, place, type)
-        return [zero if each is None else item(each, (place, index, place[2])) for index, each in enumerate(value)]
+        return [
+            zero if element is None else item(element, (place, index, place[2])) for index, element in enumerate(value)
+        ]
 
     return read
 
@@ -177,7 +179,7 @@ def _map_of(type: str, item: Reader) -> Reader:
     def read(value: Any, place: Place) -> Json:
         if not isinstance(value, dict):
             raise _mismatch(value, place, type)
-        return {name: zero if each is None else item(each, place) for name, each in value.items()}
+        return {name: zero if element is None else item(element, place) for name, element in value.items()}
 
     return read
 
@@ -204,14 +206,14 @@ def _integer(type: str, bits: int) -> Reader:
 
 
 def _time(value: Any, place: Place) -> Any:
-    return _matching(value, place, "Time", _TIME, "2006-01-02T15:04:05Z07:00")
+    return _check_pattern(value, place, "Time", _TIME, "2006-01-02T15:04:05Z07:00")
 
 
 def _micro_time(value: Any, place: Place) -> Any:
-    return _matching(value, place, "MicroTime", _MICRO_TIME, "2006-01-02T15:04:05.000000Z07:00")
+    return _check_pattern(value, place, "MicroTime", _MICRO_TIME, "2006-01-02T15:04:05.000000Z07:00")
 
 
-def _matching(value: Any, place: Place, type: str, pattern: re.Pattern[str], layout: str) -> Any:
+def _check_pattern(value: Any, place: Place, type: str, pattern: re.Pattern[str], layout: str) -> Any:
     if not isinstance(value, str):
         raise _mismatch(value, place, "string")
     if not pattern.fullmatch(value):

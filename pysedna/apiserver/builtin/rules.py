@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from informers.objects.views import Json
 from pysedna.apiserver.builtin.addresses import SERVICES, loopback_address
-from pysedna.apiserver.builtin.defaults import completed, selecting_job
+from pysedna.apiserver.builtin.defaults import set_job_selector, set_server_fields
 from pysedna.apiserver.builtin.validation import spec_problems
 from pysedna.apiserver.store.failures import FieldError, invalid
 from pysedna.apiserver.store.naming import metadata_problems
@@ -28,17 +28,17 @@ def hooks(resource: ResourceType, store: Store) -> Hooks:
             return obj
         if resource.qualified == "namespaces" and old is not None:
             obj = {**obj, "spec": old["spec"]}
-        obj = completed(resource, obj)
+        obj = set_server_fields(resource, obj)
         if resource.qualified == "services":
             obj = _with_address(resource, obj, old, store)
         if resource.qualified == "jobs.batch" and old is None:
-            obj = selecting_job(obj)
+            obj = set_job_selector(obj)
         _check(resource, obj, old)
         return obj
 
     if resource.qualified == "namespaces":
         return Hooks(
-            prepare, deleting=_terminating, pending=lambda namespace: bool(namespace["spec"].get("finalizers"))
+            prepare, deleting=_mark_terminating, pending=lambda namespace: bool(namespace["spec"].get("finalizers"))
         )
     return Hooks(prepare)
 
@@ -65,7 +65,7 @@ def _rest(obj: Json) -> Json:
     return {**obj, "metadata": None, "status": None}
 
 
-def _terminating(namespace: Json) -> Json:
+def _mark_terminating(namespace: Json) -> Json:
     return {**namespace, "status": {**(namespace.get("status") or {}), "phase": "Terminating"}}
 
 
@@ -76,6 +76,6 @@ def _with_address(services: ResourceType, service: Json, old: Json | None, store
         return service
     address = (old or {}).get("spec", {}).get("clusterIP")
     if not address:
-        taken = (each.object["spec"].get("clusterIP", "") for each in store.list(services).items)
+        taken = (other.object["spec"].get("clusterIP", "") for other in store.list(services).items)
         address = loopback_address(SERVICES, service["metadata"].get("uid", ""), taken)
     return {**service, "spec": {**spec, "clusterIP": address, "clusterIPs": [address]}}

@@ -25,7 +25,7 @@ _KEY_DEFAULTS = {"string": "", "int32": 0, "int64": 0, "bool": False}
 
 
 def schema_of(resource: ResourceType) -> Schema:
-    """Return the schema of a kind. Without a schema, managers share the members of all maps of a custom resource."""
+    """Return the schema of a kind. Without a schema, managers share the fields of all maps of a custom resource."""
     if resource.schema is not None:
         return resource.schema()
     name = type_of(resource.api_version, resource.kind)
@@ -72,7 +72,7 @@ def _struct(type: str, known: dict[str, Schema]) -> Schema:
 
 
 def _field(field: Field, known: dict[str, Schema]) -> Schema:
-    schema = _typed(field.type, known)
+    schema = _of_type(field.type, known)
     if schema.items is not None and (field.keys or field.set):
         return Schema(items=schema.items, keys=field.keys)
     if field.atomic and not schema.atomic:
@@ -80,12 +80,12 @@ def _field(field: Field, known: dict[str, Schema]) -> Schema:
     return schema
 
 
-def _typed(type: str, known: dict[str, Schema]) -> Schema:
-    members = fields(type)
-    if members is not None:
-        return _typed(members[""].type, known) if "" in members else _struct(type, known)
+def _of_type(type: str, known: dict[str, Schema]) -> Schema:
+    declared = fields(type)
+    if declared is not None:
+        return _of_type(declared[""].type, known) if "" in declared else _struct(type, known)
     if type.startswith(_MAP):
-        return Schema(is_map=True, rest=_typed(type.removeprefix(_MAP), known))
+        return Schema(is_map=True, rest=_of_type(type.removeprefix(_MAP), known))
     if type.startswith(_LIST) and type != "[]uint8":
-        return Schema(items=_typed(type.removeprefix(_LIST), known))
+        return Schema(items=_of_type(type.removeprefix(_LIST), known))
     return _ANYTHING.get(type, SCALAR)

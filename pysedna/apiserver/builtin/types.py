@@ -59,7 +59,7 @@ def fields(type: str) -> Mapping[str, Field] | None:
     A type with one field named "" has the JSON form of that field.
     """
     found = _table()["types"].get(type)
-    return None if found is None else {name: _parsed(text) for name, text in found.items()}
+    return None if found is None else {name: _parse_field(text) for name, text in found.items()}
 
 
 def is_atomic(type: str) -> bool:
@@ -73,7 +73,7 @@ def _table() -> dict[str, Any]:
     return table
 
 
-def _parsed(text: str) -> Field:
+def _parse_field(text: str) -> Field:
     numbers, type, *words = text.split(" ")
     values = dict(word.split("=", 1) for word in words if "=" in word)
     return Field(

@@ -54,9 +54,10 @@ def _pod_change_problems(new: Json, old: Json) -> Iterator[FieldError]:
 def _keeps_tolerations(new: Json, old: Json) -> bool:
     """Whether all tolerations are kept; only their tolerationSeconds may change."""
     before, after = (
-        [{**each, "tolerationSeconds": None} for each in spec.get("tolerations") or ()] for spec in (old, new)
+        [{**toleration, "tolerationSeconds": None} for toleration in spec.get("tolerations") or ()]
+        for spec in (old, new)
     )
-    return all(each in after for each in before)
+    return all(toleration in after for toleration in before)
 
 
 def _fixed_part(spec: Json) -> Json:
@@ -158,14 +159,14 @@ def _job_change_problems(new: Json, old: Json) -> Iterator[FieldError]:
     changed = [name for name in ("completionMode", "managedBy", "selector") if new.get(name) != old.get(name)]
     if not indexed and completions != old.get("completions"):
         changed.append("completions")
-    part = _lasting if old["suspend"] else dict
+    part = _immutable_part if old["suspend"] else dict
     if part(new["template"]) != part(old["template"]):
         changed.append("template")
     for name in changed:
         yield FieldError(f"spec.{name}", f"Invalid value: {quote(new.get(name))}: field is immutable")
 
 
-def _lasting(template: Json) -> Json:
+def _immutable_part(template: Json) -> Json:
     """Return the part of a pod template that must not change while its Job is suspended."""
     free = ("affinity", "containers", "nodeSelector", "schedulingGates", "tolerations")
     spec = template["spec"]

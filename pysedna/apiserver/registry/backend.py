@@ -15,7 +15,7 @@ from informers.errors import BadRequestError, ForbiddenError
 from informers.key import ObjectKey
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
-from pysedna.apiserver.builtin.defaults import defaulted
+from pysedna.apiserver.builtin.defaults import set_defaults
 from pysedna.apiserver.builtin.reading import read
 from pysedna.apiserver.builtin.rules import hooks
 from pysedna.apiserver.registry import crd
@@ -154,7 +154,7 @@ class Registry:
             return kind.custom.schema.default(obj)
         if subresource == "status":
             return obj
-        return defaulted(kind.resource, obj)
+        return set_defaults(kind.resource, obj)
 
     def check_namespace(self, kind: Kind, namespace: str, obj: Json) -> None:
         """Raise an error if the namespace does not exist or is terminating."""

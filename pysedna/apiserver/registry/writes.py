@@ -14,7 +14,7 @@ from informers.key import ObjectKey
 from informers.objects.views import Json
 from pysedna.admission.review import Kind as RequestKind
 from pysedna.admission.review import Request, Resource
-from pysedna.apiserver.builtin.binding import bound
+from pysedna.apiserver.builtin.binding import bind_pod
 from pysedna.apiserver.builtin.reading import read
 from pysedna.apiserver.builtin.schemas import schema_of
 from pysedna.apiserver.registry import patches, scale
@@ -154,7 +154,7 @@ class Writes:
             binding = await review.mutate(_binding(binding), None, _binding)
             await review.validate(binding, None)
         with decoding("Binding"):
-            pod = bound(kind.resource, self._store.get(kind.resource, key), binding, self._registry.now())
+            pod = bind_pod(kind.resource, self._store.get(kind.resource, key), binding, self._registry.now())
         self._store.update(kind.resource, key, pod, subresource="binding", dry_run=options.dry_run)
 
     async def _update(

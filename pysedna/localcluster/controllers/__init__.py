@@ -16,7 +16,7 @@ from pysedna.localcluster.controllers.jobs import setup_jobs
 from pysedna.localcluster.controllers.namespaces import setup_namespaces
 from pysedna.localcluster.controllers.object_graph import ObjectGraph
 from pysedna.localcluster.controllers.replicasets import setup_replica_sets
-from pysedna.localcluster.nodes.membership import setup_membership
+from pysedna.localcluster.nodes.node_keeper import register_nodes
 from pysedna.localcluster.nodes.node_options import NodeOptions
 from pysedna.localcluster.nodes.simulated_nodes import setup_nodes, setup_simulation, simulated_node
 
@@ -50,11 +50,11 @@ def setup_cluster_nodes(
     :param options: how these run their pods, and how often all nodes send a heartbeat.
     :param process_nodes: the nodes that run pods as processes, if any.
     """
-    members = [simulated_node(name) for name in nodes]
+    own_nodes = [simulated_node(name) for name in nodes]
     if process_nodes is not None:
-        members += process_nodes.members
+        own_nodes += process_nodes.own_nodes
         process_nodes.setup(manager)
     if nodes:
         setup_simulation(manager, nodes, options)
-    if members:
-        setup_membership(manager, members, heartbeat_seconds=options.heartbeat_seconds)
+    if own_nodes:
+        register_nodes(manager, own_nodes, heartbeat_seconds=options.heartbeat_seconds)

@@ -42,5 +42,5 @@ def indexed_template(template: JsonView, job: str, index: int) -> dict[str, Any]
     marks = {name: {**(metadata.get(name) or {}), INDEX: str(index)} for name in ("labels", "annotations")}
     for name in ("initContainers", "containers"):
         if spec.get(name):
-            spec[name] = [{**one, "env": [*(one.get("env") or ()), _VARIABLE]} for one in spec[name]]
+            spec[name] = [{**container, "env": [*(container.get("env") or ()), _VARIABLE]} for container in spec[name]]
     return {**template, "metadata": {**metadata, **marks}, "spec": {"hostname": f"{job}-{index}", **spec}}

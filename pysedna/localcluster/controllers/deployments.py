@@ -73,11 +73,15 @@ class Deployments:
         if cached is None:
             return None
         deployment = cached.to_dict()
-        owned = [one.to_dict() for one in self._replica_sets.by_index(CONTROLLER_INDEX, cached.uid)]
-        pods = [pod.to_dict() for one in owned for pod in self._pods.by_index(CONTROLLER_INDEX, one["metadata"]["uid"])]
+        owned = [replica_set.to_dict() for replica_set in self._replica_sets.by_index(CONTROLLER_INDEX, cached.uid)]
+        pods = [
+            pod.to_dict()
+            for replica_set in owned
+            for pod in self._pods.by_index(CONTROLLER_INDEX, replica_set["metadata"]["uid"])
+        ]
         found = rollout.plan(deployment, owned, pods)
         try:
-            self._carry_out(cached, found, context)
+            self._execute(cached, found, context)
             status, wake = rollout.status(deployment, owned, self._now(), new=found.new)
             self._write_status(cached, status, found.revision, context)
         except ConflictError as error:
@@ -85,15 +89,15 @@ class Deployments:
             return Result(requeue_after=_SOON)
         return None if wake is None else Result(requeue_after=max(0.0, wake - self._now()))
 
-    def _carry_out(self, deployment: Object, found: rollout.Rollout, context: Context) -> None:
+    def _execute(self, deployment: Object, found: rollout.Rollout, context: Context) -> None:
         replica_sets = context.client.resource(REPLICA_SET)
         if found.create is not None:
             self._create(deployment, found.create, context)
         for scale in found.scale:
             self._scale(deployment, scale, replica_sets)
         self._annotate(deployment, found, replica_sets)
-        for one in found.remove:
-            old = Object.from_dict(one)
+        for replica_set in found.remove:
+            old = Object.from_dict(replica_set)
             replica_sets.delete(old.key, uid=old.uid, resource_version=old.resource_version)
 
     def _create(self, deployment: Object, fresh: dict[str, Any], context: Context) -> None:

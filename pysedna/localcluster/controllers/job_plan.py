@@ -100,7 +100,7 @@ def plan(job: JsonView, pods: Sequence[JsonView], now: float, *, backoff: float)
 
 def condition(status: JsonView, type: str) -> JsonView | None:
     """Return the condition of this type if it is true."""
-    found = (one for one in status.get("conditions") or () if one["type"] == type and one["status"] == "True")
+    found = (entry for entry in status.get("conditions") or () if entry["type"] == type and entry["status"] == "True")
     return next(found, None)
 
 
@@ -192,12 +192,12 @@ def _restarted_too_often(spec: JsonView, active: Sequence[JsonView], limit: int)
         return False
     statuses = [pod.get("status") or {} for pod in active]
     containers = [
-        one
+        container
         for status in statuses
         for name in ("initContainerStatuses", "containerStatuses")
-        for one in status.get(name) or ()
+        for container in status.get(name) or ()
     ]
-    return sum(int(one.get("restartCount", 0)) for one in containers) >= max(1, limit)
+    return sum(int(container.get("restartCount", 0)) for container in containers) >= max(1, limit)
 
 
 def _deadline(spec: JsonView, status: JsonView) -> float | None:
@@ -252,7 +252,7 @@ def _is_over(pod: JsonView) -> bool:
 
 def _finished_at(pod: JsonView, now: float) -> float:
     statuses = pod["status"].get("containerStatuses") or ()
-    ends = [((one.get("state") or {}).get("terminated") or {}).get("finishedAt") for one in statuses]
+    ends = [((container.get("state") or {}).get("terminated") or {}).get("finishedAt") for container in statuses]
     return max(unix_time(end, now) for end in [*filter(None, ends), pod["metadata"]["creationTimestamp"]])
 
 

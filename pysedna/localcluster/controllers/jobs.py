@@ -86,10 +86,10 @@ class Jobs:
         except ConflictError as error:
             context.log.debug("the cache is behind for Job %s, retrying: %s", key, error)
             return Result(requeue_after=_SOON)
-        self._carry_out(job, found, context)
+        self._execute(job, found, context)
         return None if found.wake is None else Result(requeue_after=max(0.0, found.wake - self._now()))
 
-    def _carry_out(self, job: Object, found: JobPlan, context: Context) -> None:
+    def _execute(self, job: Object, found: JobPlan, context: Context) -> None:
         control = PodControl(context.client, self._recorder, job)
         for pod in (*found.release, *found.delete):
             _release(context, Object.from_dict(pod))

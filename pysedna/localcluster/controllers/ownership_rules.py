@@ -83,7 +83,7 @@ def judge(
     if waiting and dependents:
         delete = Delete("Foreground")
         # A dependent that is itself deleted in the foreground may wait for this object: a cycle.
-        cycle = any(is_deleted_in_foreground(one) for one in dependents)
+        cycle = any(is_deleted_in_foreground(dependent) for dependent in dependents)
         return (Unblock(waiting), delete) if cycle else delete
     return Delete(_propagation(obj))
 
@@ -95,7 +95,7 @@ def owner_step(owner: Object, dependents: Sequence[Object]) -> OwnerStep:
     if ORPHAN in owner.finalizers:
         return OwnerStep(release=tuple(dependents)) if dependents else OwnerStep(done=ORPHAN)
     if FOREGROUND in owner.finalizers:
-        blocking = tuple(one for one in dependents if blocks(one, owner.uid))
+        blocking = tuple(dependent for dependent in dependents if blocks(dependent, owner.uid))
         return (
             OwnerStep(examine=tuple(dependents)) if blocking else OwnerStep(examine=tuple(dependents), done=FOREGROUND)
         )
@@ -104,7 +104,7 @@ def owner_step(owner: Object, dependents: Sequence[Object]) -> OwnerStep:
 
 def blocks(dependent: Object, uid: str) -> bool:
     """Whether the dependent blocks the foreground deletion of the owner with this uid."""
-    return any(one.uid == uid and one.block_owner_deletion for one in dependent.owner_references)
+    return any(reference.uid == uid and reference.block_owner_deletion for reference in dependent.owner_references)
 
 
 def is_deleted_in_foreground(obj: Object) -> bool:

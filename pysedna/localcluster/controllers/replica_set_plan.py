@@ -49,8 +49,8 @@ def conditions(status: JsonView, failure: tuple[str, str] | None, now: float) ->
     While pods keep failing, the first message stays, as in Kubernetes. If each new message were written, the event of
     that write would start the next attempt at once, and the back-off would have no effect.
     """
-    before = [dict(one) for one in status.get("conditions") or ()]
-    others = [one for one in before if one.get("type") != REPLICA_FAILURE]
+    before = [dict(entry) for entry in status.get("conditions") or ()]
+    others = [entry for entry in before if entry.get("type") != REPLICA_FAILURE]
     if failure is None:
         return others
     if len(others) < len(before):

@@ -73,7 +73,11 @@ class ReplicaSets:
         if pod.controller is not None:
             return owners(REPLICA_SET)(pod)
         others = self._replica_sets.list(namespace=pod.namespace)
-        return [one.key for one in others if LabelSelector.from_dict(one["spec"]["selector"]).matches(pod.labels)]
+        return [
+            replica_set.key
+            for replica_set in others
+            if LabelSelector.from_dict(replica_set["spec"]["selector"]).matches(pod.labels)
+        ]
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Reconcile one ReplicaSet. Raises the error of the first pod that could not be created or deleted."""
@@ -89,7 +93,7 @@ class ReplicaSets:
         found = plan(cached.to_dict(), owned, self._now())
         failure: ApiError | None = None
         try:
-            self._carry_out(cached, found, context)
+            self._execute(cached, found, context)
         except ApiError as error:
             failure = error
         self._write_status(cached, found, failure, context)
@@ -97,7 +101,7 @@ class ReplicaSets:
             raise failure
         return None if found.wake is None else Result(requeue_after=max(0.0, found.wake - self._now()))
 
-    def _carry_out(self, replica_set: Object, found: ReplicaSetPlan, context: Context) -> None:
+    def _execute(self, replica_set: Object, found: ReplicaSetPlan, context: Context) -> None:
         pods = PodControl(context.client, self._recorder, replica_set)
 
         def create() -> None:

@@ -66,9 +66,15 @@ def template_hash(template: JsonView, collisions: int = 0) -> str:
 def find_new(deployment: JsonView, replica_sets: Sequence[JsonView]) -> JsonView | None:
     """The ReplicaSet with the Deployment's current template; the oldest one if there are several."""
     wanted = _bare(deployment["spec"]["template"])
-    same = [one for one in replica_sets if _bare(one["spec"]["template"]) == wanted and not _deleting(one)]
+    same = [
+        replica_set
+        for replica_set in replica_sets
+        if _bare(replica_set["spec"]["template"]) == wanted and not _is_terminating(replica_set)
+    ]
     return min(
-        same, key=lambda one: (one["metadata"].get("creationTimestamp", ""), one["metadata"]["name"]), default=None
+        same,
+        key=lambda replica_set: (replica_set["metadata"].get("creationTimestamp", ""), replica_set["metadata"]["name"]),
+        default=None,
     )
 
 
@@ -84,16 +90,16 @@ def bounds(deployment: JsonView) -> Bounds:
 
 def plan(deployment: JsonView, replica_sets: Sequence[JsonView], pods: Sequence[JsonView]) -> Rollout:
     """The next step for a Deployment that owns these ReplicaSets, whose pods are `pods`."""
-    if _deleting(deployment):
+    if _is_terminating(deployment):
         return Rollout()
     new = find_new(deployment, replica_sets)
-    old = [one for one in replica_sets if one is not new]
-    revision = max((_revision(one) for one in old), default=0) + 1
+    old = [replica_set for replica_set in replica_sets if replica_set is not new]
+    revision = max((_revision(replica_set) for replica_set in old), default=0) + 1
     if new is not None:
         revision = max(revision, _revision(new))
     if deployment["spec"].get("paused"):
         known = revision if new is not None else 0
-        return Rollout(scale=_paused(deployment, new, old), revision=known, new=new)
+        return Rollout(scale=_scale_while_paused(deployment, new, old), revision=known, new=new)
     if _is_recreate(deployment):
         return _recreate(deployment, new, old, pods, revision)
     return _rolling(deployment, new, old, revision)
@@ -102,11 +108,11 @@ def plan(deployment: JsonView, replica_sets: Sequence[JsonView], pods: Sequence[
 def _recreate(
     deployment: JsonView, new: JsonView | None, old: list[JsonView], pods: Sequence[JsonView], revision: int
 ) -> Rollout:
-    down = tuple(Scale(one, 0) for one in old if _replicas(one))
+    down = tuple(Scale(replica_set, 0) for replica_set in old if _replicas(replica_set))
     if down:
         return Rollout(scale=down, revision=revision, new=new)
-    uids = {one["metadata"]["uid"] for one in old}
-    running = [pod for pod in pods if _controller(pod) in uids and not _over(pod)]
+    uids = {replica_set["metadata"]["uid"] for replica_set in old}
+    running = [pod for pod in pods if _controller(pod) in uids and not _is_finished(pod)]
     if running:
         return Rollout(revision=revision, new=new)
     wanted = int(deployment["spec"].get("replicas", 1))
@@ -137,24 +143,28 @@ def _scale_down(deployment: JsonView, new: JsonView, old: list[JsonView]) -> tup
     least = wanted - bounds(deployment).unavailable
     total = sum(map(_replicas, old)) + _replicas(new)
     spare = total - least - max(0, _replicas(new) - _available(new))
-    after = {id(one): _replicas(one) for one in old}
-    by_age = sorted(old, key=lambda one: one["metadata"].get("creationTimestamp", ""))
-    for one in by_age:  # pods that are not available can always go
-        cut = min(max(0, after[id(one)] - _available(one)), max(0, spare))
-        after[id(one)] -= cut
+    after = {id(replica_set): _replicas(replica_set) for replica_set in old}
+    by_age = sorted(old, key=lambda replica_set: replica_set["metadata"].get("creationTimestamp", ""))
+    for replica_set in by_age:  # pods that are not available can always go
+        cut = min(max(0, after[id(replica_set)] - _available(replica_set)), max(0, spare))
+        after[id(replica_set)] -= cut
         spare -= cut
     spare = min(spare, sum(map(_available, old)) + _available(new) - least)
-    for one in by_age:
-        cut = min(after[id(one)], max(0, spare))
-        after[id(one)] -= cut
+    for replica_set in by_age:
+        cut = min(after[id(replica_set)], max(0, spare))
+        after[id(replica_set)] -= cut
         spare -= cut
-    return tuple(Scale(one, after[id(one)]) for one in by_age if after[id(one)] != _replicas(one))
+    return tuple(
+        Scale(replica_set, after[id(replica_set)])
+        for replica_set in by_age
+        if after[id(replica_set)] != _replicas(replica_set)
+    )
 
 
-def _paused(deployment: JsonView, new: JsonView | None, old: list[JsonView]) -> tuple[Scale, ...]:
+def _scale_while_paused(deployment: JsonView, new: JsonView | None, old: list[JsonView]) -> tuple[Scale, ...]:
     """Scale the one active ReplicaSet. A paused Deployment does not roll out a new template."""
     wanted = int(deployment["spec"].get("replicas", 1))
-    active = [one for one in [*old, *([new] if new is not None else [])] if _replicas(one)]
+    active = [replica_set for replica_set in [*old, *([new] if new is not None else [])] if _replicas(replica_set)]
     if len(active) > 1:
         return ()
     target = active[0] if active else new
@@ -197,14 +207,14 @@ def status(
     """The status, and the time at which to check the progress deadline (None: no need)."""
     spec, before = deployment["spec"], deployment.get("status") or {}
     wanted = int(spec.get("replicas", 1))
-    replicas = sum(_count(one, "replicas") for one in replica_sets)
-    available = sum(_count(one, "availableReplicas") for one in replica_sets)
+    replicas = sum(_count(replica_set, "replicas") for replica_set in replica_sets)
+    available = sum(_count(replica_set, "availableReplicas") for replica_set in replica_sets)
     after: dict[str, Any] = {
         **before,
         "observedGeneration": deployment["metadata"].get("generation", 0),
         "replicas": replicas,
         "updatedReplicas": _count(new, "replicas") if new is not None else 0,
-        "readyReplicas": sum(_count(one, "readyReplicas") for one in replica_sets),
+        "readyReplicas": sum(_count(replica_set, "readyReplicas") for replica_set in replica_sets),
         "availableReplicas": available,
         "unavailableReplicas": max(0, max(replicas, wanted) - available),
     }
@@ -220,7 +230,7 @@ def status(
         touch=False,
     )
     conditions, wake = _progress(deployment, before, after, conditions, new, now)
-    others = [one for one in conditions if one["type"] != REPLICA_FAILURE]
+    others = [entry for entry in conditions if entry["type"] != REPLICA_FAILURE]
     newest_first = [*([new] if new is not None else []), *replica_sets]
     after["conditions"] = [*others, *_replica_failure(newest_first)]
     return after, wake
@@ -228,8 +238,8 @@ def status(
 
 def _replica_failure(replica_sets: Sequence[JsonView]) -> list[dict[str, Any]]:
     """The first ReplicaSet's ReplicaFailure, as a condition of the Deployment."""
-    for one in replica_sets:
-        for condition in (one.get("status") or {}).get("conditions") or ():
+    for replica_set in replica_sets:
+        for condition in (replica_set.get("status") or {}).get("conditions") or ():
             if condition.get("type") == REPLICA_FAILURE:
                 return [{**condition, "lastUpdateTime": condition["lastTransitionTime"]}]
     return []
@@ -251,7 +261,7 @@ def _progress(
 ) -> tuple[list[dict[str, Any]], float | None]:
     stamp, name = rfc3339(now), deployment["metadata"]["name"]
     what = f'ReplicaSet "{new["metadata"]["name"]}"' if new is not None else f'Deployment "{name}"'
-    present = next((one for one in conditions if one["type"] == "Progressing"), None)
+    present = next((entry for entry in conditions if entry["type"] == "Progressing"), None)
     if deployment["spec"].get("paused"):
         if present is None or present.get("reason") != _TIMED_OUT:
             text = "Deployment is paused"
@@ -290,19 +300,27 @@ def _condition(
     touch: bool,
 ) -> list[dict[str, Any]]:
     """Set one condition. lastUpdateTime changes with its content, or always with `touch`."""
-    before = next((one for one in conditions if one.get("type") == type), {})
+    before = next((entry for entry in conditions if entry.get("type") == type), {})
     same = (before.get("status"), before.get("reason"), before.get("message")) == (str(holds), reason, message)
     after = set_condition(conditions, type, holds, reason=reason, message=message, now=stamp)
     kept = before.get("lastUpdateTime") if same and not touch else None
-    return [{**one, "lastUpdateTime": kept or stamp} if one["type"] == type else one for one in after]
+    return [{**entry, "lastUpdateTime": kept or stamp} if entry["type"] == type else entry for entry in after]
 
 
 def _history(deployment: JsonView, new: JsonView, old: list[JsonView]) -> tuple[JsonView, ...]:
     limit = deployment["spec"].get("revisionHistoryLimit")
     if limit is None:
         return ()
-    idle = [one for one in old if not _replicas(one) and not _count(one, "replicas") and not _deleting(one)]
-    idle = [one for one in idle if (one.get("status") or {}).get("observedGeneration", 0) >= _generation(one)]
+    idle = [
+        replica_set
+        for replica_set in old
+        if not _replicas(replica_set) and not _count(replica_set, "replicas") and not _is_terminating(replica_set)
+    ]
+    idle = [
+        replica_set
+        for replica_set in idle
+        if (replica_set.get("status") or {}).get("observedGeneration", 0) >= _generation(replica_set)
+    ]
     return tuple(sorted(idle, key=_revision)[: max(0, len(idle) - int(limit))])
 
 
@@ -343,14 +361,14 @@ def _generation(replica_set: JsonView) -> int:
     return int(replica_set["metadata"].get("generation") or 0)
 
 
-def _deleting(obj: JsonView) -> bool:
+def _is_terminating(obj: JsonView) -> bool:
     return obj["metadata"].get("deletionTimestamp") is not None
 
 
 def _controller(obj: JsonView) -> str:
     owners = obj["metadata"].get("ownerReferences") or ()
-    return next((str(one["uid"]) for one in owners if one.get("controller")), "")
+    return next((str(owner["uid"]) for owner in owners if owner.get("controller")), "")
 
 
-def _over(pod: JsonView) -> bool:
+def _is_finished(pod: JsonView) -> bool:
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")

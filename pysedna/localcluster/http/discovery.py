@@ -41,7 +41,12 @@ def document(kinds: Kinds, path: str, address: str) -> Json | None:
         case ["apis", group, version] if version in groups.get(group, ()):
             return _resources(kinds, group, version)
         case ["openapi", "v3"]:
-            return {"paths": {_prefix(*each): {"serverRelativeURL": _url(kinds, *each)} for each in _each(groups)}}
+            return {
+                "paths": {
+                    _prefix(*group_version): {"serverRelativeURL": _url(kinds, *group_version)}
+                    for group_version in _group_versions(groups)
+                }
+            }
         case ["openapi", "v3", "api", version] if version in groups[""]:
             return openapi.v3(_of(kinds, "", version), _prefix("", version), VERSION["gitVersion"])
         case ["openapi", "v3", "apis", group, version] if version in groups.get(group, ()):
@@ -49,7 +54,7 @@ def document(kinds: Kinds, path: str, address: str) -> Json | None:
     return None
 
 
-def _each(groups: dict[str, list[str]]) -> list[tuple[str, str]]:
+def _group_versions(groups: dict[str, list[str]]) -> list[tuple[str, str]]:
     return [(group, version) for group, versions in groups.items() for version in versions]
 
 

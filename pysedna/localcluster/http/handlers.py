@@ -52,7 +52,7 @@ class Handlers:
 
     async def _watch(self, request: web.BaseRequest, api_request: ApiRequest) -> web.StreamResponse:
         watch: Watch | ApiError
-        with self._hub.waiting(api_request.target.kind.resource.qualified) as wakeup:
+        with self._hub.subscribe(api_request.target.kind.resource.qualified) as wakeup:
             try:
                 watch = self._endpoints.watch(api_request)
             except ApiError as error:

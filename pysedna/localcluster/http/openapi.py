@@ -60,7 +60,7 @@ def v3(kinds: Iterable[Kind], prefix: str, version: str) -> Json:
             "put": {**operation, "x-kubernetes-action": "put"},
         }
         name = type_of(kind.api_version, resource.kind) or f"{resource.group}.{kind.version}.{resource.kind}"
-        schema = _custom(kind.custom.openapi, schemas) if kind.custom is not None else _named(name, schemas)
+        schema = _custom(kind.custom.openapi, schemas) if kind.custom is not None else _add_type(name, schemas)
         schemas[name] = {**schema, "x-kubernetes-group-version-kind": [identity]}
     info = {"title": "pysedna embedded cluster", "version": version}
     return {"openapi": "3.0.0", "info": info, "paths": paths, "components": {"schemas": schemas}}
@@ -72,25 +72,25 @@ def _custom(schema: Json, schemas: Json) -> Json:
     return {**schema, "properties": {**(schema.get("properties") or {}), **common}}
 
 
-def _named(type: str, schemas: Json) -> Json:
+def _add_type(type: str, schemas: Json) -> Json:
     """Return the schema of a type, after adding it to `schemas` together with the types of its fields."""
     if type not in schemas:
         schema: Json = {"type": "object"}
         schemas[type] = schema  # a type may contain itself
-        members = fields(type)
-        if members is None:
+        declared = fields(type)
+        if declared is None:
             schema = schemas[type] = _WITHOUT_FIELDS.get(type, {})
-        elif "" in members:
-            schema = schemas[type] = _schema(members[""].type, schemas)
+        elif "" in declared:
+            schema = schemas[type] = _schema(declared[""].type, schemas)
         else:
-            schema["properties"] = {name: _member(field, schemas) for name, field in members.items()}
-            required = [name for name, field in members.items() if field.required]
+            schema["properties"] = {name: _property(field, schemas) for name, field in declared.items()}
+            required = [name for name, field in declared.items() if field.required]
             schema |= {"required": required} if required else {}
     found: Json = schemas[type]
     return found
 
 
-def _member(field: Field, schemas: Json) -> Json:
+def _property(field: Field, schemas: Json) -> Json:
     schema = _schema(field.type, schemas)
     return {**schema, "default": field.default} if field.default else schema
 
@@ -103,5 +103,5 @@ def _schema(type: str, schemas: Json) -> Json:
         return {"type": "array", "items": _schema(type.removeprefix("[]"), schemas)}
     if type.startswith("map[string]"):
         return {"type": "object", "additionalProperties": _schema(type.removeprefix("map[string]"), schemas)}
-    _named(type, schemas)
+    _add_type(type, schemas)
     return {"allOf": [{"$ref": _SCHEMAS + type}]}

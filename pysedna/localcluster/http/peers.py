@@ -46,7 +46,7 @@ def owner(table: str, local: str, remote: str) -> int | None:
     return None
 
 
-def encoded(address: tuple[str, int]) -> str:
+def encode_address(address: tuple[str, int]) -> str:
     """An address as the kernel writes it in /proc/net/tcp: words of four bytes, each in the order of this machine."""
     packed = socket.inet_pton(socket.AF_INET6 if ":" in address[0] else socket.AF_INET, address[0])
     words = (packed[start : start + 4] for start in range(0, len(packed), 4))
@@ -55,4 +55,4 @@ def encoded(address: tuple[str, int]) -> str:
 
 def _owner(peer: tuple[str, int], own: tuple[str, int]) -> int | None:
     with open("/proc/net/tcp6" if ":" in peer[0] else "/proc/net/tcp") as file:
-        return owner(file.read(), encoded(peer[:2]), encoded(own[:2]))
+        return owner(file.read(), encode_address(peer[:2]), encode_address(own[:2]))

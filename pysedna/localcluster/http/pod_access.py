@@ -49,12 +49,12 @@ def container_status(pod: Json, name: str) -> dict[str, Any]:
     status = pod.get("status") or {}
     found = [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
     new = {"restartCount": 0, "state": {"waiting": {"reason": "ContainerCreating"}}}
-    return next((each for each in found if each["name"] == name), new)
+    return next((entry for entry in found if entry["name"] == name), new)
 
 
 def _container(pod: Json, wanted: str) -> str:
     spec, name = pod["spec"], pod["metadata"]["name"]
-    names = [each["name"] for each in (*spec["containers"], *(spec.get("initContainers") or ()))]
+    names = [entry["name"] for entry in (*spec["containers"], *(spec.get("initContainers") or ()))]
     if not wanted and len(spec["containers"]) > 1:
         choices = " ".join(names)
         raise BadRequestError(f"a container name must be specified for pod {name}, choose one of: [{choices}]")

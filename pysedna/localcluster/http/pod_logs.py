@@ -41,7 +41,7 @@ class LogOptions:
         previous, follow, timestamps = (query.get(name) == "true" for name in ("previous", "follow", "timestamps"))
         return cls(previous, follow, timestamps, since, tail, limit)
 
-    def selected(self, lines: Sequence[bytes]) -> bytes:
+    def select_lines(self, lines: Sequence[bytes]) -> bytes:
         """The text to send for these lines of a log file."""
         if self.since:
             lines = [line for line in lines if _time(line) >= self.since]
@@ -61,7 +61,7 @@ async def stream_log(
         lines = lines[max(0, len(lines) - options.tail) :]
     try:
         while True:
-            text = options.selected(lines)[:left]
+            text = options.select_lines(lines)[:left]
             await response.write(text)
             left = None if left is None else left - len(text)
             if not options.follow or left == 0:

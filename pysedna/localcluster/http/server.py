@@ -14,7 +14,7 @@ from informers.errors import ApiError, ForbiddenError, InternalError
 from pysedna.apiserver.endpoints import MAX_BODY
 from pysedna.apiserver.registry.backend import Registry
 from pysedna.apiserver.store import Event
-from pysedna.localcluster.errors import NotRunningError, StartError
+from pysedna.localcluster.errors import ClusterNotRunningError, StartError
 from pysedna.localcluster.http import discovery, openapi
 from pysedna.localcluster.http.handlers import Handlers
 from pysedna.localcluster.http.peers import PeerCheck
@@ -55,7 +55,7 @@ class ApiServer:
         self._host = host
         self._port = port
         self._hub = Hub()
-        self.listeners: list[Callable[[Event], None]] = [self._hub.committed]
+        self.listeners: list[Callable[[Event], None]] = [self._hub.on_commit]
         """Called on the server's thread after each write."""
         self._state = StateFile(state, first_version=first_version) if state is not None else None
         self.backend = Registry(
@@ -107,7 +107,7 @@ class ApiServer:
     def call(self, function: Callable[[], T]) -> T:
         """Run `function` on the server's event loop, between requests, and return its result or raise its exception."""
         if not self._http.running:
-            raise NotRunningError("the embedded cluster is not running")
+            raise ClusterNotRunningError("the embedded cluster is not running")
         done: Future[T] = Future()
 
         def run() -> None:

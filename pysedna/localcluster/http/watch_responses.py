@@ -51,7 +51,7 @@ class Hub:
         return sum(map(len, self._watchers.values()))
 
     @contextmanager
-    def waiting(self, resource: str) -> Iterator[Wakeup]:
+    def subscribe(self, resource: str) -> Iterator[Wakeup]:
         wakeup = Wakeup()
         self._watchers.setdefault(resource, set()).add(wakeup)
         try:
@@ -60,7 +60,7 @@ class Hub:
             self._watchers[resource].discard(wakeup)
             wakeup.cancel_alarm()
 
-    def committed(self, event: Event) -> None:
+    def on_commit(self, event: Event) -> None:
         """Wake the watches of the written resource. The deletion of a definition ends the watches of its objects."""
         for wakeup in self._watchers.get(event.resource.qualified, ()):
             wakeup.event.set()

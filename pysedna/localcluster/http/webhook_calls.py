@@ -83,7 +83,7 @@ def endpoint(store: Store, reference: Json) -> str:
     if service is None:
         raise CallError(f'service "{name}" not found')
     spec = service.object["spec"]
-    target = next((each["targetPort"] for each in spec.get("ports") or () if each["port"] == port), None)
+    target = next((declared["targetPort"] for declared in spec.get("ports") or () if declared["port"] == port), None)
     if target is None:
         raise CallError(f'no service port {port} found for service "{name}"')
     pods = store.list(built_in("Pod").resource, namespace=namespace).items
@@ -97,9 +97,9 @@ def endpoint(store: Store, reference: Json) -> str:
     for pod in pods:
         if selector.matches(pod.object["metadata"].get("labels")):
             for container in pod.object["spec"]["containers"]:
-                for each in container.get("ports") or ():
-                    if each.get("name") == target:
-                        return f"{_HOST}:{each['containerPort']}"
+                for declared in container.get("ports") or ():
+                    if declared.get("name") == target:
+                        return f"{_HOST}:{declared['containerPort']}"
     raise CallError(f'no endpoints available for service "{name}"')
 
 

@@ -47,11 +47,11 @@ def placement(node: JsonView) -> tuple[Any, ...]:
 
 def _obstacle(spec: JsonView, node: JsonView) -> str | None:
     tolerations = spec.get("tolerations") or []
-    if (node.get("spec") or {}).get("unschedulable") and not _tolerated(_UNSCHEDULABLE, tolerations):
+    if (node.get("spec") or {}).get("unschedulable") and not _is_tolerated(_UNSCHEDULABLE, tolerations):
         return "node(s) were unschedulable"
-    if not all(_tolerated(taint, tolerations) for taint in _taints(node)):
+    if not all(_is_tolerated(taint, tolerations) for taint in _taints(node)):
         return "node(s) had untolerated taint(s)"
-    if not _selected(spec, node["metadata"]):
+    if not _selects_node(spec, node["metadata"]):
         return "node(s) didn't match Pod's node affinity/selector"
     return None
 
@@ -70,7 +70,7 @@ def _taints(node: JsonView) -> Iterator[JsonView]:
             yield {"key": _UNREADY[condition["status"]], "effect": "NoSchedule"}
 
 
-def _tolerated(taint: JsonView, tolerations: Sequence[JsonView]) -> bool:
+def _is_tolerated(taint: JsonView, tolerations: Sequence[JsonView]) -> bool:
     return any(
         toleration.get("effect") in (None, "", taint["effect"])
         and toleration.get("key") in (None, "", taint.get("key"))
@@ -79,7 +79,7 @@ def _tolerated(taint: JsonView, tolerations: Sequence[JsonView]) -> bool:
     )
 
 
-def _selected(spec: JsonView, metadata: JsonView) -> bool:
+def _selects_node(spec: JsonView, metadata: JsonView) -> bool:
     labels = metadata.get("labels") or {}
     if any(labels.get(key) != value for key, value in (spec.get("nodeSelector") or {}).items()):
         return False
@@ -91,8 +91,8 @@ def _selected(spec: JsonView, metadata: JsonView) -> bool:
 def _matches(term: JsonView, metadata: JsonView) -> bool:
     """Whether a node matches all requirements of a term. An empty term matches no node."""
     labels, fields = metadata.get("labels") or {}, {"metadata.name": metadata["name"]}
-    found = [_holds(one, labels) for one in term.get("matchExpressions") or ()]
-    found += [_holds(one, fields) for one in term.get("matchFields") or ()]
+    found = [_holds(requirement, labels) for requirement in term.get("matchExpressions") or ()]
+    found += [_holds(requirement, fields) for requirement in term.get("matchFields") or ()]
     return bool(found) and all(found)
 
 

@@ -12,7 +12,7 @@ from workqueue.rate_limiters import exponential_delay
 KILLED = 143  # 128 + SIGTERM: what a container that does not handle the signal exits with
 
 
-def waiting(container: Mapping[str, Any], reason: str) -> Json:
+def waiting_status(container: Mapping[str, Any], reason: str) -> Json:
     """The status of a container that has not run yet."""
     return {
         "name": container["name"],
@@ -26,14 +26,14 @@ def waiting(container: Mapping[str, Any], reason: str) -> Json:
     }
 
 
-def stopped(status: Json, now: float, code: int = KILLED) -> Json:
+def stop(status: Json, now: float, code: int = KILLED) -> Json:
     """The status of a container after its pod was stopped: one that was running exits with `code`."""
     if "terminated" in status["state"]:
         return status
     started = status["state"].get("running", {}).get("startedAt")
     if started is None and status.get("lastState", {}).get("terminated"):
         return {**status, "state": status["lastState"], "ready": False, "started": False}
-    ended = terminated(status, code if started else KILLED, started or rfc3339(now), now)
+    ended = terminated_state(status, code if started else KILLED, started or rfc3339(now), now)
     return {**status, "state": {"terminated": ended}, "ready": False, "started": False}
 
 
@@ -58,7 +58,7 @@ def restart_delay(crashes: int, *, base: float, longest: float) -> float:
     return 0.0 if crashes <= 1 else exponential_delay(base, crashes - 2, longest)
 
 
-def terminated(status: Mapping[str, Any], code: int, started: str, now: float) -> Json:
+def terminated_state(status: Mapping[str, Any], code: int, started: str, now: float) -> Json:
     """The state of a container that has exited."""
     ended = {
         "exitCode": code,

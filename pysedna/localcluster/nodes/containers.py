@@ -1,8 +1,8 @@
 """The state machine of a simulated container: waiting, running, terminated, restarting. Pure functions.
 
 `advance` takes a container's status and the time, and returns the status it should have now and when to call it again.
-Times in a status have whole seconds, so `Moments` keeps the exact ones, and the number of crashes in a row, between two
-calls. After a restart of the node it is empty, and the status serves instead.
+Times in a status have whole seconds, so `Timestamps` keeps the exact ones, and the number of crashes in a row, between
+two calls. After a restart of the node it is empty, and the status serves instead.
 """
 
 from __future__ import annotations
@@ -14,9 +14,9 @@ from typing import Any
 from informers.objects.timestamps import unix_time
 from informers.objects.views import Json
 from pysedna.controller import rfc3339
-from pysedna.localcluster.nodes.container_status import restart_delay, restarts, terminated
+from pysedna.localcluster.nodes.container_status import restart_delay, restarts, terminated_state
 
-Moments = Mapping[str, float]
+Timestamps = Mapping[str, float]
 # A container that runs for 0 s and restarts without delay would otherwise keep `advance` busy for ever.
 _STEPS = 64
 
@@ -37,42 +37,42 @@ class Plan:
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
-    """The result of `advance`: the status, when to call it again (None: never), and the `moments` to pass then."""
+class ContainerResult:
+    """The result of `advance`: the status, when to call it again (None: never), and the `timestamps` to pass then."""
 
     status: Json
     wake: float | None
-    moments: dict[str, float]
+    timestamps: dict[str, float]
 
 
-def advance(status: Json, plan: Plan, now: float, moments: Moments, *, uid: str) -> Look:
+def advance(status: Json, plan: Plan, now: float, timestamps: Timestamps, *, uid: str) -> ContainerResult:
     """Bring a container to its state at `now`, in as many steps as are due."""
-    remembered = dict(moments)
+    remembered = dict(timestamps)
     for _ in range(_STEPS):
         following, wake = _step(status, plan, now, remembered, uid)
         if following is None:
-            return Look(status, wake, remembered)
+            return ContainerResult(status, wake, remembered)
         status = following
-    return Look(status, now + 0.05, remembered)
+    return ContainerResult(status, now + 0.05, remembered)
 
 
 def _step(
-    status: Json, plan: Plan, now: float, moments: dict[str, float], uid: str
+    status: Json, plan: Plan, now: float, timestamps: dict[str, float], uid: str
 ) -> tuple[Json | None, float | None]:
     """The next status if a step is due, else None and the time at which it is due (None: never)."""
     name, state = status["name"], status["state"]
-    since = moments.setdefault(name, now if "waiting" in state else _since(state, now))
+    since = timestamps.setdefault(name, now if "waiting" in state else _since(state, now))
     if "running" in state:
         due = None if plan.run_seconds is None else since + plan.run_seconds
-        return _when(due, now, lambda at: _exit(status, plan, at, moments))
+        return _when(due, now, lambda at: _exit(status, plan, at, timestamps))
     if "terminated" in state:
         if not restarts(plan.restart, int(state["terminated"].get("exitCode", 0))):
             return None, None
-        return _after_exit(status, plan, now, moments, uid)
+        return _after_exit(status, plan, now, timestamps, uid)
     if state["waiting"].get("reason") == "CrashLoopBackOff":
-        due = since + _backoff(plan, status, moments)
-        return _when(due, now, lambda at: _run(status, at, moments, uid, restarts=1))
-    return _when(since + plan.start_seconds, now, lambda at: _run(status, at, moments, uid, restarts=0))
+        due = since + _backoff(plan, status, timestamps)
+        return _when(due, now, lambda at: _run(status, at, timestamps, uid, restarts=1))
+    return _when(since + plan.start_seconds, now, lambda at: _run(status, at, timestamps, uid, restarts=0))
 
 
 def _when(due: float | None, now: float, act: Any) -> tuple[Json | None, float | None]:
@@ -86,9 +86,9 @@ def _since(state: Json, now: float) -> float:
     return unix_time(running.get("startedAt"), now) if running else now
 
 
-def _run(status: Json, at: float, moments: dict[str, float], uid: str, *, restarts: int) -> Json:
+def _run(status: Json, at: float, timestamps: dict[str, float], uid: str, *, restarts: int) -> Json:
     count = status["restartCount"] + restarts
-    moments[status["name"]] = at
+    timestamps[status["name"]] = at
     return {
         **status,
         "state": {"running": {"startedAt": rfc3339(at)}},
@@ -100,34 +100,34 @@ def _run(status: Json, at: float, moments: dict[str, float], uid: str, *, restar
     }
 
 
-def _exit(status: Json, plan: Plan, at: float, moments: dict[str, float]) -> Json:
+def _exit(status: Json, plan: Plan, at: float, timestamps: dict[str, float]) -> Json:
     name = status["name"]
-    ran = at - moments[name]
+    ran = at - timestamps[name]
     # As in a kubelet, a run of twice the longest back-off resets the number of crashes.
     forgiven = ran >= 2 * plan.backoff_max
-    moments[f"{name}/crashes"] = 0 if forgiven else _crashes(status, moments) + 1
-    moments[name] = at
-    ended = terminated(status, plan.exit_code, status["state"]["running"]["startedAt"], at)
+    timestamps[f"{name}/crashes"] = 0 if forgiven else _crashes(status, timestamps) + 1
+    timestamps[name] = at
+    ended = terminated_state(status, plan.exit_code, status["state"]["running"]["startedAt"], at)
     return {**status, "state": {"terminated": ended}, "ready": False, "started": False}
 
 
 def _after_exit(
-    status: Json, plan: Plan, now: float, moments: dict[str, float], uid: str
+    status: Json, plan: Plan, now: float, timestamps: dict[str, float], uid: str
 ) -> tuple[Json | None, float | None]:
     past = {**status, "lastState": {"terminated": status["state"]["terminated"]}}
-    delay = _backoff(plan, status, moments)
+    delay = _backoff(plan, status, timestamps)
     if delay > 0:
         message = f"back-off {delay:g}s restarting failed container={status['name']}"
         waiting = {**past, "state": {"waiting": {"reason": "CrashLoopBackOff", "message": message}}}
         # A kubelet reports the back-off only at its next sync of the pod. Until then the container is terminated.
-        return _when(moments[status["name"]] + delay / 2, now, lambda at: waiting)
-    due = moments[status["name"]] + plan.start_seconds
-    return _when(due, now, lambda at: _run(past, at, moments, uid, restarts=1))
+        return _when(timestamps[status["name"]] + delay / 2, now, lambda at: waiting)
+    due = timestamps[status["name"]] + plan.start_seconds
+    return _when(due, now, lambda at: _run(past, at, timestamps, uid, restarts=1))
 
 
-def _crashes(status: Json, moments: Moments) -> float:
-    return moments.get(f"{status['name']}/crashes", status["restartCount"])
+def _crashes(status: Json, timestamps: Timestamps) -> float:
+    return timestamps.get(f"{status['name']}/crashes", status["restartCount"])
 
 
-def _backoff(plan: Plan, status: Json, moments: Moments) -> float:
-    return restart_delay(int(_crashes(status, moments)), base=plan.backoff_base, longest=plan.backoff_max)
+def _backoff(plan: Plan, status: Json, timestamps: Timestamps) -> float:
+    return restart_delay(int(_crashes(status, timestamps)), base=plan.backoff_base, longest=plan.backoff_max)

@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, Any
 from informers import Object, ObjectKey
 from informers.errors import AlreadyExistsError, InformersError, NotFoundError
 from informers.kinds import NODE
-from pysedna.controller import rfc3339, set_condition
+from pysedna.controller import Manager, rfc3339, set_condition
 from pysedna.localcluster.nodes.node_options import KUBELET_VERSIONS
+from pysedna.localcluster.nodes.scheduler import setup_scheduler
+from pysedna.localcluster.nodes.stranded_pods import setup_stranded_pods
 
 if TYPE_CHECKING:
     from informers import Client
@@ -124,3 +126,10 @@ def node_status(node: OwnNode, conditions: Sequence[Mapping[str, Any]], now: str
             "systemUUID": "",
         },
     }
+
+
+def register_nodes(manager: Manager, nodes: Sequence[OwnNode], *, heartbeat_seconds: float) -> None:
+    """Let nodes join the cluster of a manager. Call it once, with all nodes."""
+    manager.add(NodeKeeper(manager.client, nodes, heartbeat_seconds))
+    setup_scheduler(manager, [(node.name, node.labels) for node in nodes])
+    setup_stranded_pods(manager, frozenset(node.name for node in nodes))

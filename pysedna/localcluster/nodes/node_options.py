@@ -18,14 +18,20 @@ KUBELET_VERSIONS = {"simulated": "v1.0.0-simulated", "process": "v1.0.0-process"
 
 @dataclass(frozen=True, slots=True)
 class NodeOptions:
-    """How the containers of a simulated node behave. Durations are seconds.
+    """How the containers of a simulated node behave.
 
-    `start_seconds`: from the creation or restart of a container until it runs. `run_seconds`: how long it runs before
-    it exits with `exit_code`; None runs for ever. `init_seconds`, `init_exit_code`: the same for init containers.
-    `stop_seconds`: how long a deleted pod takes to stop, unless its grace period is shorter. `backoff_base`,
-    `backoff_max`: the delay before the second restart, doubled for each further one, as in a kubelet (the first restart
-    is immediate). `heartbeat_seconds`: how often a node updates its status. `stop_exit_code`: the exit code of a
-    container that is stopped. `evict_seconds`: how long after its start the node evicts a pod; None never does.
+    :param start_seconds: seconds from the creation or restart of a container until it runs.
+    :param run_seconds: seconds that it runs before it exits; None runs for ever.
+    :param exit_code: the code that it then exits with.
+    :param stop_seconds: seconds that a deleted pod takes to stop, unless its grace period is shorter.
+    :param stop_exit_code: the exit code of a container that is stopped.
+    :param evict_seconds: seconds from the start of a pod until the node evicts it; None never does.
+    :param init_seconds: seconds that an init container runs.
+    :param init_exit_code: the exit code of init containers.
+    :param backoff_base: seconds before the second restart, doubled for each further one. As in a kubelet, the first
+        restart is immediate.
+    :param backoff_max: the limit of that delay, in seconds.
+    :param heartbeat_seconds: seconds between the status updates of a node.
     """
 
     start_seconds: float = 0.05
@@ -41,7 +47,10 @@ class NodeOptions:
     heartbeat_seconds: float = 10.0
 
     def for_pod(self, annotations: Mapping[str, str]) -> NodeOptions:
-        """These options with the changes from the annotations of a pod."""
+        """These options with the changes from the annotations of a pod.
+
+        :param annotations: such as ``{"simulate.pysedna.io/run-seconds": "5"}``. Invalid values are ignored.
+        """
         changes: dict[str, float | int] = {}
         for name in ("start-seconds", "run-seconds", "stop-seconds", "init-seconds", "evict-seconds"):
             seconds = _number(annotations.get(PREFIX + name))

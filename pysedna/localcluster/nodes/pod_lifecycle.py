@@ -1,6 +1,6 @@
 """The lifecycle of a pod on a simulated node: how its status changes over time. Pure functions.
 
-`look` takes the pod from the API and the time, and returns the status it should have, when to call it again, and
+`sync_pod` takes the pod from the API and the time, and returns the status it should have, when to call it again, and
 whether to delete the pod.
 """
 
@@ -12,72 +12,82 @@ from typing import Any
 
 from informers.objects.views import Json
 from pysedna.localcluster.nodes import containers as c
-from pysedna.localcluster.nodes.containers import Moments
+from pysedna.localcluster.nodes.containers import Timestamps
 from pysedna.localcluster.nodes.node_options import NodeOptions
-from pysedna.localcluster.nodes.pod_status import begun, ended, in_order, is_over, mark_evicted, removable, summary
+from pysedna.localcluster.nodes.pod_status import (
+    advance_in_order,
+    final_status,
+    initial_status,
+    is_finished,
+    is_removable,
+    mark_evicted,
+    summary,
+)
 
 
 @dataclass(frozen=True, slots=True)
-class PodLook:
-    """The result of `look`. `wake`: when to call it again, in wall-clock seconds. `remove`: delete the pod now."""
+class SyncResult:
+    """The result of `sync_pod`. `wake`: when to call it again, in wall-clock seconds. `remove`: delete the pod now."""
 
     status: Json
     wake: float | None = None
     remove: bool = False
-    moments: Mapping[str, float] = field(default_factory=dict)
+    timestamps: Mapping[str, float] = field(default_factory=dict)
 
 
-def look(
-    pod: Mapping[str, Any], now: float, options: NodeOptions, *, moments: Moments, pod_ip: str, host_ip: str
-) -> PodLook:
-    """Bring a bound pod, given as a plain dict, to its state at `now`. `moments`: those of the last call's result."""
+def sync_pod(
+    pod: Mapping[str, Any], now: float, options: NodeOptions, *, timestamps: Timestamps, pod_ip: str, host_ip: str
+) -> SyncResult:
+    """Bring a bound pod, given as a plain dict, to its state at `now`. `timestamps`: those of the last result."""
     metadata, spec = pod["metadata"], pod["spec"]
     options = options.for_pod(metadata.get("annotations") or {})
-    if is_over(pod.get("status") or {}):
-        return PodLook(dict(pod["status"]), None, removable(metadata), moments)
-    status = begun(pod, now, pod_ip=pod_ip, host_ip=host_ip)
+    if is_finished(pod.get("status") or {}):
+        return SyncResult(dict(pod["status"]), None, is_removable(metadata), timestamps)
+    status = initial_status(pod, now, pod_ip=pod_ip, host_ip=host_ip)
     deleting = metadata.get("deletionTimestamp") is not None
     if deleting:
-        moments = {"stop": now, **moments}
-        until = _grace_over(pod, now, options, moments)
+        timestamps = {"stop": now, **timestamps}
+        until = _grace_over(pod, now, options, timestamps)
         if until <= now:
-            return PodLook(ended(status, spec, now, options.stop_exit_code), None, removable(metadata), moments)
+            return SyncResult(
+                final_status(status, spec, now, options.stop_exit_code), None, is_removable(metadata), timestamps
+            )
     elif options.evict_seconds is not None:
-        moments = {"pod/start": now, **moments}
-        until = moments["pod/start"] + options.evict_seconds
+        timestamps = {"pod/start": now, **timestamps}
+        until = timestamps["pod/start"] + options.evict_seconds
         if until <= now:
-            return PodLook(mark_evicted(ended(status, spec, now, options.stop_exit_code), now))
+            return SyncResult(mark_evicted(final_status(status, spec, now, options.stop_exit_code), now))
     else:
         until = None
-    status, wake, moments = _containers(status, pod, now, options, moments)
+    status, wake, timestamps = _containers(status, pod, now, options, timestamps)
     status = summary(status, spec, now)
-    if is_over(status) and deleting:
-        return PodLook(status, None, removable(metadata), moments)
+    if is_finished(status) and deleting:
+        return SyncResult(status, None, is_removable(metadata), timestamps)
     times = [at for at in (wake, until) if at is not None]
-    return PodLook(status, min(times, default=None), False, moments)
+    return SyncResult(status, min(times, default=None), False, timestamps)
 
 
-def _grace_over(pod: Mapping[str, Any], now: float, options: NodeOptions, moments: Moments) -> float:
+def _grace_over(pod: Mapping[str, Any], now: float, options: NodeOptions, timestamps: Timestamps) -> float:
     grace = pod["metadata"].get("deletionGracePeriodSeconds")
     seconds = options.stop_seconds if grace is None else min(options.stop_seconds, float(grace))
-    return moments.get("stop", now) + seconds
+    return timestamps.get("stop", now) + seconds
 
 
 def _containers(
-    status: Json, pod: Mapping[str, Any], now: float, options: NodeOptions, moments: Moments
+    status: Json, pod: Mapping[str, Any], now: float, options: NodeOptions, timestamps: Timestamps
 ) -> tuple[Json, float | None, dict[str, float]]:
     """Advance the init containers in order, and the other containers once those are done."""
-    remembered, wakes = dict(moments), list[float]()
+    remembered, wakes = dict(timestamps), list[float]()
 
-    def advance(one: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
+    def advance(current: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
         plan = _plan(options, restart, initial=initial)
-        found = c.advance(one, plan, now, remembered, uid=pod["metadata"].get("uid", ""))
-        remembered.update(found.moments)
+        found = c.advance(current, plan, now, remembered, uid=pod["metadata"].get("uid", ""))
+        remembered.update(found.timestamps)
         if found.wake is not None:
             wakes.append(found.wake)
         return found.status
 
-    return in_order(status, pod["spec"], advance), min(wakes, default=None), remembered
+    return advance_in_order(status, pod["spec"], advance), min(wakes, default=None), remembered
 
 
 def _plan(options: NodeOptions, restart: str, *, initial: bool) -> c.Plan:

@@ -17,18 +17,18 @@ Advance = Callable[[Json, Mapping[str, Any], str, bool], Json]
 """From a container's status, its spec, its restart policy and whether it is an init container, to its next status."""
 
 
-def is_over(status: Mapping[str, Any]) -> bool:
+def is_finished(status: Mapping[str, Any]) -> bool:
     """Whether the pod has finished."""
     return status.get("phase") in ("Succeeded", "Failed")
 
 
-def removable(metadata: Mapping[str, Any]) -> bool:
+def is_removable(metadata: Mapping[str, Any]) -> bool:
     """Whether the node has to delete a pod that has ended."""
     # With a grace period of 0 the node has nothing left to do; the pod only waits for its finalizers.
     return metadata.get("deletionTimestamp") is not None and metadata.get("deletionGracePeriodSeconds") != 0
 
 
-def begun(pod: Mapping[str, Any], now: float, *, pod_ip: str, host_ip: str) -> Json:
+def initial_status(pod: Mapping[str, Any], now: float, *, pod_ip: str, host_ip: str) -> Json:
     """The status with all fields that a kubelet sets when it accepts the pod."""
     status: Json = dict(pod.get("status") or {})
     spec = pod["spec"]
@@ -49,16 +49,20 @@ def begun(pod: Mapping[str, Any], now: float, *, pod_ip: str, host_ip: str) -> J
 
 
 def _statuses(specs: Sequence[Mapping[str, Any]], present: Sequence[Json] | None, reason: str) -> list[Json]:
-    known = {one["name"]: one for one in present or ()}
-    return [known.get(spec["name"]) or c.waiting(spec, reason) for spec in specs]
+    known = {container["name"]: container for container in present or ()}
+    return [known.get(spec["name"]) or c.waiting_status(spec, reason) for spec in specs]
 
 
 def sidecars_of(spec: Mapping[str, Any]) -> set[str]:
     """The names of the init containers that go on while the other containers run."""
-    return {each["name"] for each in spec.get("initContainers") or () if each.get("restartPolicy") == "Always"}
+    return {
+        container["name"]
+        for container in spec.get("initContainers") or ()
+        if container.get("restartPolicy") == "Always"
+    }
 
 
-def in_order(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
+def advance_in_order(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
     """Advance the init containers, each after the one before has succeeded, and then all other containers.
 
     A sidecar, which is an init container with the restart policy `Always`, only has to start.
@@ -66,42 +70,42 @@ def in_order(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
     policy = spec.get("restartPolicy", "Always")
     changed: Json = {**status}
 
-    def go_on(field: str, index: int, container: Mapping[str, Any], restart: str) -> Json:
-        one = advance(changed[field][index], container, restart, field == INIT)
-        changed[field] = [*changed[field][:index], one, *changed[field][index + 1 :]]
-        return one
+    def advance_at(field: str, index: int, container: Mapping[str, Any], restart: str) -> Json:
+        result = advance(changed[field][index], container, restart, field == INIT)
+        changed[field] = [*changed[field][:index], result, *changed[field][index + 1 :]]
+        return result
 
     for index, container in enumerate(spec.get("initContainers") or ()):
         sidecar = container.get("restartPolicy") == "Always"
         # Even with the pod's policy Always, an init container runs only until it succeeds.
         restart = "Always" if sidecar else "Never" if policy == "Never" else "OnFailure"
-        if not _initialized(go_on(INIT, index, container, restart), sidecar=sidecar):
+        if not _is_initialized(advance_at(INIT, index, container, restart), sidecar=sidecar):
             return changed
     for index, container in enumerate(spec["containers"]):
-        go_on("containerStatuses", index, container, policy)
+        advance_at("containerStatuses", index, container, policy)
     return changed
 
 
-def each_stopping(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
+def advance_stopping(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
     """Advance all containers of a pod that is ending: none has to wait for another one, and none is restarted."""
     changed: Json = {**status}
     for field, containers in ((INIT, spec.get("initContainers") or ()), ("containerStatuses", spec["containers"])):
         pairs = zip(status.get(field) or (), containers, strict=True)
-        found = [advance(one, container, "Never", field == INIT) for one, container in pairs]
+        found = [advance(current, container, "Never", field == INIT) for current, container in pairs]
         changed |= {field: found} if found else {}
     return changed
 
 
-def _initialized(one: Json, *, sidecar: bool) -> bool:
-    return bool(one.get("started")) if sidecar else c.exit_code(one) == 0
+def _is_initialized(container: Json, *, sidecar: bool) -> bool:
+    return bool(container.get("started")) if sidecar else c.exit_code(container) == 0
 
 
-def ended(status: Json, spec: Mapping[str, Any], now: float, exit_code: int = c.KILLED) -> Json:
+def final_status(status: Json, spec: Mapping[str, Any], now: float, exit_code: int = c.KILLED) -> Json:
     """The status of a pod that was stopped. `exit_code`: of the containers that were still running."""
     for name in (INIT, "containerStatuses"):
         if name in status:
-            status = {**status, name: [c.stopped(one, now, exit_code) for one in status[name]]}
-    codes = [c.exit_code(one) for one in status["containerStatuses"]]
+            status = {**status, name: [c.stop(container, now, exit_code) for container in status[name]]}
+    codes = [c.exit_code(container) for container in status["containerStatuses"]]
     phase = "Failed" if any(codes) else "Succeeded"
     return _conditions({**status, "phase": phase}, spec, now)
 
@@ -122,11 +126,11 @@ def summary(status: Json, spec: Mapping[str, Any], now: float) -> Json:
 
 def _phase(status: Json, spec: Mapping[str, Any]) -> str:
     policy, sidecars = spec.get("restartPolicy", "Always"), sidecars_of(spec)
-    inits = [one for one in status.get(INIT) or () if one["name"] not in sidecars]
-    if policy == "Never" and any(c.exit_code(one) for one in inits):
+    inits = [container for container in status.get(INIT) or () if container["name"] not in sidecars]
+    if policy == "Never" and any(c.exit_code(container) for container in inits):
         return "Failed"
-    ones = status["containerStatuses"]
-    codes = [c.exit_code(one) for one in ones]
+    containers = status["containerStatuses"]
+    codes = [c.exit_code(container) for container in containers]
     if all(code is not None for code in codes):
         if policy == "Always":
             return "Running"
@@ -135,15 +139,16 @@ def _phase(status: Json, spec: Mapping[str, Any]) -> str:
         return "Failed" if policy == "Never" else "Running"
     # A pod stays Running while a container waits for its restart.
     began = [
-        c.is_running(one) or one.get("lastState") or code is not None for one, code in zip(ones, codes, strict=True)
+        c.is_running(container) or container.get("lastState") or code is not None
+        for container, code in zip(containers, codes, strict=True)
     ]
     return "Running" if any(began) else "Pending"
 
 
 def _conditions(status: Json, spec: Mapping[str, Any], now: float) -> Json:
     stamp = rfc3339(now)
-    over = is_over(status)
-    unready = [one["name"] for one in status["containerStatuses"] if not one["ready"]]
+    over = is_finished(status)
+    unready = [container["name"] for container in status["containerStatuses"] if not container["ready"]]
     uninitialized = [] if over else _uninitialized(status, spec)
     conditions = status.get("conditions") or []
     facts = [
@@ -160,7 +165,11 @@ def _conditions(status: Json, spec: Mapping[str, Any], now: float) -> Json:
 
 def _uninitialized(status: Json, spec: Mapping[str, Any]) -> list[str]:
     sidecars = sidecars_of(spec)
-    return [one["name"] for one in status.get(INIT) or () if not _initialized(one, sidecar=one["name"] in sidecars)]
+    return [
+        container["name"]
+        for container in status.get(INIT) or ()
+        if not _is_initialized(container, sidecar=container["name"] in sidecars)
+    ]
 
 
 def _readiness(unready: list[str], over: bool) -> tuple[bool, str, str]:

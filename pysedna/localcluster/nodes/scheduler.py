@@ -20,12 +20,14 @@ def setup_scheduler(manager: Manager, own: Sequence[tuple[str, Mapping[str, str]
     """Add the scheduler to a manager. `own`: the name and labels of each node that pods may be bound to."""
     pods = manager.informers.informer(POD).lister
     nodes = manager.informers.informer(NODE, namespace=None).lister
-    binder = Binder(pods, nodes, own, manager.recorder("default-scheduler"))
-    node_changed = Watch(NODE, lambda node: binder.waiting(), predicates=[_placement_changed], cluster_scoped=True)
-    manager.controller("pod-binder", POD, binder, predicates=[_unbound], watches=[node_changed])
+    scheduler = Scheduler(pods, nodes, own, manager.recorder("default-scheduler"))
+    node_changed = Watch(
+        NODE, lambda node: scheduler.pending_pods(), predicates=[_placement_changed], cluster_scoped=True
+    )
+    manager.controller("pod-binder", POD, scheduler, predicates=[_is_unbound], watches=[node_changed])
 
 
-def _unbound(event: Event) -> bool:
+def _is_unbound(event: Event) -> bool:
     return event.new is not None and not event.new["spec"].get("nodeName")
 
 
@@ -34,7 +36,7 @@ def _placement_changed(event: Event) -> bool:
     return event.old is None or event.new is None or placement(event.old) != placement(event.new)
 
 
-class Binder:
+class Scheduler:
     """Binds pods to our nodes through the `binding` subresource, as a scheduler does."""
 
     def __init__(
@@ -47,7 +49,7 @@ class Binder:
         self._recorder = recorder
         self._turns = itertools.count()
 
-    def waiting(self) -> list[ObjectKey]:
+    def pending_pods(self) -> list[ObjectKey]:
         """The pods that wait for a node."""
         return [pod.key for pod in self._pods.list() if is_ours(pod)]
 

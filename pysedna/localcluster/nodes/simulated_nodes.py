@@ -15,11 +15,10 @@ from informers import Event, Lister, Object, ObjectKey
 from informers.errors import ConflictError, NotFoundError
 from informers.kinds import POD
 from pysedna.controller import Context, Manager, Result
-from pysedna.localcluster.nodes.membership import setup_membership
-from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels
+from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels, register_nodes
 from pysedna.localcluster.nodes.node_options import NodeOptions
-from pysedna.localcluster.nodes.pod_lifecycle import look
-from pysedna.localcluster.nodes.pod_writer import write
+from pysedna.localcluster.nodes.pod_lifecycle import sync_pod
+from pysedna.localcluster.statuses import write_pod_status
 
 HOST_IP = "127.0.0.1"
 _SOON = 0.05
@@ -32,17 +31,22 @@ def setup_nodes(
     *,
     labels: Mapping[str, Mapping[str, str]] | None = None,
 ) -> None:
-    """Add simulated nodes with these names to a manager. `labels`: additional labels by node name.
+    """Add simulated nodes to a cluster, embedded or real.
 
     The Node objects are created when the manager starts and deleted when it stops, unless they existed before. Pods
     without a node are distributed over the nodes that they fit on.
+
+    :param manager: runs the nodes and their scheduler.
+    :param nodes: the names of the nodes.
+    :param options: how their containers behave.
+    :param labels: additional labels by node name.
     """
     if not nodes:
         return
     options = options if options is not None else NodeOptions()
     more = labels or {}
     own = [simulated_node(name, more.get(name, {})) for name in nodes]
-    setup_membership(manager, own, heartbeat_seconds=options.heartbeat_seconds)
+    register_nodes(manager, own, heartbeat_seconds=options.heartbeat_seconds)
     setup_simulation(manager, nodes, options)
 
 
@@ -59,7 +63,7 @@ def setup_simulation(manager: Manager, nodes: Sequence[str], options: NodeOption
 
 
 class PodRunner:
-    """Writes the statuses of the pods on the simulated nodes, as `pod_lifecycle.look` decides."""
+    """Writes the statuses of the pods on the simulated nodes, as `pod_lifecycle.sync_pod` decides."""
 
     def __init__(
         self, pods: Lister, nodes: frozenset[str], options: NodeOptions, *, now: Callable[[], float] = time.time
@@ -85,12 +89,12 @@ class PodRunner:
             self._forget(key)
             return None
         now = self._now()
-        address, moments = self._remembered(pod)
-        found = look(pod.to_dict(), now, self._options, moments=moments, pod_ip=address, host_ip=HOST_IP)
+        address, timestamps = self._state_of(pod)
+        found = sync_pod(pod.to_dict(), now, self._options, timestamps=timestamps, pod_ip=address, host_ip=HOST_IP)
         try:
-            write(context, pod, found.status)
+            write_pod_status(context, pod, found.status)
             with self._lock:  # only now: a step that was not written has not happened
-                self._known[key] = (pod.uid, address, found.moments)
+                self._known[key] = (pod.uid, address, found.timestamps)
             if found.remove:
                 context.client.resource(POD).delete(key, uid=pod.uid, grace_period=0)
                 return None
@@ -103,7 +107,7 @@ class PodRunner:
             return None
         return None if found.wake is None else Result(requeue_after=max(0.0, found.wake - self._now()))
 
-    def _remembered(self, pod: Object) -> tuple[str, Mapping[str, float]]:
+    def _state_of(self, pod: Object) -> tuple[str, Mapping[str, float]]:
         with self._lock:
             known = self._known.get(pod.key)
             if known is not None and known[0] == pod.uid:

@@ -7,14 +7,14 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from informers.objects.views import JsonView
-from pysedna.localcluster.processes.refusal import Refusal
+from pysedna.localcluster.errors import CreateContainerError
 
 Read = Callable[[str, str], Mapping[str, bytes] | None]
 """From the kind (ConfigMap or Secret) and name of an object to its data; None if it does not exist."""
 
 
 def variables(pod: JsonView, container: JsonView, base: Mapping[str, str], read: Read) -> dict[str, str]:
-    """`base` with the container's `envFrom` and `env`, in this order. Raises Refusal."""
+    """`base` with the container's `envFrom` and `env`, in this order. Raises CreateContainerError."""
     found = dict(base)
     for source in container.get("envFrom") or ():
         for kind, field in (("ConfigMap", "configMapRef"), ("Secret", "secretRef")):
@@ -24,23 +24,23 @@ def variables(pod: JsonView, container: JsonView, base: Mapping[str, str], read:
     for variable in container.get("env") or ():
         value = _value(pod, variable, read)
         if value is not None:
-            found[variable["name"]] = value if variable.get("valueFrom") else expanded(value, found)
+            found[variable["name"]] = value if variable.get("valueFrom") else expand(value, found)
     return found
 
 
 def command(container: JsonView, images: Mapping[str, Sequence[str]], known: Mapping[str, str]) -> list[str]:
-    """The command and arguments of a container. Raises Refusal if there is no command."""
+    """The command and arguments of a container. Raises CreateContainerError if there is no command."""
     image = container.get("image", "")
     start = container.get("command") or _command_of(image, images)
     if not start:
-        raise Refusal(
+        raise CreateContainerError(
             f"process nodes have no images, so {image or 'a container without an image'} cannot say what to run: "
             "give the container a command, or start the cluster with a command for the image (--image)"
         )
-    return [expanded(part, known) for part in (*start, *(container.get("args") or ()))]
+    return [expand(part, known) for part in (*start, *(container.get("args") or ()))]
 
 
-def expanded(text: str, known: Mapping[str, str]) -> str:
+def expand(text: str, known: Mapping[str, str]) -> str:
     """Replace `$(NAME)` by known variables; `$$` is a literal `$`."""
     return re.sub(
         r"\$\$|\$\(([^()]+)\)", lambda match: "$" if match[0] == "$$" else known.get(match[1], match[0]), text
@@ -48,10 +48,10 @@ def expanded(text: str, known: Mapping[str, str]) -> str:
 
 
 def data_of(kind: str, name: str, read: Read, *, optional: bool | None) -> Mapping[str, bytes]:
-    """The data of a ConfigMap or Secret. Raises Refusal if it does not exist and is not optional."""
+    """The data of a ConfigMap or Secret. Raises CreateContainerError if it does not exist and is not optional."""
     data = read(kind, name)
     if data is None and not optional:
-        raise Refusal(f'{kind.lower()} "{name}" not found')
+        raise CreateContainerError(f'{kind.lower()} "{name}" not found')
     return data or {}
 
 
@@ -65,7 +65,7 @@ def field_of(pod: JsonView, path: str) -> str:
     if path in ("metadata.labels", "metadata.annotations"):
         return "\n".join(f'{name}="{text}"' for name, text in sorted((value or {}).items()))
     if path in ("status.podIPs", "status.hostIPs"):
-        return ",".join(each["ip"] for each in value or ())
+        return ",".join(address["ip"] for address in value or ())
     return "" if value is None else str(value)
 
 
@@ -81,10 +81,10 @@ def _value(pod: JsonView, variable: JsonView, read: Read) -> str | None:
                 return _text(data[reference["key"]])
             if reference.get("optional"):
                 return None
-            raise Refusal(f"couldn't find key {reference['key']} in {kind} {reference['name']}")
+            raise CreateContainerError(f"couldn't find key {reference['key']} in {kind} {reference['name']}")
     if "fieldRef" in source:
         return field_of(pod, source["fieldRef"]["fieldPath"])
-    raise Refusal(f"env {variable['name']}: process nodes do not support {' or '.join(source)}")
+    raise CreateContainerError(f"env {variable['name']}: process nodes do not support {' or '.join(source)}")
 
 
 def _command_of(image: str, images: Mapping[str, Sequence[str]]) -> Sequence[str]:

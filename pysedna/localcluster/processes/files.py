@@ -6,16 +6,19 @@ import os
 from collections.abc import Collection
 from pathlib import Path
 
-from pysedna.localcluster.processes.refusal import Refusal
+from pysedna.localcluster.errors import CreateContainerError
 from pysedna.localcluster.processes.volumes import Mount, Volume
 
 
 def prepare(volume: Volume) -> None:
-    """Create the files and folders of a volume. Raises Refusal if a hostPath does not exist and may not be created."""
+    """Create the files and directories of a volume.
+
+    :raises CreateContainerError: if a hostPath does not exist and may not be created.
+    """
     if volume.host_path is not None:
         _prepare_host_path(volume.path, *volume.host_path)
         return
-    make_folder(volume.path)
+    make_directory(volume.path)
     if volume.files is None:
         return
     expected = {volume.path / name for name in volume.files}
@@ -27,22 +30,27 @@ def prepare(volume: Volume) -> None:
 
 
 def prepare_source(mount: Mount) -> None:
-    """Create the part of a volume that a mount names. Raises Refusal if it does not exist in a read-only volume."""
+    """Create the part of a volume that a mount names.
+
+    :raises CreateContainerError: if it does not exist in a read-only volume.
+    """
     if mount.source.exists():
         return
     if mount.volume.files is not None:
-        raise Refusal(f"subPath {mount.sub_path} does not exist in the volume that is mounted at {mount.target}")
+        raise CreateContainerError(
+            f"subPath {mount.sub_path} does not exist in the volume that is mounted at {mount.target}"
+        )
     mount.source.mkdir(parents=True)
 
 
-def make_folder(path: Path) -> None:
-    """Create a folder for its owner only, with its parents."""
+def make_directory(path: Path) -> None:
+    """Create a directory for its owner only, with its parents."""
     path.mkdir(parents=True, exist_ok=True, mode=0o700)
 
 
 def replace(path: Path, content: bytes, mode: int = 0o600) -> None:
     """Write a file in one step, for its owner only: readers find the old content or the new one."""
-    make_folder(path.parent)
+    make_directory(path.parent)
     new = path.with_name(f".{path.name}.new")
     new.unlink(missing_ok=True)
     with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode & 0o700 | 0o400), "wb") as file:
@@ -50,9 +58,9 @@ def replace(path: Path, content: bytes, mode: int = 0o600) -> None:
     new.rename(path)
 
 
-def remove_logs(folder: Path, *, keep: Collection[int]) -> None:
+def remove_logs(directory: Path, *, keep: Collection[int]) -> None:
     """Remove the logs of old runs of a container."""
-    for path in folder.iterdir():
+    for path in directory.iterdir():
         if int(path.name.partition(".")[0]) not in keep:
             path.unlink()
 
@@ -64,7 +72,7 @@ def _prepare_host_path(path: Path, requested: str, type: str) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch()
     if not path.exists():
-        raise Refusal(f"hostPath {requested} does not exist: on this node it is {path}; create it")
+        raise CreateContainerError(f"hostPath {requested} does not exist: on this node it is {path}; create it")
     if type and path.is_file() != type.startswith("File"):
-        expected, found = ("file", "folder") if type.startswith("File") else ("folder", "file")
-        raise Refusal(f"hostPath {requested} must be a {expected} (type {type}), but {path} is a {found}")
+        expected, found = ("file", "directory") if type.startswith("File") else ("directory", "file")
+        raise CreateContainerError(f"hostPath {requested} must be a {expected} (type {type}), but {path} is a {found}")

@@ -13,10 +13,12 @@ from informers import ObjectKey
 from informers.errors import NotFoundError
 from informers.objects.quantity import parse_quantity
 from informers.objects.views import JsonView
-from pysedna.localcluster.processes import environment, files, support
+from pysedna.localcluster.errors import CreateContainerError
+from pysedna.localcluster.processes import environment, files
 from pysedna.localcluster.processes.environment import Read
 from pysedna.localcluster.processes.layout import Layout
-from pysedna.localcluster.processes.paths import replacements, rewritten
+from pysedna.localcluster.processes.paths import replacements, rewrite
+from pysedna.localcluster.processes.probes import LIVENESS, READINESS, STARTUP
 from pysedna.localcluster.processes.relay import Services
 from pysedna.localcluster.processes.services import hostname
 from pysedna.localcluster.processes.volumes import Mount, mounts, volumes
@@ -44,13 +46,13 @@ class Launcher:
         self._private_mounts = private_mounts
 
     def prepare(self, pod: JsonView, container: JsonView, restarts: int) -> dict[str, Any]:
-        """Write the files of a container and return its launch. Raises Refusal."""
-        support.check(pod, container, uid=os.getuid())
+        """Write the files of a container and return its launch. Raises CreateContainerError."""
+        check_supported(pod, container, uid=os.getuid())
         name, namespace, read = container["name"], pod["metadata"]["namespace"], self._reader(pod)
         paths = self._layout.pod(pod["metadata"]["uid"])
         log, home, root = paths.log(name, restarts), paths.home(name), paths.root(name)
-        for folder in (log.parent, home, root, paths.ports):
-            files.make_folder(folder)
+        for directory in (log.parent, home, root, paths.ports):
+            files.make_directory(directory)
         files.remove_logs(log.parent, keep=(restarts, restarts - 1))
         base = _base_environment(pod, home) | self._services.variables(namespace)
         env = environment.variables(pod, container, base, read)
@@ -75,7 +77,7 @@ class Launcher:
             return _with_rewritten_paths(launch, used, self._services.names(namespace))
         self._services.write_hosts_file(pod, paths.hosts)
         hosts = (str(paths.hosts), "/etc/hosts", True)
-        return {**launch, "mounts": [hosts, *((str(each.source), each.target, each.read_only) for each in used)]}
+        return {**launch, "mounts": [hosts, *((str(entry.source), entry.target, entry.read_only) for entry in used)]}
 
     def _reader(self, pod: JsonView) -> Read:
         def read(kind: str, name: str) -> dict[str, bytes] | None:
@@ -108,7 +110,7 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
     root = launch["root"]
     for mount in sorted(used, key=lambda mount: mount.target):
         link = Path(root + mount.target)
-        files.make_folder(link.parent)
+        files.make_directory(link.parent)
         if link.is_symlink():  # of an earlier pod, if another mount above it is a hostPath
             link.unlink()
         link.symlink_to(mount.source)
@@ -116,7 +118,7 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
     names = {name: address for name, address in hosts.items() if "." in name}  # others may be ordinary words
 
     def other(text: str) -> str:
-        return rewritten(text, paths, names)
+        return rewrite(text, paths, names)
 
     return {
         **launch,
@@ -130,3 +132,24 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
 def _memory_limit(container: JsonView) -> int | None:
     limit = ((container.get("resources") or {}).get("limits") or {}).get("memory")
     return parse_quantity(limit) if limit else None
+
+
+def check_supported(pod: JsonView, container: JsonView, *, uid: int) -> None:
+    """Raise CreateContainerError if a container asks for more than a process of the user `uid` can have."""
+    context = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
+    user = context.get("runAsUser")
+    if user not in (None, uid):
+        raise CreateContainerError(f"runAsUser {user}: process nodes run everything as the user of the cluster, {uid}")
+    if context.get("runAsNonRoot") and uid == 0:
+        raise CreateContainerError(
+            "runAsNonRoot: process nodes run everything as the user of the cluster, and that is root"
+        )
+    if context.get("privileged"):
+        raise CreateContainerError("process nodes do not support privileged containers")
+    if context.get("readOnlyRootFilesystem"):
+        raise CreateContainerError("process nodes do not support readOnlyRootFilesystem")
+    if added := (context.get("capabilities") or {}).get("add"):
+        raise CreateContainerError(f"process nodes cannot add capabilities, got {', '.join(added)}")
+    for kind in (STARTUP, READINESS, LIVENESS):
+        if "grpc" in (container.get(kind) or {}):
+            raise CreateContainerError(f"{kind}: process nodes do not support grpc, use exec, httpGet or tcpSocket")

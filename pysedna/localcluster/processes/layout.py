@@ -1,4 +1,4 @@
-"""Where the files of process nodes are, below one folder that only its owner can read."""
+"""Where the files of process nodes are, below one directory that only its owner can read."""
 
 from __future__ import annotations
 
@@ -11,51 +11,51 @@ from pathlib import Path
 class PodLayout:
     """The paths of one pod."""
 
-    folder: Path
+    directory: Path
 
     def volume(self, name: str) -> Path:
-        return self.folder / "volumes" / name
+        return self.directory / "volumes" / name
 
     def home(self, container: str) -> Path:
         """The home and default working directory of a container."""
-        return self.folder / "home" / container
+        return self.directory / "home" / container
 
     def root(self, container: str) -> Path:
         """Where the private file system of a container is put together; with rewritten paths, its volumes."""
-        return self.folder / "root" / container
+        return self.directory / "root" / container
 
     def log(self, container: str, restarts: int) -> Path:
-        return self.folder / "logs" / container / f"{restarts}.log"
+        return self.directory / "logs" / container / f"{restarts}.log"
 
     @property
     def hosts(self) -> Path:
         """The /etc/hosts of the containers."""
-        return self.folder / "hosts"
+        return self.directory / "hosts"
 
     @property
     def ports(self) -> Path:
-        """A folder with a file for each port on which the pod listens."""
-        return self.folder / "ports"
+        """A directory with a file for each port on which the pod listens."""
+        return self.directory / "ports"
 
     def launch(self, container: str) -> Path:
         """How the container was started, for further commands in the same surroundings. It may contain secrets."""
-        return self.folder / "launches" / f"{container}.json"
+        return self.directory / "launches" / f"{container}.json"
 
 
 @dataclass(frozen=True, slots=True)
 class Layout:
     """The paths of all nodes and pods."""
 
-    folder: Path
+    directory: Path
 
     def host_path(self, node: str, path: str) -> Path:
         """The place of a hostPath of a node, so that each node has its own files."""
-        return self.folder / "nodes" / node / os.path.normpath(f"/{path}").strip("/")
+        return self.directory / "nodes" / node / os.path.normpath(f"/{path}").strip("/")
 
     @property
     def pods(self) -> Path:
-        """The folder with a folder for each pod, named after its uid."""
-        return self.folder / "pods"
+        """The directory with a directory for each pod, named after its uid."""
+        return self.directory / "pods"
 
     def pod(self, uid: str) -> PodLayout:
         return PodLayout(self.pods / uid)

@@ -16,9 +16,9 @@ from informers.kinds import POD
 from informers.private_files import make_trusted_directory
 from pysedna.apiserver.builtin.addresses import NODES, loopback_address
 from pysedna.controller import Manager
-from pysedna.localcluster.errors import FolderError
+from pysedna.localcluster.errors import DirectoryError
 from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels
-from pysedna.localcluster.processes.files import make_folder
+from pysedna.localcluster.processes.files import make_directory
 from pysedna.localcluster.processes.launching import Launcher
 from pysedna.localcluster.processes.layout import Layout
 from pysedna.localcluster.processes.options import ProcessOptions
@@ -33,20 +33,20 @@ _MOUNT_SECONDS = 30.0
 
 
 class ProcessNodes:
-    """Nodes with these names that run pods as processes. Raises FolderError."""
+    """Nodes with these names that run pods as processes. Raises DirectoryError."""
 
     def __init__(self, names: Sequence[str], options: ProcessOptions) -> None:
-        folder = private_folder(options.folder)
+        directory = private_directory(options.directory)
         self.names = names
-        self.layout = Layout(folder)
+        self.layout = Layout(directory)
         self._options = options
-        self.addresses = {name: loopback_address(NODES, f"{folder}/{name}", ()) for name in names}
+        self.addresses = {name: loopback_address(NODES, f"{directory}/{name}", ()) for name in names}
         self.kubelet_ports: Mapping[str, int] = {}
         wanted = options.private_mounts
-        self._private_mounts = can_mount(folder) if wanted is None else wanted
+        self._private_mounts = can_mount(directory) if wanted is None else wanted
 
     @property
-    def members(self) -> list[OwnNode]:
+    def own_nodes(self) -> list[OwnNode]:
         """The descriptions of the nodes."""
         way = "private mounts" if self._private_mounts else "rewritten paths"
         machine, own = os.uname().machine, {"process.pysedna.io/node": "true"}
@@ -56,14 +56,14 @@ class ProcessNodes:
         ]
 
     def close(self) -> None:
-        """Remove the folder if it is a temporary one. Call it when the manager has stopped."""
-        if self._options.folder is None:
-            shutil.rmtree(self.layout.folder, ignore_errors=True)
+        """Remove the directory if it is a temporary one. Call it when the manager has stopped."""
+        if self._options.directory is None:
+            shutil.rmtree(self.layout.directory, ignore_errors=True)
 
     def setup(self, manager: Manager) -> None:
         """Add the controllers that run the pods of these nodes to a manager."""
         for name in self.addresses:
-            make_folder(self.layout.host_path(name, "/"))
+            make_directory(self.layout.host_path(name, "/"))
         services = setup_relay(manager)
         options = self._options
         launcher = Launcher(manager.client, self.layout, services, options.images, private_mounts=self._private_mounts)
@@ -73,11 +73,11 @@ class ProcessNodes:
         prober = Prober(pods, runner.processes_of, recorder)
         probing = manager.controller("prober", POD, prober, predicates=[runner.concerns], workers=_PROBES_AT_ONCE)
 
-        def changed(key: ObjectKey) -> None:
+        def on_change(key: ObjectKey) -> None:
             controller.enqueue(key)
             probing.enqueue(key)
 
-        runner.changed = changed
+        runner.on_change = on_change
         manager.add(runner)
 
 
@@ -91,26 +91,28 @@ def check_allowed(host: str, options: ProcessOptions) -> None:
         raise ValueError("processes: pods would run as root; use another user, or allow it (allow_root, --allow-root)")
 
 
-def private_folder(path: str | Path | None) -> Path:
-    """Create a folder that only its owner can use, by default a temporary one. Raises FolderError."""
+def private_directory(path: str | Path | None) -> Path:
+    """Create a directory that only its owner can use, by default a temporary one. Raises DirectoryError."""
     if path is None:
         return Path(tempfile.mkdtemp(prefix="pysedna-nodes-"))
     try:
-        folder = make_trusted_directory(path)
-        status = folder.stat()
+        directory = make_trusted_directory(path)
+        status = directory.stat()
     except OSError as error:
-        raise FolderError(f"cannot use the folder {path}: {error.strerror}") from error
+        raise DirectoryError(f"cannot use the directory {path}: {error.strerror}") from error
     if status.st_uid != os.getuid():
-        raise FolderError(f"the folder {folder} belongs to user {status.st_uid}, and not to {os.getuid()}")
+        raise DirectoryError(f"the directory {directory} belongs to user {status.st_uid}, and not to {os.getuid()}")
     if status.st_mode & 0o077:
-        raise FolderError(f"other users have access to the folder {folder}, which will contain secrets: chmod 700 it")
-    return folder
+        raise DirectoryError(
+            f"other users have access to the directory {directory}, which will contain secrets: chmod 700 it"
+        )
+    return directory
 
 
-def can_mount(folder: Path) -> bool:
+def can_mount(directory: Path) -> bool:
     """Whether this user may have private mounts: root may, others if the kernel allows user namespaces."""
-    root = folder / "probe"
-    make_folder(root)
+    root = directory / "probe"
+    make_directory(root)
     launch = {
         "argv": ["true"],
         "env": {"PATH": os.defpath},

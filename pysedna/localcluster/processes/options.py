@@ -11,15 +11,17 @@ from pathlib import Path
 class ProcessOptions:
     """How nodes run pods as processes.
 
-    `images`: the command of each image, for containers without a command. A key without a tag stands for all tags.
-    `folder`: where the files of the nodes, volumes and logs are kept. By default they are in a temporary folder, which
-    is removed with the cluster. `allow_root`: run pods although this process belongs to root. `private_mounts`: mount
-    volumes at their paths; None does so if this user may. `backoff_base`, `backoff_max`: the delay before the second
-    restart of a container, doubled for each further one, and its limit.
+    :param images: the command of each image, for containers without a command. A key without a tag stands for all tags.
+    :param directory: where the files of the nodes, volumes and logs are kept. By default they are in a temporary
+        directory, which is removed with the cluster.
+    :param allow_root: run pods although this process belongs to root.
+    :param private_mounts: mount volumes at their paths; None does so if this user may.
+    :param backoff_base: seconds before the second restart of a container, doubled for each further one as in a kubelet.
+    :param backoff_max: the limit of that delay, in seconds.
     """
 
     images: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    folder: str | Path | None = None
+    directory: str | Path | None = None
     allow_root: bool = False
     private_mounts: bool | None = None
     backoff_base: float = 10.0

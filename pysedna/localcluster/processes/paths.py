@@ -15,18 +15,18 @@ def replacements(mount_paths: Iterable[str], root: str, exists: Callable[[str], 
     for path in mount_paths:
         parts = path.strip("/").split("/")
         prefixes = ["/" + "/".join(parts[: count + 1]) for count in range(len(parts))]
-        prefix = next((each for each in prefixes if not exists(each)), path)
+        prefix = next((candidate for candidate in prefixes if not exists(candidate)), path)
         found[prefix] = root + prefix
     return found
 
 
-def rewritten(text: str, paths: Mapping[str, str], hosts: Mapping[str, str]) -> str:
+def rewrite(text: str, paths: Mapping[str, str], hosts: Mapping[str, str]) -> str:
     """The text with paths and host names replaced, where they are not part of a longer one."""
-    text = _replaced(text, paths, before=r"[\w./~-]", after=r"(?=/|[^\w.-]|\.?$)")
-    return _replaced(text, hosts, before=r"[\w.-]", after=r"(?![\w-]|\.\w)")
+    text = _replace(text, paths, before=r"[\w./~-]", after=r"(?=/|[^\w.-]|\.?$)")
+    return _replace(text, hosts, before=r"[\w.-]", after=r"(?![\w-]|\.\w)")
 
 
-def _replaced(text: str, names: Mapping[str, str], *, before: str, after: str) -> str:
+def _replace(text: str, names: Mapping[str, str], *, before: str, after: str) -> str:
     if not names:
         return text
     choice = "|".join(re.escape(name) for name in sorted(names, key=len, reverse=True))

@@ -80,4 +80,4 @@ class PodProcesses:
         """Kill what still runs, and delete the files of the pod."""
         for process in self.close():
             process.kill()
-        shutil.rmtree(self.layout.folder, ignore_errors=True)
+        shutil.rmtree(self.layout.directory, ignore_errors=True)

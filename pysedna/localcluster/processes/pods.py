@@ -9,12 +9,12 @@ from typing import Any
 from informers.objects.views import Json
 from pysedna.localcluster.nodes.container_status import restarts
 from pysedna.localcluster.nodes.pod_status import (
-    begun,
-    each_stopping,
-    ended,
-    in_order,
-    is_over,
-    removable,
+    advance_in_order,
+    advance_stopping,
+    final_status,
+    initial_status,
+    is_finished,
+    is_removable,
     sidecars_of,
     summary,
 )
@@ -24,7 +24,7 @@ from pysedna.localcluster.processes.runs import Run, advance
 
 @dataclass(frozen=True, slots=True)
 class PodStep:
-    """The result of `look`: the status, and what to do.
+    """The result of `sync_pod`: the status, and what to do.
 
     `start`: the run to start of each container. `stop`: the containers to end. `remove`: delete the pod, which has
     ended. `wake`: when to look again, in wall-clock seconds.
@@ -37,19 +37,19 @@ class PodStep:
     wake: float | None = None
 
 
-def look(
+def sync_pod(
     pod: Mapping[str, Any], runs: Mapping[str, Run], now: float, options: ProcessOptions, *, pod_ip: str, host_ip: str
 ) -> PodStep:
     """Decide about a bound pod, given as a plain dict. `runs`: the latest run of each container that has had one."""
     metadata, spec = pod["metadata"], pod["spec"]
     alive = {name for name, run in runs.items() if run.alive}
     stop = alive - sidecars_of(spec) or alive  # sidecars end after all other containers
-    if is_over(pod.get("status") or {}):
-        return PodStep(dict(pod["status"]), stop=stop, remove=removable(metadata))
+    if is_finished(pod.get("status") or {}):
+        return PodStep(dict(pod["status"]), stop=stop, remove=is_removable(metadata))
     deleting = metadata.get("deletionTimestamp") is not None
     start, wakes = dict[str, Run](), list[float]()
 
-    def one(status: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
+    def advance_container(status: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
         run, times = runs.get(status["name"]), (options.backoff_base, options.backoff_max)
         step = advance(status, run, restart, now, uid=metadata["uid"], backoff=times)
         if step.start is not None:
@@ -60,14 +60,16 @@ def look(
 
     # If the node simulated its pods before, the status has other addresses.
     known = {name: value for name, value in (pod.get("status") or {}).items() if name not in ("hostIP", "podIP")}
-    before = begun({**pod, "status": known}, now, pod_ip=pod_ip, host_ip=host_ip)
+    before = initial_status({**pod, "status": known}, now, pod_ip=pod_ip, host_ip=host_ip)
     if not deleting and not _is_done(spec, runs):
-        return PodStep(summary(in_order(before, spec, one), spec, now), start, wake=min(wakes, default=None))
-    status = each_stopping(before, spec, one)
+        return PodStep(
+            summary(advance_in_order(before, spec, advance_container), spec, now), start, wake=min(wakes, default=None)
+        )
+    status = advance_stopping(before, spec, advance_container)
     if alive:
-        return PodStep(_still(before["phase"], status, spec, now), stop=stop)
+        return PodStep(_keep_phase(before["phase"], status, spec, now), stop=stop)
     if deleting:
-        return PodStep(ended(status, spec, now), remove=removable(metadata))
+        return PodStep(final_status(status, spec, now), remove=is_removable(metadata))
     return PodStep(summary(status, spec, now))
 
 
@@ -82,7 +84,7 @@ def _is_done(spec: Mapping[str, Any], runs: Mapping[str, Run]) -> bool:
     return all(run is not None and run.exited and not restarts(policy, run.exit_code) for run in found)
 
 
-def _still(phase: str, status: Json, spec: Mapping[str, Any], now: float) -> Json:
+def _keep_phase(phase: str, status: Json, spec: Mapping[str, Any], now: float) -> Json:
     """The status of a pod that keeps its phase until its last process has ended."""
     found = summary(status, spec, now)
-    return {**found, "phase": phase} if is_over(found) else found
+    return {**found, "phase": phase} if is_finished(found) else found

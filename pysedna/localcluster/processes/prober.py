@@ -17,20 +17,20 @@ from pysedna.controller import Context, EventRecorder, Result
 from pysedna.localcluster.processes.pod_processes import PodProcesses
 from pysedna.localcluster.processes.probes import (
     READINESS,
-    Tally,
+    ProbeResults,
     active,
-    counted,
     decides,
     first,
     period_of,
     port_number,
+    record_result,
 )
 from pysedna.localcluster.processes.process import SHIM
 from pysedna.localcluster.processes.runs import Run
 
 
 @dataclass(frozen=True, slots=True)
-class Probed:
+class ProbeTarget:
     """A run of a container, and the kind of probe that it is due for."""
 
     pod: Object
@@ -58,18 +58,18 @@ class Prober:
         self._pods = pods
         self._processes_of = processes_of
         self._recorder = recorder
-        self._tallies: dict[ObjectKey, dict[tuple[str, int, str], Tally]] = {}
+        self._tallies: dict[ObjectKey, dict[tuple[str, int, str], ProbeResults]] = {}
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Try the due probes of one pod, and report what they decide."""
         before = self._tallies.pop(key, {})
-        after = {each.identity: self._tally(each, before.get(each.identity)) for each in self._probed(key)}
+        after = {target.identity: self._tally(target, before.get(target.identity)) for target in self._targets(key)}
         if not after:
             return None
         self._tallies[key] = after
         return Result(requeue_after=max(0.0, min(tally.due for tally in after.values()) - time.time()))
 
-    def _probed(self, key: ObjectKey) -> list[Probed]:
+    def _targets(self, key: ObjectKey) -> list[ProbeTarget]:
         """What needs probes now. Nothing does in a deleted pod."""
         processes = self._processes_of(key)
         pod = self._pods.get(key)
@@ -79,10 +79,14 @@ class Prober:
             return []
         runs = processes.runs
         containers = [*(pod["spec"].get("initContainers") or ()), *pod["spec"]["containers"]]
-        running = [(each, runs[each["name"]]) for each in containers if each["name"] in runs]
-        return [Probed(pod, processes, each, run, kind) for each, run in running for kind in active(each, run)]
+        running = [(container, runs[container["name"]]) for container in containers if container["name"] in runs]
+        return [
+            ProbeTarget(pod, processes, container, run, kind)
+            for container, run in running
+            for kind in active(container, run)
+        ]
 
-    def _tally(self, probed: Probed, tally: Tally | None) -> Tally:
+    def _tally(self, probed: ProbeTarget, tally: ProbeResults | None) -> ProbeResults:
         """Try a probe if it is due, and return its new tally."""
         probe, run, processes = probed.probe, probed.run, probed.processes
         tally = tally or first(probe, run)
@@ -93,12 +97,12 @@ class Prober:
         if problem:
             what = probed.kind.removesuffix("Probe").capitalize()
             self._recorder.event(probed.pod, "Warning", "Unhealthy", f"{what} probe failed: {problem}")
-        tally = counted(tally, not problem, time.time(), period_of(probed.kind, probe, run))
+        tally = record_result(tally, not problem, time.time(), period_of(probed.kind, probe, run))
         if decides(tally, probe):
             self._act(probed, succeeded=tally.succeeded)
         return tally
 
-    def _act(self, probed: Probed, *, succeeded: bool) -> None:
+    def _act(self, probed: ProbeTarget, *, succeeded: bool) -> None:
         name, processes = probed.container["name"], probed.processes
         if probed.kind == READINESS:
             processes.update(name, probed.run.restarts, ready=succeeded)

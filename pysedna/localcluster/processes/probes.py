@@ -12,7 +12,7 @@ STARTUP, READINESS, LIVENESS = "startupProbe", "readinessProbe", "livenessProbe"
 
 
 @dataclass(frozen=True, slots=True)
-class Tally:
+class ProbeResults:
     """The latest results of a probe: how many in a row were equal, and when the next attempt is due."""
 
     due: float
@@ -28,12 +28,12 @@ def active(container: Mapping[str, Any], run: Run) -> Iterator[str]:
                 yield kind
 
 
-def first(probe: Mapping[str, Any], run: Run) -> Tally:
+def first(probe: Mapping[str, Any], run: Run) -> ProbeResults:
     """The tally of a probe that has not been tried."""
-    return Tally((run.started or 0.0) + probe.get("initialDelaySeconds", 0))
+    return ProbeResults((run.started or 0.0) + probe.get("initialDelaySeconds", 0))
 
 
-def counted(tally: Tally, succeeded: bool, now: float, period: float) -> Tally:
+def record_result(tally: ProbeResults, succeeded: bool, now: float, period: float) -> ProbeResults:
     """The tally after one more result. `period`: seconds until the next attempt."""
     count = tally.count + 1 if succeeded == tally.succeeded else 1
     return replace(tally, due=now + period, succeeded=succeeded, count=count)
@@ -45,7 +45,7 @@ def period_of(kind: str, probe: Mapping[str, Any], run: Run) -> float:
     return min(period, 1.0) if kind == READINESS and not run.ready else period
 
 
-def decides(tally: Tally, probe: Mapping[str, Any]) -> bool:
+def decides(tally: ProbeResults, probe: Mapping[str, Any]) -> bool:
     """Whether the latest result was the one that completes the required number of equal results."""
     threshold = probe.get("successThreshold", 1) if tally.succeeded else probe.get("failureThreshold", 3)
     return bool(tally.count == threshold)
@@ -53,5 +53,5 @@ def decides(tally: Tally, probe: Mapping[str, Any]) -> bool:
 
 def port_number(container: Mapping[str, Any], port: int | str) -> int:
     """The number of a port that is given by number or by name. Raises ValueError."""
-    named = {each.get("name"): each["containerPort"] for each in container.get("ports") or ()}
+    named = {declared.get("name"): declared["containerPort"] for declared in container.get("ports") or ()}
     return int(named.get(port, port))

@@ -42,7 +42,7 @@ class Process:
                 self._shim.kill()
             raise
         self._thread.start()
-        self._tell(json.dumps(launch))
+        self._send(json.dumps(launch))
 
     def stop(self, grace: float) -> None:
         """Send SIGTERM, and SIGKILL after `grace` seconds. Does not wait. Further calls can only shorten the time."""
@@ -50,7 +50,7 @@ class Process:
             if grace >= self._grace:
                 return
             self._grace = grace
-        self._tell(f"stop {grace}")
+        self._send(f"stop {grace}")
 
     def kill(self) -> None:
         """Send SIGKILL, and wait until all processes have ended."""
@@ -67,7 +67,7 @@ class Process:
     def _input(self) -> IO[str]:
         return cast(IO[str], self._shim.stdin)
 
-    def _tell(self, line: str) -> None:
+    def _send(self, line: str) -> None:
         with suppress(BrokenPipeError, ValueError), self._lock:  # the shim has ended
             self._input.write(f"{line}\n")
             self._input.flush()

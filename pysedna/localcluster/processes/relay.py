@@ -97,7 +97,7 @@ class Relay:
     async def _listen(self, key: ObjectKey, address: Address) -> asyncio.Task[None]:
         slots = asyncio.Semaphore(_MAX_CONNECTIONS)
 
-        async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        async def on_connect(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             if slots.locked():
                 writer.transport.abort()
                 return
@@ -113,7 +113,7 @@ class Relay:
             finally:
                 await _stop_listening(server)
 
-        return asyncio.create_task(serve(await asyncio.start_server(connected, *address)))
+        return asyncio.create_task(serve(await asyncio.start_server(on_connect, *address)))
 
 
 def setup_relay(manager: Manager) -> Services:

@@ -1,4 +1,4 @@
-"""Runs the pods of process nodes: does what `pods.look` decides, and writes their statuses."""
+"""Runs the pods of process nodes: does what `pods.sync_pod` decides, and writes their statuses."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from informers.errors import ConflictError, NotFoundError
 from informers.kinds import POD
 from pysedna.apiserver.builtin.addresses import PODS, loopback_address
 from pysedna.controller import Context, EventRecorder, Result
-from pysedna.localcluster.nodes.pod_writer import write
+from pysedna.localcluster.errors import CreateContainerError
 from pysedna.localcluster.processes.launching import Launcher
 from pysedna.localcluster.processes.layout import Layout
 from pysedna.localcluster.processes.options import ProcessOptions
 from pysedna.localcluster.processes.pod_processes import PodProcesses
-from pysedna.localcluster.processes.pods import PodStep, look
-from pysedna.localcluster.processes.refusal import Refusal
-from pysedna.localcluster.processes.runs import REFUSED, Run, recalled, with_probes
+from pysedna.localcluster.processes.pods import PodStep, sync_pod
+from pysedna.localcluster.processes.runs import REFUSED, Run, run_from_status, with_probes
+from pysedna.localcluster.statuses import write_pod_status
 
 _SOON = 0.05
 _STOP_SECONDS = 2.0  # for all pods, when the cluster stops
@@ -30,7 +30,7 @@ _STOP_SECONDS = 2.0  # for all pods, when the cluster stops
 class ProcessRunner:
     """The reconciler of pods, and the runnable that ends their processes with the manager.
 
-    `nodes`: the address of each node. `changed` is called with the key of a pod when a container has started or ended.
+    `nodes`: the address of each node. `on_change` is called with the key of a pod when a container starts or ends.
     """
 
     name = "process-runner"
@@ -53,7 +53,7 @@ class ProcessRunner:
         self._lock = threading.Lock()
         self._known: dict[ObjectKey, PodProcesses] = {}
         self._stopping = False
-        self.changed = _ignore
+        self.on_change = _ignore
 
     def concerns(self, event: Event) -> bool:
         """Predicate: whether the pod is bound to one of the nodes."""
@@ -81,12 +81,12 @@ class ProcessRunner:
         if pod is None:
             self._forget(key)
             return None
-        known = self._adopted(pod)
+        known = self._adopt(pod)
         if known is None:
             return None
         step = self._step(pod, known)
         try:
-            write(context, pod, step.status)
+            write_pod_status(context, pod, step.status)
             if step.remove:
                 known.remove()
                 context.client.resource(POD).delete(key, uid=pod.uid, grace_period=0)
@@ -104,33 +104,33 @@ class ProcessRunner:
             return self._known.get(key)
 
     def _step(self, pod: Object, known: PodProcesses) -> PodStep:
-        step = self._look(pod, known)
+        step = self._sync(pod, known)
         if step.start:
             for name, run in step.start.items():
                 self._start({**pod.to_dict(), "status": step.status}, name, run, known)
-            step = self._look(pod, known)
+            step = self._sync(pod, known)
         for name in step.stop:
             known.stop(name, _grace_of(pod))
         return step
 
-    def _look(self, pod: Object, known: PodProcesses) -> PodStep:
+    def _sync(self, pod: Object, known: PodProcesses) -> PodStep:
         host = self._nodes[pod["spec"]["nodeName"]]
-        return look(pod.to_dict(), known.runs, time.time(), self._options, pod_ip=known.address, host_ip=host)
+        return sync_pod(pod.to_dict(), known.runs, time.time(), self._options, pod_ip=known.address, host_ip=host)
 
     def _start(self, pod: Mapping[str, Any], name: str, run: Run, known: PodProcesses) -> None:
         spec = pod["spec"]
         containers = [*(spec.get("initContainers") or ()), *spec["containers"]]
-        container = next(each for each in containers if each["name"] == name)
+        container = next(entry for entry in containers if entry["name"] == name)
         try:
             launch = self._launcher.prepare(pod, container, run.restarts)
             known.start(name, with_probes(run, container), launch)
-        except (Refusal, OSError) as error:
+        except (CreateContainerError, OSError) as error:
             before = known.runs.get(name)
             if before is None or before.message != str(error):
                 self._recorder.event(pod, "Warning", "Failed", f"container {name}: {error}")
             known.record(name, replace(run, ended=time.time(), reason=REFUSED, message=str(error)))
 
-    def _adopted(self, pod: Object) -> PodProcesses | None:
+    def _adopt(self, pod: Object) -> PodProcesses | None:
         """The processes of this pod; None if the node is stopping."""
         known = self.processes_of(pod.key)
         if known is not None and known.uid != pod.uid:  # the pod was deleted by force, and created again
@@ -140,13 +140,13 @@ class ProcessRunner:
             return known
         status = pod.get("status") or {}
         runs = {
-            one["name"]: run
+            entry["name"]: run
             for field in ("initContainerStatuses", "containerStatuses")
-            for one in status.get(field) or ()
-            if (run := recalled(one, time.time())) is not None
+            for entry in status.get(field) or ()
+            if (run := run_from_status(entry, time.time())) is not None
         }
         layout = self._layout.pod(pod.uid)
-        known = PodProcesses(pod.uid, self._address_of(pod), layout, runs, lambda: self.changed(pod.key))
+        known = PodProcesses(pod.uid, self._address_of(pod), layout, runs, lambda: self.on_change(pod.key))
         with self._lock:
             if self._stopping:
                 return None
@@ -160,12 +160,14 @@ class ProcessRunner:
             return loopback_address(PODS, pod.uid, (known.address for known in self._known.values()))
 
     def _remove_old_files(self) -> None:
-        """Delete the folders of pods that no longer exist."""
-        folders = [*self._layout.pods.glob("*")]  # first, so that it has no folders of pods that are created now
+        """Delete the directories of pods that no longer exist."""
+        directories = [
+            *self._layout.pods.glob("*")
+        ]  # first, so that it has no directories of pods that are created now
         present = {pod.uid for pod in self._pods.list()}
-        for folder in folders:
-            if folder.name not in present:
-                shutil.rmtree(folder, ignore_errors=True)
+        for directory in directories:
+            if directory.name not in present:
+                shutil.rmtree(directory, ignore_errors=True)
 
     def _forget(self, key: ObjectKey) -> None:
         with self._lock:

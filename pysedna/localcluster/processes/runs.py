@@ -13,7 +13,7 @@ from typing import Any
 from informers.objects.timestamps import unix_time
 from informers.objects.views import Json
 from pysedna.controller import rfc3339
-from pysedna.localcluster.nodes.container_status import restart_delay, restarts, terminated
+from pysedna.localcluster.nodes.container_status import restart_delay, restarts, terminated_state
 
 REFUSED = "CreateContainerConfigError"
 LOST = 137  # 128 + SIGKILL: a container whose exit was not seen
@@ -88,7 +88,7 @@ def advance(status: Json, run: Run | None, restart: str, now: float, *, uid: str
     return Step({**state, "state": waiting, "lastState": state["state"]}, wake=run.ended + delay)
 
 
-def recalled(status: Mapping[str, Any], now: float) -> Run | None:
+def run_from_status(status: Mapping[str, Any], now: float) -> Run | None:
     """The latest run of a container according to its status, for a node that was restarted. None: it never ran."""
     restarts, last, state = status["restartCount"], status.get("lastState") or {}, status["state"]
     if "running" in state:
@@ -125,7 +125,7 @@ def _state(run: Run, status: Json, uid: str) -> Json:
     if run.reason == REFUSED:
         result["state"] = {"waiting": {"reason": REFUSED, "message": run.message}}
     elif run.ended is not None:
-        ended = terminated(result, run.exit_code, rfc3339(run.started or run.ended), run.ended)
+        ended = terminated_state(result, run.exit_code, rfc3339(run.started or run.ended), run.ended)
         result["state"] = {"terminated": ended | {"reason": run.reason or ended["reason"]}}
         if run.message:
             result["state"]["terminated"]["message"] = run.message

@@ -79,5 +79,5 @@ def _port(pod: Object, port: Mapping[str, Any]) -> int | None:
     target = port.get("targetPort") or port["port"]
     if isinstance(target, int):
         return target
-    declared = [each for container in pod["spec"]["containers"] for each in container.get("ports") or ()]
-    return next((int(each["containerPort"]) for each in declared if each.get("name") == target), None)
+    declared = [entry for container in pod["spec"]["containers"] for entry in container.get("ports") or ()]
+    return next((int(entry["containerPort"]) for entry in declared if entry.get("name") == target), None)

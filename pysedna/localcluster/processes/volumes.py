@@ -1,4 +1,4 @@
-"""Which folder of this machine is behind each volume of a pod, and what is in it. Pure functions."""
+"""Which directory of this machine is behind each volume of a pod, and what is in it. Pure functions."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from informers.objects.views import JsonView
-from pysedna.localcluster.processes.environment import Read, data_of, expanded, field_of
+from pysedna.localcluster.errors import CreateContainerError
+from pysedna.localcluster.processes.environment import Read, data_of, expand, field_of
 from pysedna.localcluster.processes.layout import Layout
-from pysedna.localcluster.processes.refusal import Refusal
 
 _HOST_PATH_TYPES = ("", "DirectoryOrCreate", "Directory", "FileOrCreate", "File")
 
 
 @dataclass(frozen=True, slots=True)
 class Volume:
-    """A folder or file of this machine.
+    """A directory or file of this machine.
 
     `files`: its content and the mode of each file, if the node writes it; the container can only read such a volume.
     `host_path`: the path and type of a hostPath.
@@ -43,17 +43,17 @@ class Mount:
 
 
 def volumes(pod: JsonView, layout: Layout, read: Read) -> dict[str, Volume]:
-    """The volumes of a pod by name. Raises Refusal."""
+    """The volumes of a pod by name. Raises CreateContainerError."""
     return {volume["name"]: _volume(volume, pod, layout, read) for volume in pod["spec"].get("volumes") or ()}
 
 
 def mounts(container: JsonView, found: Mapping[str, Volume], environment: Mapping[str, str]) -> list[Mount]:
-    """The mounts of a container. Raises Refusal."""
+    """The mounts of a container. Raises CreateContainerError."""
     result = []
     for mount in container.get("volumeMounts") or ():
         if mount["name"] not in found:
-            raise Refusal(f"volumeMounts: the pod has no volume {mount['name']}")
-        sub_path = expanded(mount.get("subPathExpr") or "", environment) or mount.get("subPath") or ""
+            raise CreateContainerError(f"volumeMounts: the pod has no volume {mount['name']}")
+        sub_path = expand(mount.get("subPathExpr") or "", environment) or mount.get("subPath") or ""
         _check_inside(mount["name"], "subPath", sub_path)
         volume = found[mount["name"]]
         read_only = bool(mount.get("readOnly")) or volume.files is not None
@@ -71,13 +71,13 @@ def _volume(volume: JsonView, pod: JsonView, layout: Layout, read: Read) -> Volu
     if kind == "hostPath":
         type = source.get("type") or ""
         if type not in _HOST_PATH_TYPES:
-            raise Refusal(f"volume {name}: process nodes do not support the hostPath type {type}")
+            raise CreateContainerError(f"volume {name}: process nodes do not support the hostPath type {type}")
         host_path = (source["path"], type)
         return Volume(layout.host_path(pod["spec"]["nodeName"], source["path"]), host_path=host_path)
     if kind == "projected":
         mode = source.get("defaultMode")
-        parts = [part for each in source.get("sources") or () for part in each.items()]
-        files = [each for kind, part in parts for each in _files(name, kind, {"defaultMode": mode, **part}, pod, read)]
+        parts = [part for item in source.get("sources") or () for part in item.items()]
+        files = [item for kind, part in parts for item in _files(name, kind, {"defaultMode": mode, **part}, pod, read)]
     else:
         files = list(_files(name, kind, source, pod, read))
     for file, _ in files:
@@ -86,9 +86,9 @@ def _volume(volume: JsonView, pod: JsonView, layout: Layout, read: Read) -> Volu
 
 
 def _check_inside(volume: str, what: str, path: str) -> None:
-    """Raise Refusal if a path leaves its volume."""
+    """Raise CreateContainerError if a path leaves its volume."""
     if os.path.isabs(path) or ".." in Path(path).parts:
-        raise Refusal(f"volume {volume}: {what} must be relative and without '..', got {path}")
+        raise CreateContainerError(f"volume {volume}: {what} must be relative and without '..', got {path}")
 
 
 def _files(
@@ -99,13 +99,13 @@ def _files(
     if kind == "downwardAPI":
         for item in source.get("items") or ():
             if "fieldRef" not in item:
-                raise Refusal(f"volume {name}: process nodes do not support resourceFieldRef")
+                raise CreateContainerError(f"volume {name}: process nodes do not support resourceFieldRef")
             text = field_of(pod, item["fieldRef"]["fieldPath"])
             yield item["path"], (text.encode(), item.get("mode") or default)
         return
     if kind not in ("configMap", "secret"):
         supported = "configMap, downwardAPI, emptyDir, hostPath, projected or secret"
-        raise Refusal(f"volume {name}: process nodes do not support {kind}, use {supported}")
+        raise CreateContainerError(f"volume {name}: process nodes do not support {kind}, use {supported}")
     owner, type = source.get("name") or source.get("secretName") or "", "Secret" if kind == "secret" else "ConfigMap"
     data = data_of(type, owner, read, optional=source.get("optional"))
     items = source.get("items") or [{"key": key, "path": key} for key in data]
@@ -113,4 +113,4 @@ def _files(
         if item["key"] in data:
             yield item["path"], (data[item["key"]], item.get("mode") or default)
         elif not source.get("optional"):
-            raise Refusal(f"volume {name}: couldn't find key {item['key']} in {type} {owner}")
+            raise CreateContainerError(f"volume {name}: couldn't find key {item['key']} in {type} {owner}")

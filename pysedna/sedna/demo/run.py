@@ -186,7 +186,7 @@ def _local_cluster(options: DemoOptions, stack: contextlib.ExitStack, folder: Pa
     from pysedna.localcluster import LocalCluster, ProcessOptions
 
     images = {**learning.IMAGES, IMAGE: ["sleep", "infinity"]}
-    process_options = ProcessOptions(images=images, folder=folder, allow_root=True)
+    process_options = ProcessOptions(images=images, directory=folder, allow_root=True)
     cluster = LocalCluster(
         control_plane=options.control_plane, nodes=NODES, processes=True, process_options=process_options
     )

@@ -10,7 +10,7 @@ import pytest
 
 from informers.objects.views import Json
 from pysedna.localcluster.nodes.node_options import PREFIX, NodeOptions
-from pysedna.localcluster.nodes.pod_lifecycle import PodLook, look
+from pysedna.localcluster.nodes.pod_lifecycle import SyncResult, sync_pod
 
 T0 = 1_800_000_000.0  # a whole second
 
@@ -30,14 +30,14 @@ class Life:
 
     pod: Json
     options: NodeOptions = field(default_factory=lambda: NodeOptions(start_seconds=1.0, stop_seconds=2.0))
-    moments: Mapping[str, float] = field(default_factory=dict)
-    last: PodLook = field(default_factory=lambda: PodLook({}))
+    timestamps: Mapping[str, float] = field(default_factory=dict)
+    last: SyncResult = field(default_factory=lambda: SyncResult({}))
 
     def at(self, seconds: float) -> Life:
-        self.last = look(
-            self.pod, T0 + seconds, self.options, moments=self.moments, pod_ip="10.244.0.2", host_ip="127.0.0.1"
+        self.last = sync_pod(
+            self.pod, T0 + seconds, self.options, timestamps=self.timestamps, pod_ip="10.244.0.2", host_ip="127.0.0.1"
         )
-        self.moments = self.last.moments
+        self.timestamps = self.last.timestamps
         self.pod = {**self.pod, "status": self.last.status}
         return self
 
@@ -174,7 +174,7 @@ def test_a_container_that_ran_long_is_forgiven_its_crashes() -> None:
 def test_the_present_start_time_counts_when_the_node_was_restarted() -> None:
     options = NodeOptions(start_seconds=0, run_seconds=5, exit_code=0)
     life = Life(pod(restartPolicy="Never"), options).at(0)
-    life.moments = {}
+    life.timestamps = {}
     assert life.at(2).wake == 5
 
 

@@ -25,12 +25,12 @@ ROOT = Path(__file__).parents[3]
 @pytest.fixture(scope="session")
 def own_cluster() -> Iterator[tuple[Client, str, Path]]:
     """A cluster of this process and its user."""
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as directory:
         options = ProcessOptions(
-            folder=folder, allow_root=True, images={"greeter": ["echo", "hello"]}, backoff_base=0.1
+            directory=directory, allow_root=True, images={"greeter": ["echo", "hello"]}, backoff_base=0.1
         )
         with LocalCluster(nodes=NODES, processes=True, process_options=options) as cluster:
-            yield cluster.client, cluster.kubeconfig, Path(folder)
+            yield cluster.client, cluster.kubeconfig, Path(directory)
 
 
 @pytest.fixture(scope="session")
@@ -56,14 +56,14 @@ def ordinary_cluster(ordinary_python: list[str]) -> Iterator[tuple[Client, str, 
     """A cluster of an ordinary user."""
     with tempfile.TemporaryDirectory() as parent:
         os.chown(parent, NOBODY, NOBODY)
-        kubeconfig, folder = f"{parent}/kubeconfig", f"{parent}/nodes"
-        options = ["--nodes", ",".join(NODES), "--processes", "--folder", folder, "--kubeconfig-out", kubeconfig]
+        kubeconfig, directory = f"{parent}/kubeconfig", f"{parent}/nodes"
+        options = ["--nodes", ",".join(NODES), "--processes", "--directory", directory, "--kubeconfig-out", kubeconfig]
         command = [*ordinary_python, "-m", "pysedna", "localcluster", *options, "--image", "greeter=echo hello"]
         with subprocess.Popen(command, cwd="/", stdout=subprocess.PIPE, text=True) as process:
             assert process.stdout is not None
             assert "listening" in process.stdout.readline()
             client = Client.from_kubeconfig(kubeconfig)
-            yield client, kubeconfig, Path(folder)
+            yield client, kubeconfig, Path(directory)
             client.close()
             process.terminate()
 
@@ -81,9 +81,9 @@ def own_pods(own_cluster: tuple[Client, str, Path]) -> Iterator[Pods]:
     yield from _in_new_namespace(*own_cluster)
 
 
-def _in_new_namespace(client: Client, kubeconfig: str, folder: Path) -> Iterator[Pods]:
+def _in_new_namespace(client: Client, kubeconfig: str, directory: Path) -> Iterator[Pods]:
     namespaces = client.resource("v1", "Namespace")
     made = namespaces.create({"metadata": {"generateName": "test-"}})
-    yield Pods(client, kubeconfig, folder, made.name)
+    yield Pods(client, kubeconfig, directory, made.name)
     with suppress(NotFoundError):
         namespaces.delete(made.key)

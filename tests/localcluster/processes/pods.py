@@ -15,11 +15,11 @@ WAIT = 60.0
 
 @dataclass(frozen=True)
 class Pods:
-    """Short ways to the pods of one namespace. `folder`: where the cluster keeps the files of its nodes."""
+    """Short ways to the pods of one namespace. `directory`: where the cluster keeps the files of its nodes."""
 
     client: Client
     kubeconfig: str
-    folder: Path
+    directory: Path
     namespace: str
 
     def create(self, name: str, command: str, *, container: Json | None = None, **spec: Any) -> Object:

@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 
 from informers import Client
-from pysedna.localcluster import FolderError, LocalCluster, ProcessOptions, StartError
-from pysedna.localcluster.http.peers import encoded, owner
-from pysedna.localcluster.processes.nodes import private_folder
+from pysedna.localcluster import DirectoryError, LocalCluster, ProcessOptions, StartError
+from pysedna.localcluster.http.peers import encode_address, owner
+from pysedna.localcluster.processes.nodes import private_directory
 from tests.localcluster.processes.pods import Pods
 
 ALLOWED = ProcessOptions(allow_root=True)
@@ -36,7 +36,7 @@ TABLE = """  sl  local_address rem_address   st tx_queue rx_queue tr tm->when re
 
 @pytest.mark.parametrize(("port", "user"), [(50000, 1000), (50001, None), (50002, None)])
 def test_the_kernel_knows_who_owns_an_open_socket(port: int, user: int | None) -> None:
-    assert owner(TABLE, encoded(("127.0.0.1", port)), encoded(("127.0.0.1", 8080))) == user
+    assert owner(TABLE, encode_address(("127.0.0.1", port)), encode_address(("127.0.0.1", 8080))) == user
 
 
 @pytest.mark.parametrize(("host", "path"), [("127.0.0.1", "/proc/net/tcp"), ("::1", "/proc/net/tcp6")])
@@ -47,7 +47,7 @@ def test_an_own_connection_belongs_to_this_user(host: str, path: str) -> None:
     except OSError:
         pytest.skip(f"this machine has no address {host}")
     with server, socket.create_connection(server.getsockname()[:2]) as client:
-        near, far = (encoded(address[:2]) for address in (client.getsockname(), client.getpeername()))
+        near, far = (encode_address(address[:2]) for address in (client.getsockname(), client.getpeername()))
         assert owner(Path(path).read_text(), near, far) == os.getuid()
 
 
@@ -64,16 +64,16 @@ def test_another_user_is_refused_on_each_connection(
 
 def test_other_users_cannot_read_the_files_of_a_cluster(own_pods: Pods) -> None:
     own_pods.output("p", "echo secret")
-    assert stat.S_IMODE(own_pods.folder.stat().st_mode) == 0o700
-    files = [path for path in (own_pods.folder / "pods").rglob("*") if path.is_file()]
+    assert stat.S_IMODE(own_pods.directory.stat().st_mode) == 0o700
+    files = [path for path in (own_pods.directory / "pods").rglob("*") if path.is_file()]
     assert files
     assert [path for path in files if stat.S_IMODE(path.stat().st_mode) & 0o077] == []
 
 
-def test_a_folder_that_others_can_read_is_refused(tmp_path: Path) -> None:
+def test_a_directory_that_others_can_read_is_refused(tmp_path: Path) -> None:
     tmp_path.chmod(0o755)
-    with pytest.raises(FolderError, match=f"other users have access to the folder {tmp_path}"):
-        private_folder(tmp_path)
+    with pytest.raises(DirectoryError, match=f"other users have access to the directory {tmp_path}"):
+        private_directory(tmp_path)
 
 
 @pytest.mark.parametrize(

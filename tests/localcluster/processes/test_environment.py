@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from pysedna.localcluster.processes.environment import command, expanded, field_of, variables
-from pysedna.localcluster.processes.refusal import Refusal
+from pysedna.localcluster.errors import CreateContainerError
+from pysedna.localcluster.processes.environment import command, expand, field_of, variables
 
 POD = {
     "metadata": {"name": "p", "labels": {"b": "2", "a": "1"}, "annotations": {"example.com/x": "y"}},
@@ -60,7 +60,7 @@ def test_variables_come_from_values_objects_and_fields(container: dict[str, Any]
     ],
 )
 def test_a_variable_without_a_value_is_refused(source: dict[str, Any], message: str) -> None:
-    with pytest.raises(Refusal) as refusal:
+    with pytest.raises(CreateContainerError) as refusal:
         variables(POD, {"env": [{"name": "A", "valueFrom": source}]}, {}, read)
     assert str(refusal.value) == message
 
@@ -70,7 +70,7 @@ def test_a_variable_without_a_value_is_refused(source: dict[str, Any], message: 
     [("$(A)b", "1b"), ("$(UNKNOWN)", "$(UNKNOWN)"), ("$$(A)", "$(A)"), ("$A ${A}", "$A ${A}")],
 )
 def test_only_known_variables_in_parentheses_are_expanded(text: str, expected: str) -> None:
-    assert expanded(text, {"A": "1"}) == expected
+    assert expand(text, {"A": "1"}) == expected
 
 
 @pytest.mark.parametrize(
@@ -103,5 +103,5 @@ def test_the_command_of_a_tag_precedes_that_of_all_tags() -> None:
 
 
 def test_a_container_without_a_command_is_refused() -> None:
-    with pytest.raises(Refusal, match="process nodes have no images, so nginx cannot say what to run"):
+    with pytest.raises(CreateContainerError, match="process nodes have no images, so nginx cannot say what to run"):
         command({"image": "nginx"}, {}, {})

@@ -11,7 +11,7 @@ from pysedna.cli import cli
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (["--image", "a=b"], "--image, --folder and --allow-root need --processes"),
+        (["--image", "a=b"], "--image, --directory and --allow-root need --processes"),
         (
             ["--processes", "--image", "trainer"],
             "--image trainer: expected IMAGE=COMMAND, such as",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pysedna.localcluster.processes.paths import replacements, rewritten
+from pysedna.localcluster.processes.paths import replacements, rewrite
 
 PATHS = {"/data": "/r/data", "/home/model": "/r/home/model"}
 HOSTS = {"agg.default": "127.96.0.1", "agg.default.svc": "127.96.0.1"}
@@ -24,7 +24,7 @@ HOSTS = {"agg.default": "127.96.0.1", "agg.default.svc": "127.96.0.1"}
     ],
 )
 def test_only_whole_paths_and_names_are_replaced(text: str, expected: str) -> None:
-    assert rewritten(text, PATHS, HOSTS) == expected
+    assert rewrite(text, PATHS, HOSTS) == expected
 
 
 def test_parents_that_exist_only_because_of_a_mount_belong_to_it() -> None:

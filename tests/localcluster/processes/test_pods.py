@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from pysedna.localcluster.processes.options import ProcessOptions
-from pysedna.localcluster.processes.pods import PodStep, look
-from pysedna.localcluster.processes.runs import REFUSED, Run, recalled, with_probes
+from pysedna.localcluster.processes.pods import PodStep, sync_pod
+from pysedna.localcluster.processes.runs import REFUSED, Run, run_from_status, with_probes
 
 T0 = 1_800_000_000.0
 RUNNING = Run(started=T0)
@@ -26,7 +26,7 @@ def pod(*, deleted: bool = False, **spec: Any) -> dict[str, Any]:
 
 
 def step(pod: Mapping[str, Any], after: float = 0.0, **runs: Run) -> PodStep:
-    return look(pod, runs, T0 + after, ProcessOptions(), pod_ip="127.244.0.2", host_ip="127.243.0.1")
+    return sync_pod(pod, runs, T0 + after, ProcessOptions(), pod_ip="127.244.0.2", host_ip="127.243.0.1")
 
 
 def main(found: PodStep) -> dict[str, Any]:
@@ -151,12 +151,12 @@ def test_sidecars_end_after_the_other_containers() -> None:
 @pytest.mark.parametrize("run", [SUCCEEDED, FAILED, None], ids=["succeeded", "failed", "never ran"])
 def test_a_restarted_node_knows_from_the_status_what_has_ended(run: Run | None) -> None:
     status = main(step(pod(restartPolicy="Never"), **({"main": run} if run else {})))
-    found = recalled(status, T0)
+    found = run_from_status(status, T0)
     assert (found.exit_code, found.ended) == (run.exit_code, run.ended) if found and run else found is run
 
 
 def test_a_container_whose_node_was_killed_is_restarted() -> None:
-    run = recalled(main(step(pod(), main=RUNNING)), T0 + 5)
+    run = run_from_status(main(step(pod(), main=RUNNING)), T0 + 5)
     assert run is not None
     assert run.exit_code == 137
     assert step(pod(), 5, main=run).start["main"].restarts == 1

@@ -11,22 +11,22 @@ from typing import Any
 
 import pytest
 
+from pysedna.localcluster.errors import CreateContainerError
+from pysedna.localcluster.processes.launching import check_supported
 from pysedna.localcluster.processes.prober import attempt
 from pysedna.localcluster.processes.probes import (
     LIVENESS,
     READINESS,
     STARTUP,
-    Tally,
+    ProbeResults,
     active,
-    counted,
     decides,
     first,
     period_of,
     port_number,
+    record_result,
 )
-from pysedna.localcluster.processes.refusal import Refusal
 from pysedna.localcluster.processes.runs import Run
-from pysedna.localcluster.processes.support import check
 
 RUN = Run(started=100.0, has_started=False, ready=False)
 ALL = {STARTUP: {}, READINESS: {}, LIVENESS: {}}
@@ -49,10 +49,10 @@ def test_a_probe_decides_after_enough_equal_results() -> None:
     probe, tally, decisions = {"failureThreshold": 2, "successThreshold": 1}, first({"initialDelaySeconds": 5}, RUN), []
     assert tally.due == 105.0
     for succeeded in (False, True, False, False):
-        tally = counted(tally, succeeded, 105.0, 10.0)
+        tally = record_result(tally, succeeded, 105.0, 10.0)
         decisions.append(decides(tally, probe))
     assert decisions == [False, True, False, True]
-    assert tally == Tally(115.0, succeeded=False, count=2)
+    assert tally == ProbeResults(115.0, succeeded=False, count=2)
 
 
 def test_a_container_that_is_not_ready_is_tried_each_second() -> None:
@@ -119,11 +119,11 @@ def test_a_failed_attempt_has_a_reason(server: int, probe: dict[str, Any], probl
     ],
 )
 def test_what_a_process_cannot_have_is_refused(container: dict[str, Any], message: str) -> None:
-    with pytest.raises(Refusal) as refusal:
-        check({"spec": {}}, container, uid=0)
+    with pytest.raises(CreateContainerError) as refusal:
+        check_supported({"spec": {}}, container, uid=0)
     assert str(refusal.value).startswith(message)
 
 
 def test_what_changes_nothing_is_accepted() -> None:
     context = {"runAsUser": 0, "privileged": False, "capabilities": {"drop": ["ALL"]}}
-    check({"spec": {"securityContext": {"fsGroup": 5}}}, {"securityContext": context}, uid=0)
+    check_supported({"spec": {"securityContext": {"fsGroup": 5}}}, {"securityContext": context}, uid=0)

@@ -67,7 +67,7 @@ def test_each_node_has_its_own_host_paths(pods: Pods) -> None:
     pods.output("writer", "echo 1 >> /data/x", container=container, nodeName="cloud", **volume)
     assert pods.output("here", "ls /data", container=container, nodeName="cloud", **volume) == "x\n"
     assert pods.output("there", "ls /data", container=container, nodeName="edge", **volume) == ""
-    assert (pods.folder / "nodes/cloud/data/x").exists()
+    assert (pods.directory / "nodes/cloud/data/x").exists()
 
 
 def test_pods_reach_each_other_through_services_even_on_the_same_port(pods: Pods) -> None:
@@ -152,7 +152,15 @@ def test_a_container_is_restarted_when_its_liveness_probe_fails(own_pods: Pods) 
 def test_processes_end_with_a_killed_cluster_and_run_again_with_the_next(tmp_path: Path) -> None:
     kubeconfig, mark, old = tmp_path / "kubeconfig", f"1000.{os.getpid()}", tmp_path / "nodes/pods/old"
     options = ["--processes", "--allow-root", "--state", tmp_path / "state", "--kubeconfig-out", kubeconfig]
-    command = [sys.executable, "-m", "pysedna", "localcluster", *map(str, options), "--folder", str(tmp_path / "nodes")]
+    command = [
+        sys.executable,
+        "-m",
+        "pysedna",
+        "localcluster",
+        *map(str, options),
+        "--directory",
+        str(tmp_path / "nodes"),
+    ]
     container = {"name": "main", "image": "none", "command": ["sh", "-c", f"setsid sleep {mark} & exec sleep {mark}"]}
     for restarts in range(2):
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
@@ -181,7 +189,7 @@ def has_run(restarts: int, pod: Any) -> bool:
 
 def test_without_private_mounts_paths_are_rewritten_and_other_nodes_may_simulate(tmp_path: Path) -> None:
     tmp_path.chmod(0o700)
-    options = ProcessOptions(folder=tmp_path, allow_root=True, private_mounts=False)
+    options = ProcessOptions(directory=tmp_path, allow_root=True, private_mounts=False)
     volumes = [{"name": "data", "hostPath": {"path": "/data/train"}}, {"name": "own", "emptyDir": {}}]
     mounts = [{"name": "data", "mountPath": "/data/train"}, {"name": "own", "mountPath": "/data/train/own"}]
     command = ["sh", "-c", "cat $FILE /data/train/y; ls /data/train/own; touch /data/train/own/seen"]

@@ -24,21 +24,21 @@ NOTHING = (0, b"")
 MAPPED = b"\0" * 10 + b"\xff\xff"
 
 
-def address_of(folder: Path) -> str:
+def address_of(directory: Path) -> str:
     """An address that tests in other processes do not use."""
-    return loopback_address(PODS, str(folder), ())
+    return loopback_address(PODS, str(directory), ())
 
 
-def run(folder: Path, *argv: str, node_dies: bool = False, **changes: Any) -> tuple[list[dict[str, Any]], str]:
+def run(directory: Path, *argv: str, node_dies: bool = False, **changes: Any) -> tuple[list[dict[str, Any]], str]:
     """What the shim reports about a command, and its log. The node dies when the command has written the file `pid`."""
-    log = folder / "log"
+    log = directory / "log"
     launch = {
         "argv": argv,
         "env": {"PATH": os.defpath},
         "cwd": "/",
         "log": str(log),
-        "address": address_of(folder),
-        "ports": str(folder),
+        "address": address_of(directory),
+        "ports": str(directory),
         "memory": None,
         "mounts": None,
         **changes,
@@ -50,7 +50,7 @@ def run(folder: Path, *argv: str, node_dies: bool = False, **changes: Any) -> tu
         shim.stdin.flush()
         if node_dies:
             assert shim.stdout.readline()
-            while not ((folder / "pid").exists() and (folder / "pid").read_text()):
+            while not ((directory / "pid").exists() and (directory / "pid").read_text()):
                 assert shim.poll() is None
                 time.sleep(0.01)
             shim.stdin.close()
@@ -177,7 +177,7 @@ for call in (libc.bind, libc.connect):
     assert log == "EFAULT\nEFAULT\n"
 
 
-def test_mounts_may_share_folders_with_each_other_and_follow_links(tmp_path: Path) -> None:
+def test_mounts_may_share_directories_with_each_other_and_follow_links(tmp_path: Path) -> None:
     if not can_mount(tmp_path):
         pytest.skip("this user cannot have private mounts")
     (tmp_path / "real/old").mkdir(parents=True)

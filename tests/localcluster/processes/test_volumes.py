@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
+from pysedna.localcluster.errors import CreateContainerError
 from pysedna.localcluster.processes.files import prepare, prepare_source, remove_logs
 from pysedna.localcluster.processes.layout import Layout
-from pysedna.localcluster.processes.refusal import Refusal
 from pysedna.localcluster.processes.volumes import Volume, mounts, volumes
 
 LAYOUT = Layout(Path("/cluster"))
@@ -49,7 +49,7 @@ def read(kind: str, name: str) -> dict[str, bytes] | None:
         ),
     ],
 )
-def test_a_volume_is_a_folder_of_this_machine(volume: dict[str, Any], expected: Volume) -> None:
+def test_a_volume_is_a_directory_of_this_machine(volume: dict[str, Any], expected: Volume) -> None:
     assert volumes(pod(volume), LAYOUT, read) == {"v": expected}
 
 
@@ -80,7 +80,7 @@ def test_a_volume_is_a_folder_of_this_machine(volume: dict[str, Any], expected: 
     ],
 )
 def test_what_cannot_be_provided_is_refused(volume: dict[str, Any], message: str) -> None:
-    with pytest.raises(Refusal) as refusal:
+    with pytest.raises(CreateContainerError) as refusal:
         volumes(pod(volume), LAYOUT, read)
     assert str(refusal.value).startswith(message)
 
@@ -99,43 +99,43 @@ def test_a_mount_is_a_part_of_a_volume_at_a_path() -> None:
 
 
 def test_a_mount_without_a_volume_is_refused() -> None:
-    with pytest.raises(Refusal, match="the pod has no volume v"):
+    with pytest.raises(CreateContainerError, match="the pod has no volume v"):
         mounts({"volumeMounts": [{"name": "v", "mountPath": "/data"}]}, {}, {})
 
 
 @pytest.mark.parametrize("path", ["../x", "/x", "a/../../x"])
 def test_a_sub_path_cannot_leave_its_volume(path: str) -> None:
     container = {"volumeMounts": [{"name": "v", "mountPath": "/data", "subPath": path}]}
-    with pytest.raises(Refusal, match="subPath must be relative"):
+    with pytest.raises(CreateContainerError, match="subPath must be relative"):
         mounts(container, {"v": Volume(OWN)}, {})
 
 
 @pytest.mark.parametrize(
     ("type", "before", "after"),
     [
-        ("", None, "folder"),
-        ("DirectoryOrCreate", None, "folder"),
+        ("", None, "directory"),
+        ("DirectoryOrCreate", None, "directory"),
         ("FileOrCreate", None, "file"),
         ("File", "file", "file"),
-        ("Directory", "folder", "folder"),
+        ("Directory", "directory", "directory"),
         ("Directory", None, "hostPath /x does not exist: on this node it is {path}; create it"),
         ("File", None, "hostPath /x does not exist: on this node it is {path}; create it"),
-        ("File", "folder", "hostPath /x must be a file (type File), but {path} is a folder"),
-        ("DirectoryOrCreate", "file", "hostPath /x must be a folder (type DirectoryOrCreate), but {path} is a file"),
+        ("File", "directory", "hostPath /x must be a file (type File), but {path} is a directory"),
+        ("DirectoryOrCreate", "file", "hostPath /x must be a directory (type DirectoryOrCreate), but {path} is a file"),
     ],
 )
 def test_the_type_of_a_host_path_says_what_must_exist(
     tmp_path: Path, type: str, before: str | None, after: str
 ) -> None:
     path = tmp_path / "x"
-    if before == "folder":
+    if before == "directory":
         path.mkdir()
     elif before == "file":
         path.touch()
     try:
         prepare(Volume(path, host_path=("/x", type)))
-        found = "file" if path.is_file() else "folder"
-    except Refusal as refusal:
+        found = "file" if path.is_file() else "directory"
+    except CreateContainerError as refusal:
         found = str(refusal)
     assert found == after.format(path=path)
 
@@ -168,5 +168,5 @@ def test_a_missing_sub_path_is_created_unless_the_volume_is_read_only(tmp_path: 
     prepare_source(found)
     assert (tmp_path / "x").is_dir()
     [found] = mounts(mount, {"v": Volume(tmp_path / "c", {})}, {})
-    with pytest.raises(Refusal, match="subPath x does not exist"):
+    with pytest.raises(CreateContainerError, match="subPath x does not exist"):
         prepare_source(found)

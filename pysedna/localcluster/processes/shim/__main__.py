@@ -26,14 +26,14 @@ if TYPE_CHECKING:
     from pysedna.localcluster.processes.shim.descendants import adopt, kill_all, memory_used
     from pysedna.localcluster.processes.shim.log import Log
     from pysedna.localcluster.processes.shim.pidfd import pidfd_open, pidfd_send_signal
-else:  # This folder is on the path. Importing the package would import the whole cluster.
+else:  # This directory is on the path. Importing the package would import the whole cluster.
     import surroundings
     from addresses import Addresses
     from descendants import adopt, kill_all, memory_used
     from log import Log
     from pidfd import pidfd_open, pidfd_send_signal
 
-_LOOK_SECONDS = 0.5  # between two looks at the memory
+_MEMORY_CHECK_SECONDS = 0.5  # between two looks at the memory
 
 
 def main() -> None:
@@ -42,35 +42,35 @@ def main() -> None:
     adopt()
     container = surroundings.start(launch)
     try:
-        _tell(error=container.error) if container.error else _tell(started=time.time())
+        _report(error=container.error) if container.error else _report(started=time.time())
         log = Log(launch["log"])
         addresses = Addresses(container.questions, launch["address"], launch["ports"])
         exit_code, greedy = _supervise(container, log, addresses, launch["memory"])
     finally:
         kill_all()
     log.drain(container.output)
-    _tell(exit_code=exit_code, out_of_memory=greedy)
+    _report(exit_code=exit_code, out_of_memory=greedy)
 
 
 def _supervise(container: surroundings.Started, log: Log, addresses: Addresses, limit: int | None) -> tuple[int, bool]:
     """Copy the output and obey the node. Returns the exit code, and whether the container used too much memory."""
-    deadline, greedy, look = None, False, time.monotonic()
+    deadline, greedy, next_check = None, False, time.monotonic()
     exited = pidfd_open(container.pid)
     poll = select.poll()
     for descriptor in (0, container.output, exited, container.questions):
         if descriptor is not None:
             poll.register(descriptor, select.POLLIN)
     while True:
-        due = [at for at in (deadline, look if limit else None) if at is not None]
-        ready = [each for each, _ in poll.poll(max(0.0, min(due) - time.monotonic()) * 1000 if due else None)]
+        due = [at for at in (deadline, next_check if limit else None) if at is not None]
+        ready = [number for number, _ in poll.poll(max(0.0, min(due) - time.monotonic()) * 1000 if due else None)]
         if container.questions in ready and not addresses.answer():
             poll.unregister(addresses.listener)
         if container.output in ready and not log.copy(container.output):
             poll.unregister(container.output)
         if exited in ready:
             return os.waitstatus_to_exitcode(os.waitpid(container.pid, 0)[1]), greedy
-        if limit and time.monotonic() >= look:
-            look = time.monotonic() + _LOOK_SECONDS
+        if limit and time.monotonic() >= next_check:
+            next_check = time.monotonic() + _MEMORY_CHECK_SECONDS
             if memory_used() > limit:
                 greedy, deadline = True, 0.0
         if 0 in ready:
@@ -94,7 +94,7 @@ def _read_line() -> str:
     return line.decode()
 
 
-def _tell(**message: Any) -> None:
+def _report(**message: Any) -> None:
     with suppress(BrokenPipeError):  # the node has died
         os.write(1, json.dumps(message).encode() + b"\n")
 

@@ -20,7 +20,7 @@ from contextlib import suppress
 TYPE_CHECKING = False
 if TYPE_CHECKING or __package__:
     from pysedna.localcluster.processes.shim.pidfd import pidfd_open
-else:  # in the shim, this folder is on the path
+else:  # in the shim, this directory is on the path
     from pidfd import pidfd_open
 
 # By machine: the numbers of bind, connect and seccomp, and the kernel's name for the architecture.
@@ -58,7 +58,7 @@ def ask_first() -> int | None:
 class Addresses:
     """Answers the questions of the kernel at `listener`.
 
-    `own`: the IPv4 address of the pod. `ports`: a folder that has a file for each port on which the pod listens.
+    `own`: the IPv4 address of the pod. `ports`: a directory that has a file for each port on which the pod listens.
     """
 
     def __init__(self, listener: int | None, own: str, ports: str) -> None:

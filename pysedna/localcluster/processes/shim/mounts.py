@@ -23,8 +23,8 @@ _DETACH = 2
 def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> None:
     """Give this process its own host name and mounts, each a source, a target and whether it is read-only.
 
-    `root` is an empty folder. Where the folder of a target does not exist, it is created in memory, next to everything
-    that its parent contains.
+    `root` is an empty directory. Where the directory of a target does not exist, it is created in memory, next to
+    everything that its parent contains.
     """
     _leave_the_others()
     _mount("none", "/", None, _RECURSIVE | _PRIVATE)
@@ -33,14 +33,14 @@ def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> 
     _mirror("/", root, mirrored)
     found = sorted((os.path.realpath(target), source, read_only) for source, target, read_only in mounts)
     targets = [target for target, _, _ in found]
-    for target, source, _ in found:  # all before the first mount, because `_place` replaces folders
+    for target, source, _ in found:  # all before the first mount, because `_place` replaces directories
         if not any(target.startswith(f"{other}/") for other in targets):
-            _place(root, target, mirrored, folder=os.path.isdir(source))
+            _place(root, target, mirrored, directory=os.path.isdir(source))
     for target, source, read_only in found:
         place = root + target
         if not os.path.lexists(place):  # in another volume
             os.makedirs(os.path.dirname(place), exist_ok=True)
-            _create(place, folder=os.path.isdir(source))
+            _create(place, directory=os.path.isdir(source))
         _mount(source, place, None, _BIND | _RECURSIVE)
         if read_only:
             kept = os.statvfs(place).f_flag & _KEPT
@@ -63,19 +63,19 @@ def _leave_the_others() -> None:
 
 
 def _mirror(real: str, copy: str, mirrored: set[str]) -> None:
-    """Fill an empty folder with everything that is in a real one."""
+    """Fill an empty directory with everything that is in a real one."""
     mirrored.add(real)
     for entry in os.scandir(real):
         path = os.path.join(copy, entry.name)
         if entry.is_symlink():
             os.symlink(os.readlink(entry.path), path)
         else:
-            _create(path, folder=entry.is_dir())
+            _create(path, directory=entry.is_dir())
             with suppress(FileNotFoundError):  # it has just been deleted
                 _mount(entry.path, path, None, _BIND | _RECURSIVE)
 
 
-def _place(root: str, target: str, mirrored: set[str], *, folder: bool) -> None:
+def _place(root: str, target: str, mirrored: set[str], *, directory: bool) -> None:
     """Create a target below `root` if it does not exist."""
     if os.path.lexists(root + target):
         return
@@ -86,14 +86,14 @@ def _place(root: str, target: str, mirrored: set[str], *, folder: bool) -> None:
         if not os.path.lexists(root + parent):
             os.mkdir(root + parent)
             mirrored.add(parent)
-        elif parent not in mirrored:  # so far the real folder, in which nothing may be created
+        elif parent not in mirrored:  # so far the real directory, in which nothing may be created
             _call("umount2", root + parent, _DETACH)
             _mirror(parent, root + parent, mirrored)
-    _create(root + target, folder=folder)
+    _create(root + target, directory=directory)
 
 
-def _create(path: str, *, folder: bool) -> None:
-    if folder:
+def _create(path: str, *, directory: bool) -> None:
+    if directory:
         os.mkdir(path)
     else:
         os.close(os.open(path, os.O_CREAT, 0o600))
@@ -105,8 +105,12 @@ def _mount(source: str, target: str, kind: str | None, flags: int) -> None:
 
 def _call(name: str, *arguments: str | int | None) -> None:
     converted = [
-        each.encode() if isinstance(each, str) else ctypes.c_ulong(each) if isinstance(each, int) else None
-        for each in arguments
+        argument.encode()
+        if isinstance(argument, str)
+        else ctypes.c_ulong(argument)
+        if isinstance(argument, int)
+        else None
+        for argument in arguments
     ]
     if getattr(_LIBC, name)(*converted):
         number = ctypes.get_errno()

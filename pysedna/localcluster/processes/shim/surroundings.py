@@ -1,4 +1,4 @@
-"""What a container's first process finds: its mounts, address, folder, environment and standard streams."""
+"""What a container's first process finds: its mounts, address, directory, environment and standard streams."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def start(launch: dict[str, Any]) -> Started:
     while piece := os.read(errors, 4096):  # ends when the command runs, because the other end closes itself
         error += piece
     os.close(errors)
-    return Started(pid, output, _received(near), error.decode())
+    return Started(pid, output, _receive(near), error.decode())
 
 
 def start_beside(launch: dict[str, Any], command: Sequence[str], *, terminal: bool) -> tuple[int, int | None]:
@@ -60,7 +60,7 @@ def start_beside(launch: dict[str, Any], command: Sequence[str], *, terminal: bo
     pid = os.fork()
     if pid:
         far.close()
-        return pid, _received(near)
+        return pid, _receive(near)
     environment = launch["env"]
     try:
         if terminal:
@@ -110,7 +110,7 @@ def _send(channel: _socket.socket, descriptor: int | None) -> None:
         os.close(descriptor)
 
 
-def _received(channel: _socket.socket) -> int | None:
+def _receive(channel: _socket.socket) -> int | None:
     """The descriptor that `_send` has sent. None if the other end was closed without one."""
     _, ancillary, *_ = channel.recvmsg(1, 64)
     return struct.unpack("i", ancillary[0][2])[0] if ancillary else None

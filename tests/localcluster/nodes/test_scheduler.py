@@ -1,4 +1,4 @@
-"""The binder where the cluster changes meanwhile: an old cache, a terminating namespace."""
+"""The scheduler where the cluster changes meanwhile: an old cache, a terminating namespace."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from informers import Indexer, Lister, Object, ObjectKey
 from informers.errors import ForbiddenError
 from pysedna.controller import Context, EventRecorder
-from pysedna.localcluster.nodes.scheduler import Binder
+from pysedna.localcluster.nodes.scheduler import Scheduler
 from pysedna.testing import FakeClient
 
 KEY = ObjectKey("ns", "p")
@@ -26,8 +26,8 @@ def bind(refusal: ForbiddenError) -> None:
     cache.replace(client.stored("v1", "Pod"))
     client.fail_next("create", "Pod", refusal)
     recorder = EventRecorder("default-scheduler", lambda occurrence: None)
-    binder = Binder(Lister(cache), Lister(Indexer()), [("n1", {})], recorder)
-    binder.reconcile(KEY, Context(client))
+    scheduler = Scheduler(Lister(cache), Lister(Indexer()), [("n1", {})], recorder)
+    scheduler.reconcile(KEY, Context(client))
 
 
 def test_a_pod_that_goes_with_its_namespace_is_no_failure() -> None:
@@ -57,7 +57,7 @@ def test_a_node_that_is_cordoned_while_it_is_chosen_gets_no_pod() -> None:
     pods.replace(client.stored("v1", "Pod"))
     nodes: Any = CatchesUp(Object.from_dict(node), Object.from_dict(cordoned))
     recorder = EventRecorder("default-scheduler", lambda occurrence: None)
-    binder = Binder(Lister(pods), nodes, [("n1", {})], recorder)
-    result = binder.reconcile(KEY, Context(client))
+    scheduler = Scheduler(Lister(pods), nodes, [("n1", {})], recorder)
+    result = scheduler.reconcile(KEY, Context(client))
     assert result is not None
     assert "nodeName" not in client.stored("v1", "Pod")[0]["spec"]
