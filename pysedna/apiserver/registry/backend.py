@@ -210,7 +210,9 @@ class Registry:
             if subresource is None:
                 with decoding(kind.resource.kind):
                     obj = crd.prepare(obj, old, now=rfc3339(self.now()))
-                    crd.kinds(obj)  # raises an error for what could not be served
+                    for served in crd.kinds(obj):  # raises an error for what could not be served or compiled
+                        assert served.custom is not None
+                        served.custom.schema.problems({})
             return obj
 
         return Hooks(prepare)

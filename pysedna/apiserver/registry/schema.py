@@ -157,7 +157,7 @@ def _set_defaults(value: Any, schema: Mapping[str, Any]) -> Any:
 
 def _rewrite(schema: Json) -> Json:
     """The schema as plain JSON Schema, without descriptions."""
-    result: Json = {name: value for name, value in schema.items() if name in _COPIED}
+    result: Json = {name: value for name, value in schema.items() if name in _COPIED and value is not None}
     kind = schema.get("type")
     if schema.get(INT_OR_STRING):
         result["type"] = ["integer", "string"]

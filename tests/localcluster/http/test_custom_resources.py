@@ -181,7 +181,7 @@ def change_version(definition: Json, **members: Any) -> Json:
         ),
         (
             lambda crd: change_version(
-                crd, additionalPrinterColumns=[{"name": "x", "type": "string", "jsonPath": "..x"}]
+                crd, additionalPrinterColumns=[{"name": "x", "type": "string", "jsonPath": "x"}]
             ),
             "spec.versions[0].additionalPrinterColumns[0].jsonPath",
         ),

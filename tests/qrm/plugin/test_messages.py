@@ -33,7 +33,7 @@ def request(container_type: int, together: str) -> pb.ResourceRequest:
         ("2500000000500m", 2_500_000_001, 0),
         (2 * GIB, 2 * GIB, 0),
         ("1M", GIB, 0),
-        ("1e999999", 2**63, 0),
+        ("1e999999", 2**63 - 1, 0),
     ],
 )
 def test_the_main_container_is_given_what_the_whole_pod_requests(quantity: object, main: int, sidecar: int) -> None:
