@@ -29,6 +29,9 @@ class Pods:
             "status": {"phase": "Pending"},
         }
 
+    def wrap(self, wrapper: object) -> Pods:
+        return self
+
     def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> Pods:
         return self
 
@@ -62,7 +65,7 @@ class Node:
         client: Any = pods
         self.context = Context(client)
 
-    def look(self, after: float = 0.0) -> Result | None:
+    def sync(self, after: float = 0.0) -> Result | None:
         self.now += after
         return self.runner.reconcile(KEY, self.context)
 
@@ -70,22 +73,22 @@ class Node:
 def test_an_unchanged_status_is_not_written_again() -> None:
     pods = Pods()
     node = Node(pods, NodeOptions())
-    node.look()
+    node.sync()
     assert pods.pod is not None
     for condition in pods.pod["status"]["conditions"]:
         condition["lastProbeTime"] = None  # as an API server does
     pods.conflicts = 1
-    node.look()
+    node.sync()
     assert pods.conflicts == 1
 
 
 def test_it_comes_back_when_something_is_due() -> None:
     pods = Pods()
     node = Node(pods, NodeOptions(start_seconds=2))
-    result = node.look()
+    result = node.sync()
     assert result is not None
     assert result.requeue_after == pytest.approx(2)
-    assert node.look(2) is None
+    assert node.sync(2) is None
     assert "running" in pods.container["state"]
 
 
@@ -93,31 +96,32 @@ def test_steps_that_were_not_written_have_not_happened() -> None:
     pods = Pods(conflicts=3)
     node = Node(pods, NodeOptions(start_seconds=0, run_seconds=0, exit_code=1, backoff_base=10))
     for _ in range(3):
-        result = node.look()
+        result = node.sync()
         assert result is not None
         assert result.requeue_after == pytest.approx(0.05)
-    node.look()
+    node.sync()
     assert pods.container["restartCount"] == 1
+    node.sync(after=5)  # the back-off shows after half of it
     assert "back-off 10s" in pods.container["state"]["waiting"]["message"]
 
 
 def test_a_stopped_pod_is_deleted_by_its_uid_without_grace() -> None:
     pods = Pods()
     node = Node(pods, NodeOptions(start_seconds=0, stop_seconds=1))
-    node.look()
+    node.sync()
     assert pods.pod is not None
     pods.pod["metadata"].update(deletionTimestamp="2027-01-15T08:00:00Z", deletionGracePeriodSeconds=30)
-    node.look()
+    node.sync()
     assert pods.deleted == []
-    node.look(1)
+    node.sync(1)
     assert pods.deleted == [{"uid": "u", "grace_period": 0}]
 
 
 def test_nothing_is_remembered_of_a_pod_that_is_gone() -> None:
     pods = Pods()
     node = Node(pods, NodeOptions())
-    node.look()
+    node.sync()
     assert len(node.runner._known) == 1
     pods.pod = None
-    node.look()
+    node.sync()
     assert node.runner._known == {}
