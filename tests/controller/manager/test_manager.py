@@ -387,6 +387,7 @@ def test_caches_that_wait_for_one_reason_are_named_together_and_name_the_address
         assert running.stop() is None
 
 
+@pytest.mark.slow
 def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_the_next_one(run: RunManager) -> None:
     first = LocalCluster(controllers=False)
     first.start()

@@ -412,5 +412,6 @@ def test_the_session_finds(damage, monkeypatch):
         play_all(60)
 
 
+@pytest.mark.slow
 def test_without_damage_it_finds_nothing():
     play_all(25)

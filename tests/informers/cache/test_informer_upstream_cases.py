@@ -331,17 +331,17 @@ def test_a_resync_that_fails_is_counted_and_ends_nothing():
 @pytest.mark.own_process
 def test_an_object_of_a_list_does_not_keep_the_list():
     """TestReflectorListExtract."""
-    item = b'{"metadata":{"name":"p%d","namespace":"ns","uid":"%d","resourceVersion":"1"},"x":"' + b"x" * 1000 + b'"}'
+    item = b'{"metadata":{"name":"p%d","namespace":"ns","uid":"%d","resourceVersion":"1"},"x":"' + b"x" * 10_000 + b'"}'
     tracemalloc.start()
     try:
-        body = b'{"items":[' + b",".join(item % (number, number) for number in range(2000)) + b"]}"
+        body = b'{"items":[' + b",".join(item % (number, number) for number in range(200)) + b"]}"
         page = ObjectDecoder("v1", "Pod").page(body)
-        kept = page.items[1000]
+        kept = page.items[100]
         del body, page
         held, _ = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert kept.name == "p1000"
+    assert kept.name == "p100"
     assert held < 200_000  # of a list of two megabytes
 
 

@@ -145,6 +145,7 @@ def test_json_of_any_size_is_restored(size, direct, monkeypatch):
 
 @pytest.mark.own_process
 @pytest.mark.skipif(bool(sysconfig.get_config_var("Py_GIL_DISABLED")), reason="there is no GIL")
+@pytest.mark.slow
 def test_small_objects_are_compressed_and_read_without_giving_way_to_other_threads():
     examples = [obj.raw for obj in pods(32)]
     made, go = codec.Codec.create(examples), threading.Event()

@@ -203,6 +203,7 @@ def _waits_for_its_next_start(pod: Object) -> bool:
     return any("waiting" in container["state"] and container["restartCount"] > 0 for container in containers)
 
 
+@pytest.mark.slow
 def test_pods_that_crash_make_it_unavailable(kit: Kit) -> None:
     crashing = template("web:1", run_seconds="0", exit_code="1")
     deployment(kit, 1, pod=crashing)

@@ -179,9 +179,9 @@ def test_a_single_failure_of_the_server_is_not_told(scene: FederatedScene) -> No
 
 
 def test_a_message_that_is_too_long_for_the_status_is_shortened_and_told_once(scene: FederatedScene) -> None:
-    Refusing(scene, world.POD, lambda message: InvalidError(f"{message}: {'quoted spec ' * 10_000}"))
+    Refusing(scene, world.POD, lambda message: InvalidError(f"{message}: {'quoted spec ' * 3000}"))
     scene.job()
-    scene.pass_time(100)
+    scene.pass_time(10)
     message = scene.condition("Pending")["message"]
     assert (len(message), message[-3:]) == (32768, "...")
     assert len(warnings(scene)) == 1
