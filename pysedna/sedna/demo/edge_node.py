@@ -30,14 +30,14 @@ class EdgeNode:
 
     def wait_for(self, what: str, condition: Callable[[Mapping[Key, object]], bool]) -> None:
         """Wait until `condition` is true for the objects that the node has. Raises StepFailed."""
-        controller = self._connected()
+        controller = self._connected_controller()
         with self._as_failed_step(f"{controller.node} {what}"):
             controller.wait(lambda: condition(controller.state.objects), self._timeout)
 
     @contextlib.contextmanager
     def offline(self) -> Iterator[None]:
         """Keep the node without a connection during the `with` block."""
-        controller = self._connected()
+        controller = self._connected_controller()
         with self._as_failed_step(f"{controller.node} to lose its connection"), controller.offline():
             yield
 
@@ -45,14 +45,14 @@ class EdgeNode:
         """Report that a training worker has reached this round, as soon as there is a connection."""
         info = {"currentRound": number}
         content = {"phase": "train", "status": "running", "output": {"models": None, "ownerInfo": info}}
-        self._connected().report(job, content)
+        self._connected_controller().report(job, content)
 
     def stop(self) -> None:
         """Stop the local controller, if there is one. Current and future waits fail. May be called again."""
         with contextlib.suppress(LocalControllerCrashed):  # the step has failed with it
             self._running.close()
 
-    def _connected(self) -> LocalController:
+    def _connected_controller(self) -> LocalController:
         assert self._controller is not None, "call connect first"
         return self._controller
 

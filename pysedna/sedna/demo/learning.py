@@ -32,10 +32,10 @@ START = "last-trainer-may-start"
 QUESTIONS = 1800
 
 
-def prepare(folder: Path) -> Sites:
-    """Put the data of the examples on the nodes of the cluster with this folder. Raises StepFailed."""
-    *alone, small = _accuracies(_run(FEDERATED / "prepare.py", str(folder)))
-    return Sites(folder, alone, small)
+def prepare(directory: Path) -> Sites:
+    """Put the data of the examples on the nodes of the cluster with this directory. Raises StepFailed."""
+    *alone, small = _accuracies(_run(FEDERATED / "prepare.py", str(directory)))
+    return Sites(directory, alone, small)
 
 
 def model_is_trained(story: Story) -> str:
@@ -63,7 +63,7 @@ def service_answers(story: Story) -> str:
     _apply(story, JOINT / "service.yaml")
     story.wait_for("the big model to be ready", partial(_ready_pod, type="cloud"))
     edge = story.wait_for("the small model to be ready", partial(_ready_pod, type="edge"))
-    test = f"{story.sites.folder}/nodes/cloud/models/faults/test.npz"
+    test = f"{story.sites.directory}/nodes/cloud/models/faults/test.npz"
     [accuracy] = _accuracies(_run(JOINT / "ask.py", edge["status"]["podIP"], test))
     hard = story.wait_for(f"the status to count {QUESTIONS} answers", _counters)["hardExampleNumber"]
     if not 0 < hard < QUESTIONS or accuracy < story.sites.small + 0.05:

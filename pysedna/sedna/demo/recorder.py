@@ -64,7 +64,7 @@ class Recorder:
         """Return the seconds since this recorder was created."""
         return self._clock.now() - self._started
 
-    def ask(self, question: Callable[[History], T]) -> T:
+    def query(self, question: Callable[[History], T]) -> T:
         """Return `question(history)`, called with the lock held."""
         with self._changed:
             return question(self._history)

@@ -30,7 +30,7 @@ class Replicas:
         client: Client,
         kubeconfig: Path,
         namespace: str,
-        folder: Path,
+        directory: Path,
         *,
         edge: str,
         context: str | None = None,
@@ -42,7 +42,7 @@ class Replicas:
         self._context = context
         self._key = ObjectKey(namespace, LEASE)
         self._servers = {
-            f"manager-{name}": Server(f"manager-{name}", directory=folder, temporary=False) for name in names
+            f"manager-{name}": Server(f"manager-{name}", directory=directory, temporary=False) for name in names
         }
 
     def start(self) -> None:

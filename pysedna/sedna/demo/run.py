@@ -78,12 +78,12 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] | 
     view = make_view(console, lambda: clock.now() - began, [step.title for step in steps])
     with (
         _sigterm_as_interrupt(),
-        tempfile.TemporaryDirectory(prefix="pysedna-demo-") as folder,
-        _logs_to(Path(folder) / "cluster.log"),
+        tempfile.TemporaryDirectory(prefix="pysedna-demo-") as directory,
+        _logs_to(Path(directory) / "cluster.log"),
     ):
         try:
             with view, contextlib.ExitStack() as stack:
-                story, replicas = _set_up(options, stack, view, Path(folder))
+                story, replicas = _set_up(options, stack, view, Path(directory))
                 outcomes = _interruptibly(lambda: _play(story, replicas, steps, view), story.give_up)
         except (DemoError, InformersError) as error:
             failed = f"Could not set up or clean up the demo: {error}"
@@ -97,7 +97,7 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] | 
             return 0
         failed = f"Step {outcomes[-1].number} failed: {outcomes[-1].text}"
         console.print(failed, style="red", markup=False, highlight=False, soft_wrap=True)
-        for log in sorted(Path(folder).glob("*.log")):
+        for log in sorted(Path(directory).glob("*.log")):
             console.print(f"Last lines of {log.stem}:", style="bold")
             lines = log.read_text(errors="replace").splitlines()[-LOG_LINES:]
             console.print("\n".join(lines), markup=False, highlight=False, soft_wrap=True)
@@ -136,7 +136,7 @@ def _play(story: Story, replicas: Replicas, steps: Sequence[Step], view: View) -
     outcomes: list[Outcome] = []
     for number, step in enumerate(steps, start=1):
         replicas.restart_exited()
-        view.began(number, step.title)
+        view.begin_step(number, step.title)
         began = story.recorder.seconds()
         try:
             text, passed = step.play(story), True
@@ -144,15 +144,15 @@ def _play(story: Story, replicas: Replicas, steps: Sequence[Step], view: View) -
             text, passed = str(error), False
         outcome = Outcome(number, step.title, text, story.recorder.seconds() - began, passed)
         outcomes.append(outcome)
-        view.ended(outcome)
+        view.end_step(outcome)
         if not passed:
             break
     return outcomes
 
 
-def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, folder: Path) -> tuple[Story, Replicas]:
+def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, directory: Path) -> tuple[Story, Replicas]:
     if options.kubeconfig is None:
-        client, kubeconfig = _local_cluster(options, stack, folder / "cluster")
+        client, kubeconfig = _local_cluster(options, stack, directory / "cluster")
     else:
         kubeconfig = Path(options.kubeconfig)
         client = stack.enter_context(Client.from_kubeconfig(options.kubeconfig, options.context))
@@ -169,24 +169,24 @@ def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, folde
     recorder = Recorder(client, WATCHED, namespace)
     stack.callback(recorder.stop)
     recorder.start()
-    view.show_pods(lambda: recorder.ask(lambda seen: seen.live("Pod")))
+    view.show_pods(lambda: recorder.query(lambda seen: seen.live("Pod")))
     address = f"127.0.0.1:{free_ports(1)[0]}"
-    replicas = Replicas(client, kubeconfig, namespace, folder, edge=address, context=options.context)
+    replicas = Replicas(client, kubeconfig, namespace, directory, edge=address, context=options.context)
     stack.callback(replicas.stop)
     replicas.start()
     edge = EdgeNode(address, options.step_timeout)
     stack.callback(edge.stop)
     view.note(f"managers: {', '.join(replicas.names)}; namespace: {namespace}")
-    sites = learning.prepare(folder / "cluster") if options.kubeconfig is None else None
+    sites = learning.prepare(directory / "cluster") if options.kubeconfig is None else None
     story = Story(client, namespace, nodes, recorder, replicas, edge, options.step_timeout, pin, view.note, sites)
     return story, replicas
 
 
-def _local_cluster(options: DemoOptions, stack: contextlib.ExitStack, folder: Path) -> tuple[Client, Path]:
+def _local_cluster(options: DemoOptions, stack: contextlib.ExitStack, directory: Path) -> tuple[Client, Path]:
     from pysedna.localcluster import LocalCluster, ProcessOptions
 
     images = {**learning.IMAGES, IMAGE: ["sleep", "infinity"]}
-    process_options = ProcessOptions(images=images, directory=folder, allow_root=True)
+    process_options = ProcessOptions(images=images, directory=directory, allow_root=True)
     cluster = LocalCluster(
         control_plane=options.control_plane, nodes=NODES, processes=True, process_options=process_options
     )

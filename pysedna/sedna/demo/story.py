@@ -50,12 +50,12 @@ class Managers(Protocol):
 
 @dataclass(frozen=True)
 class Sites:
-    """The data of the learning examples. `folder`: where the cluster keeps the files of its nodes.
+    """The data of the learning examples. `directory`: where the cluster keeps the files of its nodes.
 
     `alone`: the accuracies of models that were trained on the data of one node each. `small`: that of the small model.
     """
 
-    folder: Path
+    directory: Path
     alone: Sequence[float]
     small: float
 
@@ -89,7 +89,7 @@ class Story:
         self.edge.stop()
 
     def wait_for(self, what: str, question: Callable[[History], Any]) -> Any:
-        """Call `Recorder.wait_for` with the time-out of the steps."""
+        """Call `Recorder.wait_for` with the timeout of the steps."""
         return self.recorder.wait_for(what, question, self.timeout)
 
 
@@ -123,7 +123,7 @@ def everything_runs(story: Story) -> str:
 
 def trainer_is_deleted(story: Story) -> str:
     """Delete a trainer once, then twice within a second: each time exactly one replacement is created."""
-    mark = story.recorder.ask(History.mark)
+    mark = story.recorder.query(History.mark)
     first = _wait_for_worker(story, "train-0")
     story.note(f"deleting pod {first.name}")
     hit = _delete_pod(story, first.name)
@@ -148,7 +148,7 @@ def trainer_is_deleted(story: Story) -> str:
 
 def service_is_damaged(story: Story) -> str:
     """Delete a pod of the service, then its edge Deployment: both are re-created; the cloud worker is unaffected."""
-    mark = story.recorder.ask(History.mark)
+    mark = story.recorder.query(History.mark)
     pod = _wait_for_service_pod(story, EDGE_LABELS)
     story.note(f"deleting pod {pod.name}")
     hit = _delete_pod(story, pod.name)
@@ -169,7 +169,7 @@ def service_is_damaged(story: Story) -> str:
 
 def specs_are_edited(story: Story) -> str:
     """Edit the job and the service: only changed workers are replaced. Changes to labels and status replace none."""
-    mark = story.recorder.ask(History.mark)
+    mark = story.recorder.query(History.mark)
     before = {worker: _wait_for_worker(story, worker) for worker in WORKERS}
     edge, cloud = (_wait_for_service_pod(story, labels) for labels in (EDGE_LABELS, CLOUD_LABELS))
     story.note("batch size 32 -> 16, mining parameter value1 -> value2")
@@ -188,7 +188,7 @@ def specs_are_edited(story: Story) -> str:
     if _wait_for_service_pod(story, CLOUD_LABELS).uid != cloud.uid:
         raise StepFailed("the cloud worker was replaced though only the edge worker's parameter changed")
 
-    mark = story.recorder.ask(History.mark)
+    mark = story.recorder.query(History.mark)
     story.note("changing labels and status only")
     for kind, name in (("FederatedLearningJob", JOB), ("JointInferenceService", SERVICE)):
         _merge(story, kind, name, {"metadata": {"labels": {"demo.pysedna.io/edited": "yes"}}})
@@ -225,7 +225,7 @@ def manager_dies(story: Story) -> str:
 
     What the edge node reports while there is no active manager arrives, too.
     """
-    mark = story.recorder.ask(History.mark)
+    mark = story.recorder.query(History.mark)
     victim = _wait_for_worker(story, "train-1")
     leader = story.managers.holder()
     story.note(f"killing {leader}, deleting pod {victim.name}")
@@ -249,10 +249,10 @@ def manager_dies(story: Story) -> str:
 
 def children_are_collected(story: Story) -> str:
     """Delete the jobs and services: their children are deleted, and nothing else. The edge node forgets the job."""
-    children = story.recorder.ask(_children)
+    children = story.recorder.query(_children)
     inputs = _inputs(story)
     for kind in ("FederatedLearningJob", "JointInferenceService"):
-        for obj in story.recorder.ask(partial(History.live, kind=kind)):
+        for obj in story.recorder.query(partial(History.live, kind=kind)):
             story.note(f"deleting {kind} {obj.name}")
             story.resource(kind).delete(obj.key, propagation="Background")
     patience = max(story.timeout, COLLECTION_SECONDS)
@@ -261,7 +261,7 @@ def children_are_collected(story: Story) -> str:
         raise StepFailed(f"expected the models and datasets to remain: {inputs}, found {left}")
     job = _edge_key(story, "federatedlearningjob", JOB)
     story.edge.wait_for("to forget the job", lambda received: job not in received)
-    duplicates, gaps = story.recorder.ask(lambda seen: (list(seen.duplicates), seen.gaps))
+    duplicates, gaps = story.recorder.query(lambda seen: (list(seen.duplicates), seen.gaps))
     if duplicates:
         raise StepFailed("; ".join(duplicates))
     text = f"all {len(children)} children were deleted; no worker ever existed twice"
@@ -303,11 +303,11 @@ def _wait_for_service_pod(story: Story, labels: Mapping[str, str], *, unlike: Se
 
 
 def _wait_for_round(story: Story, number: int) -> None:
-    def reached(seen: History) -> bool:
+    def has_reached(seen: History) -> bool:
         conditions = seen.status("FederatedLearningJob", JOB).get("conditions", ())
         return any(condition.get("message", "").startswith(f"Round {number} ") for condition in conditions)
 
-    story.wait_for(f"the job's status to say that it is in round {number}", reached)
+    story.wait_for(f"the job's status to say that it is in round {number}", has_reached)
 
 
 def _edge_key(story: Story, kind: str, name: str) -> Key:
@@ -377,7 +377,7 @@ def _delete_pod(story: Story, name: str) -> set[str]:
 def _delete_twice(story: Story, name: str) -> tuple[set[str], float]:
     # Returns the uids of the deleted pods, and the seconds from the first delete to the second.
     story.note(f"deleting pod {name} twice")
-    old = story.recorder.ask(lambda seen: seen.get("Pod", name))
+    old = story.recorder.query(lambda seen: seen.get("Pod", name))
     began = story.recorder.seconds()
     hit = _delete_pod(story, name)
     try:
@@ -404,10 +404,10 @@ def _check_same_place(story: Story, old: Object, new: Object) -> None:
 
 
 def _check_no_surplus(story: Story) -> None:
-    def look(seen: History) -> tuple[list[str], list[Object], list[Object]]:
+    def examine(seen: History) -> tuple[list[str], list[Object], list[Object]]:
         return list(seen.duplicates), seen.live("Pod", JOB_LABELS), seen.live("Deployment", SERVICE_LABELS)
 
-    duplicates, pods, deployments = story.recorder.ask(look)
+    duplicates, pods, deployments = story.recorder.query(examine)
     if duplicates:
         raise StepFailed("; ".join(duplicates))
     for found, expected, what in (
@@ -422,7 +422,7 @@ def _check_no_surplus(story: Story) -> None:
 def _check_created(
     story: Story, mark: int, expected: Mapping[str, int], *, kind: str = "Pod", labels: Mapping[str, str] = JOB_LABELS
 ) -> None:
-    made = Counter(obj.name for obj in story.recorder.ask(lambda seen: seen.since(mark, "ADDED", kind, labels)))
+    made = Counter(obj.name for obj in story.recorder.query(lambda seen: seen.since(mark, "ADDED", kind, labels)))
     if made != Counter(expected):
         raise StepFailed(f"expected these objects to be created: {dict(expected)}, found {dict(made)}")
 
@@ -433,7 +433,7 @@ def _check_untouched(
     def is_allowed(obj: Object) -> bool:
         return obj.name in allowed or (allowed_labels is not None and allowed_labels.items() <= obj.labels.items())
 
-    def look(seen: History) -> list[str]:
+    def examine(seen: History) -> list[str]:
         found = [
             (f"{kind} {obj.name} was {type.lower()}", obj)
             for kind in CHILD_KINDS
@@ -443,7 +443,7 @@ def _check_untouched(
         found += [(f"{obj.kind} {obj.name} is being deleted", obj) for obj in seen.all_live() if obj.deletion_timestamp]
         return [text for text, obj in found if not is_allowed(obj)]
 
-    touched = story.recorder.ask(look)
+    touched = story.recorder.query(examine)
     if touched:
         raise StepFailed(f"unexpected changes: {', '.join(touched)}")
 
@@ -452,7 +452,7 @@ def _check_new_specs(story: Story, trainers: Sequence[Object], edge: Object) -> 
     def stale(seen: History) -> list[str]:
         return [pod.name for pod in seen.live("Pod") if _runs_old_spec(pod)]
 
-    old = story.recorder.ask(stale)
+    old = story.recorder.query(stale)
     if old:
         raise StepFailed(f"still running the old spec: {', '.join(old)}")
     for pod in trainers:

@@ -48,10 +48,10 @@ class View(Protocol):
     def note(self, text: str) -> None:
         """Show a message."""
 
-    def began(self, number: int, title: str) -> None:
+    def begin_step(self, number: int, title: str) -> None:
         """Show that a step has started."""
 
-    def ended(self, outcome: Outcome) -> None:
+    def end_step(self, outcome: Outcome) -> None:
         """Show the result of a step."""
 
     def show_pods(self, pods: Callable[[], Sequence[Object]]) -> None:
@@ -77,11 +77,11 @@ class PlainView:
         """Print an indented line."""
         self._line(f"    {text}")
 
-    def began(self, number: int, title: str) -> None:
+    def begin_step(self, number: int, title: str) -> None:
         """Print the number and title of the step."""
         self._line(f"{number}. {title}")
 
-    def ended(self, outcome: Outcome) -> None:
+    def end_step(self, outcome: Outcome) -> None:
         """Print ok or FAILED, and the result."""
         self._line(f"   {'ok' if outcome.passed else 'FAILED'}: {outcome.text}")
 
@@ -119,12 +119,12 @@ class LiveView:
         with self._lock:
             self._notes = [*self._notes, f"{self._seconds():5.1f} s  {text}"][-NOTES_SHOWN:]
 
-    def began(self, number: int, title: str) -> None:
+    def begin_step(self, number: int, title: str) -> None:
         """Mark the step as running."""
         with self._lock:
             self._running = (number, self._seconds())
 
-    def ended(self, outcome: Outcome) -> None:
+    def end_step(self, outcome: Outcome) -> None:
         """Mark the step as passed or failed."""
         with self._lock:
             self._running = None

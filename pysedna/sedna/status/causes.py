@@ -45,7 +45,7 @@ _TROUBLE = {
 def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
     """What is wrong with a job. Causes that several jobs share have the same id. `nodes`: by name, if known."""
     if job.state in ENDED:
-        return list(_ended(job, now))
+        return list(_end_findings(job, now))
     found = [
         finding for condition in job.conditions if condition.type == "Pending" for finding in _condition(job, condition)
     ]
@@ -60,7 +60,7 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
     return found or list(_slow(job, now))
 
 
-def _ended(job: Job, now: float) -> Iterator[Finding]:
+def _end_findings(job: Job, now: float) -> Iterator[Finding]:
     failed = next(
         (
             condition

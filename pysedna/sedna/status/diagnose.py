@@ -124,10 +124,10 @@ def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:
         elif node.link is not None and not node.link.connected and now - unix_time(node.link.since, now) > GRACE:
             cut[node.name] = node.link
     if cut:
-        yield _unconnected(snapshot, dict(sorted(cut.items())))
+        yield _connection_findings(snapshot, dict(sorted(cut.items())))
 
 
-def _unconnected(snapshot: Snapshot, links: Mapping[str, Link]) -> Finding:
+def _connection_findings(snapshot: Snapshot, links: Mapping[str, Link]) -> Finding:
     """One finding for all local controllers: if several do not connect, it is mostly for the same reason."""
     names, waiting = ", ".join(links), sum(link.waiting for link in links.values())
     title = f"The local controller of {names} is not connected"

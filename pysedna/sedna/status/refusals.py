@@ -102,7 +102,7 @@ def shared_causes(message: str, job: Job, since: str) -> list[Finding]:
             words = {"text": "", **match.groupdict(), "namespace": job.namespace}
             kind = words.get("kind", "")
             words |= {"kind": _KINDS.get(kind, kind), "resource": kind.lower()}
-            words["advice"] = next((advice for said, advice in _ROOM if said in words["text"]), _ANY_ROOM)
+            words["advice"] = next((advice for phrase, advice in _ROOM if phrase in words["text"]), _ANY_ROOM)
             title, text, advice = (part.format(**words) for part in (rule.title, rule.message, rule.advice))
             command = tuple(part.format(**words) for part in rule.command)
             key = f"{title}: {text}" if rule.apart else title

@@ -40,11 +40,11 @@ def _finding(finding: Finding, now: float, width: int) -> str:
     more = len(finding.jobs) - LISTED
     jobs = [" ".join(job.split("/", 1)) for job in finding.jobs[:LISTED]] + ([f"{more} more"] if more > 0 else [])
     paragraphs = [finding.message, f"Affects {', '.join(jobs)}" if jobs else "", finding.advice]
-    lines = wrap(_shown(finding.title) + age, width)
+    lines = wrap(_sanitize(finding.title) + age, width)
     for paragraph in filter(None, paragraphs):
-        whole = _LAST_COMMAND.sub(lambda found: found[0].replace(" ", "\xa0"), _shown(paragraph))
+        whole = _LAST_COMMAND.sub(lambda found: found[0].replace(" ", "\xa0"), _sanitize(paragraph))
         lines += wrap(whole, width, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False)
-    return "\n".join([*lines, f"  $ {shlex.join(map(_shown, finding.command))}"]).replace("\xa0", " ")
+    return "\n".join([*lines, f"  $ {shlex.join(map(_sanitize, finding.command))}"]).replace("\xa0", " ")
 
 
 def duration(seconds: float) -> str:
@@ -60,5 +60,5 @@ def _count(number: int, singular: str) -> str:
     return f"{number} {singular}{'' if number == 1 else 's'}"
 
 
-def _shown(text: str) -> str:
+def _sanitize(text: str) -> str:
     return _UNSEEN.sub("?", text)

@@ -85,10 +85,10 @@ def is_local(host: str) -> bool:
 
 def _page() -> tuple[bytes, str]:
     """The page, in one piece, and its Content-Security-Policy."""
-    folder = files(__package__) / "page"
-    style = (folder / "style.css").read_text("utf-8")
-    script = "".join((folder / name).read_text("utf-8") for name in _SCRIPTS)
-    html = Template((folder / "index.html").read_text("utf-8")).substitute(style=style, script=script)
+    directory = files(__package__) / "page"
+    style = (directory / "style.css").read_text("utf-8")
+    script = "".join((directory / name).read_text("utf-8") for name in _SCRIPTS)
+    html = Template((directory / "index.html").read_text("utf-8")).substitute(style=style, script=script)
     policy = (
         f"default-src 'none'; script-src {_digest(script)}; style-src {_digest(style)}; connect-src 'self'; "
         "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "

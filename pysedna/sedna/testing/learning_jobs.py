@@ -72,7 +72,7 @@ class LearningJobs:
         """Forget everything."""
         self._jobs.clear()
 
-    def look(self, objects: Mapping[Key, Any], samples: Mapping[str, int]) -> list[Report]:
+    def poll(self, objects: Mapping[Key, Any], samples: Mapping[str, int]) -> list[Report]:
         """What a look at all jobs leads to, which a real one takes every 10 s. `samples`: by the URL of the Dataset."""
         return [answer for key in list(self._jobs) if (answer := self._answer(key, objects, samples)) is not None]
 
@@ -109,10 +109,13 @@ def _train(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int)
     if for_training <= memory.spec["trainSpec"]["trigger"]["condition"]["threshold"]:
         return None
     memory.rounds, memory.used = memory.rounds + 1, count
-    folder = memory.spec["outputDir"]
+    directory = memory.spec["outputDir"]
     if memory.rounds > 1:
         models = [_trained_model(key, conditions, initial) for initial in models]
-    urls = {"dataURL": f"{folder}/data/train/{memory.rounds}/data.txt", "outputDir": f"{folder}/train/{memory.rounds}"}
+    urls = {
+        "dataURL": f"{directory}/data/train/{memory.rounds}/data.txt",
+        "outputDir": f"{directory}/train/{memory.rounds}",
+    }
     return {"status": "Ready", "input": {"models": models, **urls}}
 
 
@@ -125,10 +128,10 @@ def _evaluate(key: Key, memory: _Memory, conditions: Any, objects: Any, count: i
         compared = _model(key, memory, objects, reference)
         models = [_trained_model(key, conditions, compared), compared]
     memory.evaluation = False
-    folder = memory.spec["outputDir"]
-    urls = {"dataURL": f"{folder}/data/eval/{memory.rounds}/data.txt"}
+    directory = memory.spec["outputDir"]
+    urls = {"dataURL": f"{directory}/data/eval/{memory.rounds}/data.txt"}
     if "initialModel" not in memory.spec:
-        urls["outputDir"] = f"{folder}/eval/{memory.rounds}"
+        urls["outputDir"] = f"{directory}/eval/{memory.rounds}"
     return {"status": "Ready", "input": {"models": models, **urls}}
 
 

@@ -72,7 +72,7 @@ class LocalController:
         self._stopping = True
         self.cut()
         self._thread.join()
-        self._note()
+        self._notify()
         if self._crash is not None and exception[0] is None:
             raise self._crash
 
@@ -123,7 +123,7 @@ class LocalController:
     async def run(self) -> None:
         """Run until the task is cancelled. Raises LocalControllerCrashed."""
         self._loop = asyncio.get_running_loop()
-        looker = asyncio.create_task(self._look())
+        poller = asyncio.create_task(self._poll())
         try:
             async with ClientSession() as session:
                 while not self._stopping:
@@ -133,14 +133,14 @@ class LocalController:
                         await self._connect(session)
                     await asyncio.sleep(self._retry)
         finally:
-            looker.cancel()
+            poller.cancel()
 
     async def _supervise(self) -> None:
         try:
             await self.run()
         except LocalControllerCrashed as error:
             self._crash = error
-            self._note()
+            self._notify()
 
     async def _connect(self, session: ClientSession) -> None:
         """Connect, and serve the connection until it ends."""
@@ -149,7 +149,7 @@ class LocalController:
             async with session.ws_connect(self._url, headers=headers, ssl=self._tls, max_msg_size=0) as connection:
                 await self._serve(connection)
         except WSServerHandshakeError as error:
-            self._note(refused=error.status)
+            self._notify(refused=error.status)
         except (ClientError, ConnectionError):
             pass
 
@@ -157,7 +157,7 @@ class LocalController:
         await connection.send_str(GREETING)
         if self._stopping or self._offline or self._crash is not None:
             return
-        self._note(connection)
+        self._notify(connection)
         sender = asyncio.create_task(self._send_reports(connection))
         try:
             async for message in connection:
@@ -165,24 +165,24 @@ class LocalController:
                     report = self.state.handle(message.data, time.monotonic())
                     if report is not None:
                         self._reports.put_nowait(report)
-                    self._note(connection)
+                    self._notify(connection)
         finally:
             sender.cancel()
-            self._note()
+            self._notify()
 
-    async def _look(self) -> None:
+    async def _poll(self) -> None:
         """Look at the samples and learning jobs now and then, with or without a connection."""
         try:
             while True:
                 await asyncio.sleep(self._period)
-                for report in self.state.look():
+                for report in self.state.poll():
                     self._reports.put_nowait(report)
         except LocalControllerCrashed as error:
             self._crash = error
             if self._socket is not None:
                 await self._socket.close()
 
-    def _note(self, connection: ClientWebSocketResponse | None = None, *, refused: int | None = None) -> None:
+    def _notify(self, connection: ClientWebSocketResponse | None = None, *, refused: int | None = None) -> None:
         """Something has happened: tell those who wait."""
         with self._changed:
             self._socket, self.refused = connection, refused

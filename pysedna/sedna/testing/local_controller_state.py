@@ -72,10 +72,10 @@ class LocalControllerState:
             raise LocalControllerCrashed(f"{key}: unknown operation {header['operation']!r}")
         return self._count(key)
 
-    def look(self) -> list[Report]:
+    def poll(self) -> list[Report]:
         """Look at the samples and at the learning jobs. Returns what this leads to."""
         counts = [count for key in self.objects if (count := self._count(key)) is not None]
-        return [*counts, *self._learning.look(self.objects, self.samples)]
+        return [*counts, *self._learning.poll(self.objects, self.samples)]
 
     def restart(self, now: float) -> None:
         """Lose the memory, and the latest deletes, which had not reached the disk."""

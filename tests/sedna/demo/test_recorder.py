@@ -64,7 +64,7 @@ def test_a_surplus_worker_is_noticed_although_it_is_deleted_at_once(cluster: Loc
     make(cluster.client, "surplus")
     cluster.client.resource("v1", "Pod").delete("default/surplus", grace_period=0)
     recorder.wait_for("the delete", lambda seen: len(seen.sightings) >= 3, PATIENCE)
-    assert len(recorder.ask(lambda seen: seen.duplicates)) == 1
+    assert len(recorder.query(lambda seen: seen.duplicates)) == 1
 
 
 def test_no_event_is_lost_or_seen_twice_when_watches_break(cluster: LocalCluster, recorder: Recorder) -> None:
@@ -73,8 +73,8 @@ def test_no_event_is_lost_or_seen_twice_when_watches_break(cluster: LocalCluster
         if number % 5 == 0:
             cluster.drop_watches()
     recorder.wait_for("all pods", lambda seen: len(seen.live("Pod")) == 20, PATIENCE)
-    assert [event.type for event in recorder.ask(lambda seen: list(seen.sightings))] == ["ADDED"] * 20
-    assert recorder.ask(lambda seen: seen.gaps) == 0
+    assert [event.type for event in recorder.query(lambda seen: list(seen.sightings))] == ["ADDED"] * 20
+    assert recorder.query(lambda seen: seen.gaps) == 0
 
 
 def test_a_gap_in_the_history_is_counted_and_bridged_by_a_list(cluster: LocalCluster, recorder: Recorder) -> None:
@@ -89,8 +89,8 @@ def test_a_gap_in_the_history_is_counted_and_bridged_by_a_list(cluster: LocalClu
     cluster.drop_watches()
     make(cluster.client, "b", worker="trainer-1")
     recorder.wait_for("pod b", lambda seen: seen.get("Pod", "b"), PATIENCE)
-    assert recorder.ask(lambda seen: seen.gaps) >= 1
-    assert [pod.name for pod in recorder.ask(lambda seen: seen.live("Pod"))] == ["a", "b"]
+    assert recorder.query(lambda seen: seen.gaps) >= 1
+    assert [pod.name for pod in recorder.query(lambda seen: seen.live("Pod"))] == ["a", "b"]
 
 
 def test_waits_end_when_they_are_given_up(recorder: Recorder) -> None:

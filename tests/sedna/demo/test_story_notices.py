@@ -20,7 +20,7 @@ def delete_trainer(told: Story) -> None:
 
 
 def delete_cloud_pods(told: Story) -> None:
-    for pod in told.recorder.ask(lambda seen: seen.live("Pod", story.CLOUD_LABELS)):
+    for pod in told.recorder.query(lambda seen: seen.live("Pod", story.CLOUD_LABELS)):
         told.resource("Pod").delete(pod.key)
 
 

@@ -150,7 +150,7 @@ class LearningScene:
         if self.now - self._looked >= LOOK:
             self._looked = self.now
             for node in NODES:
-                for report in self.nodes[node].look():
+                for report in self.nodes[node].poll():
                     self._deliver(node, report)
         elif not any(moved):
             self.manager.clock.advance(max(0.001, min(waits)))

@@ -398,7 +398,7 @@ def test_a_training_without_a_model_in_a_format_that_the_job_uses_fails(learning
 def test_a_node_that_does_not_answer_fails_the_stage(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Eval/Waiting")
-    scene.nodes["edge-0"].look = list
+    scene.nodes["edge-0"].poll = list
     scene.until(lambda: scene.state() == "Eval/Failed", 120)
     assert scene.reason() == "NoAnswer"
 
@@ -456,7 +456,7 @@ def test_trainings_that_a_node_starts_while_it_is_cut_off_become_one(learning_sc
     queued = []
     for _ in range(2):
         scene.samples(10)
-        queued += [report for report in scene.nodes["edge-0"].look() if "input" in report.content]
+        queued += [report for report in scene.nodes["edge-0"].poll() if "input" in report.content]
     scene.cut("edge-0")
     scene.report("edge-0", **queued[0].content)
     assert scene.state() == "Train/Waiting"

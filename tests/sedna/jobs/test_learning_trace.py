@@ -82,7 +82,7 @@ class Node:
         counted, self._counted = self._counted, None
         return counted
 
-    def look(self) -> list[Report]:
+    def poll(self) -> list[Report]:
         return []
 
 
