@@ -36,7 +36,7 @@ def run_without_extras(code: str, arguments: list[str], home: Path) -> subproces
         ("install-kube", "kube"),
         ("localcluster", "localcluster"),
         ("qrm --demo", "demo"),
-        ("qrm --pods file --qrm-socket-dirs .", "qrm"),
+        ("qrm --pods file --qrm-socket-dirs . --log-level error", "qrm"),
         ("run --local file", "localcluster"),
         ("run --reload file", "localcluster"),
         ("validate file", "localcluster"),

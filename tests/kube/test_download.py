@@ -172,11 +172,6 @@ def test_a_stalled_download_is_given_up(channel: Channel, monkeypatch: pytest.Mo
         install_binaries(channel=channel.url)
 
 
-def test_without_py_rattler_the_extra_is_named(channel: Channel, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "rattler.package_streaming", None)
-    assert_fails(channel.url, r"pysedna\[kube\]")
-
-
 def test_a_killed_installation_is_not_used_and_does_not_block_the_next(channel: Channel) -> None:
     script = f"""
 from {download.__name__} import PACKAGES, install_binaries
