@@ -6,12 +6,9 @@ nothing in between. `prometheus_client` is imported only when a `PrometheusMetri
 
 from __future__ import annotations
 
-import math
 import threading
 import weakref
-from bisect import bisect_left
-from collections.abc import Callable, Iterator, Sequence
-from itertools import accumulate
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Protocol
 
 from workqueue.core import Statistics
@@ -20,7 +17,7 @@ if TYPE_CHECKING:
     from prometheus_client import CollectorRegistry
     from prometheus_client.metrics_core import Metric
 
-__all__ = ["Histogram", "MetricsProvider", "PrometheusMetricsProvider", "QueueMetrics"]
+__all__ = ["MetricsProvider", "PrometheusMetricsProvider", "QueueMetrics"]
 
 _BUCKETS = tuple(10.0**exponent for exponent in range(-8, 4))
 
@@ -61,15 +58,25 @@ class PrometheusMetricsProvider:
     """
 
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
-        from prometheus_client import CollectorRegistry
+        from prometheus_client import CollectorRegistry, Histogram
 
         self.registry = CollectorRegistry() if registry is None else registry
         self._lock = threading.Lock()
         self._sources: dict[str, _Source] = {}
         self._queue_duration = Histogram(
-            "workqueue_queue_duration_seconds", "Seconds that items waited in the queue before they were processed."
+            "workqueue_queue_duration_seconds",
+            "Seconds that items waited in the queue before they were processed.",
+            ["name"],
+            buckets=_BUCKETS,
+            registry=None,
         )
-        self._work_duration = Histogram("workqueue_work_duration_seconds", "Seconds that it took to process items.")
+        self._work_duration = Histogram(
+            "workqueue_work_duration_seconds",
+            "Seconds that it took to process items.",
+            ["name"],
+            buckets=_BUCKETS,
+            registry=None,
+        )
         # One collector for all seven names, so that they are registered and removed together.
         self.registry.register(self)
 
@@ -77,7 +84,7 @@ class PrometheusMetricsProvider:
         """See `MetricsProvider.queue`."""
         with self._lock:
             self._sources.setdefault(name, _Source()).add(statistics)
-        return _QueueDurations(self._queue_duration.observer(name), self._work_duration.observer(name))
+        return _QueueDurations(self._queue_duration.labels(name).observe, self._work_duration.labels(name).observe)
 
     def describe(self) -> Iterator[Metric]:
         """Return the names of the metrics; called by the registry, which rejects duplicates."""
@@ -113,54 +120,6 @@ class PrometheusMetricsProvider:
         yield from (depth, adds, retries, unfinished, longest)
         yield from self._queue_duration.collect()
         yield from self._work_duration.collect()
-
-
-class Histogram:
-    """A Prometheus collector for a histogram with one label. `buckets` are the upper bounds, ascending. Thread-safe.
-
-    A reconcile reports three durations, and `prometheus_client.Histogram` takes several times as long for each.
-    """
-
-    def __init__(self, name: str, documentation: str, label: str = "name", buckets: Sequence[float] = _BUCKETS) -> None:
-        self._name, self._documentation, self._label = name, documentation, label
-        self._bounds = (*buckets, math.inf)
-        self._series: dict[str, _Series] = {}
-
-    def observer(self, value: str) -> Callable[[float], None]:
-        """Return the function that records an observation for this value of the label."""
-        return self._series.setdefault(value, _Series(self._bounds)).observe
-
-    def collect(self) -> Iterator[Metric]:
-        """Return the histogram; called by the registry at each scrape."""
-        from prometheus_client.metrics_core import HistogramMetricFamily
-        from prometheus_client.utils import floatToGoString
-
-        family = HistogramMetricFamily(self._name, self._documentation, labels=[self._label])
-        for value, series in self._series.copy().items():
-            counts, total = series.read()
-            family.add_metric([value], [*zip(map(floatToGoString, self._bounds), counts, strict=True)], total)
-        yield family
-
-    describe = collect
-
-
-class _Series:
-    def __init__(self, bounds: Sequence[float]) -> None:
-        self._lock = threading.Lock()
-        self._bounds = bounds
-        self._counts = [0] * len(bounds)
-        self._sum = 0.0
-
-    def observe(self, amount: float) -> None:
-        bucket = bisect_left(self._bounds, amount)
-        with self._lock:
-            self._counts[bucket] += 1
-            self._sum += amount
-
-    def read(self) -> tuple[list[int], float]:
-        """Return the number of observations up to each bound, and their sum."""
-        with self._lock:
-            return [*accumulate(self._counts)], self._sum
 
 
 class _QueueDurations:

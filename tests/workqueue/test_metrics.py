@@ -6,14 +6,11 @@ import gc
 import subprocess
 import sys
 
-import prometheus_client
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from workqueue import WorkQueue
-from workqueue.metrics import Histogram, PrometheusMetricsProvider
+from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.testing import FakeClock
 
 
@@ -23,18 +20,6 @@ class Reader:
 
     def __call__(self, metric: str, name: str = "q") -> float | None:
         return self.registry.get_sample_value(f"workqueue_{metric}", {"name": name})
-
-
-@given(st.lists(st.tuples(st.sampled_from("ab"), st.sampled_from([0.0, 1e-8, 0.5, 5.0]) | st.floats(0, 10))))
-def test_a_histogram_has_the_same_samples_as_that_of_prometheus_client(observations: list[tuple[str, float]]) -> None:
-    buckets = (1e-8, 0.5, 5)
-    ours = Histogram("seconds", "Help", "name", buckets)
-    theirs = prometheus_client.Histogram("seconds", "Help", ["name"], buckets=buckets, registry=None)
-    for name, seconds in observations:
-        ours.observer(name)(seconds)
-        theirs.labels(name).observe(seconds)
-    [found], [expected] = ours.collect(), theirs.collect()
-    assert found.samples == [sample for sample in expected.samples if sample.name != "seconds_created"]
 
 
 def test_the_numbers_are_those_of_client_go(clock: FakeClock) -> None:

@@ -9,11 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from prometheus_client import CollectorRegistry, Counter, Gauge, ProcessCollector
+from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, ProcessCollector
 from prometheus_client.exposition import choose_encoder
 
 from pysedna.controller.reconcile.result import Decision, Verdict
-from workqueue.metrics import Histogram
 
 __all__ = ["CollectorRegistry", "ControllerMetrics", "RunMetrics", "exposition", "new_registry"]
 
@@ -57,9 +56,12 @@ class ControllerMetrics:
             registry=registry,
         )
         self._seconds = Histogram(
-            f"{_PREFIX}_reconcile_time_seconds", "Duration of reconciliations in seconds", "controller", _SECONDS
+            f"{_PREFIX}_reconcile_time_seconds",
+            "Duration of reconciliations in seconds",
+            label,
+            buckets=_SECONDS,
+            registry=registry,
         )
-        registry.register(self._seconds)
         self._workers = Gauge(
             f"{_PREFIX}_max_concurrent_reconciles", "Number of workers of the controller", label, registry=registry
         )
@@ -78,7 +80,7 @@ class ControllerMetrics:
             terminal=self._terminal.labels(controller),
             panics=self._panics.labels(controller),
             timeouts=self._timeouts.labels(controller),
-            observe_seconds=self._seconds.observer(controller),
+            observe_seconds=self._seconds.labels(controller).observe,
         )
 
 
