@@ -7,10 +7,11 @@ from fractions import Fraction
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
 from leaderelection.sim import SimConfig, Simulation
-from leaderelection.sim.command import main
 from leaderelection.sim.scenario import Fault, Scenario
+from pysedna.cli import cli
 from tests.support.browser import Browser
 
 CUT = Scenario(SimConfig(), (Fraction(1), Fraction(1)), (Fault("cut", "c1", 6, 32),))
@@ -144,14 +145,12 @@ def test_the_page_fits_its_window(browser: Browser, tmp_path: Path, width: int) 
 
 
 @pytest.mark.parametrize("case", scenarios(5))
-def test_the_page_shows_the_command_that_gives_the_same_run(
-    browser: Browser, tmp_path: Path, capsys: pytest.CaptureFixture[str], case: Scenario
-) -> None:
+def test_the_page_shows_the_command_that_gives_the_same_run(browser: Browser, tmp_path: Path, case: Scenario) -> None:
     show(browser, tmp_path / "page.html", case.html())
     renew = case.config.renew_deadline
     command = browser.run(f"command(runs[state.deadlines.indexOf({renew})])")
-    main(shlex.split(command)[2:])
-    assert case.run().timeline().summary() in capsys.readouterr().out
+    result = CliRunner().invoke(cli, shlex.split(command)[1:])
+    assert case.run().timeline().summary() in result.output
 
 
 @pytest.mark.slow

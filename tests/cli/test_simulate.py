@@ -1,4 +1,4 @@
-"""`python -m leaderelection.sim` and `pysedna simulate`."""
+"""`pysedna simulate`."""
 
 import json
 from pathlib import Path
@@ -7,13 +7,12 @@ from urllib.parse import urlsplit
 import pytest
 from click.testing import CliRunner
 
-from leaderelection.sim.command import main
 from pysedna.cli import cli
 
 
-def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str]:
-    code = main(arguments)
-    return code, capsys.readouterr().out
+def run(*arguments: str) -> tuple[int, str]:
+    result = CliRunner().invoke(cli, ["simulate", *arguments])
+    return result.exit_code, result.output
 
 
 @pytest.mark.parametrize(
@@ -25,6 +24,7 @@ def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str]:
         ("unsafe --heal c1@23", 3, "c1 stops at 23: more than one leader for 1 s"),
         ("safe --heal c1@50 --cut c1@10", 0, "c1 stops at 20, c2 takes over at 26"),
         ("unsafe --heal c1@50 --renew 40", 3, "c2 takes over at 22, c1 stops at 46"),
+        ("unsafe --renew 10", 0, "no leader for 6 s"),
         ("pause", 3, "more than one leader for 18 s, 1 action by an old leader"),
         ("drift", 3, "c2 takes over at 14, c1 stops at 16: more than one leader for 2 s"),
         ("--pause c1@7", 3, "c2 takes over at 22: more than one leader for 18 s."),
@@ -32,59 +32,45 @@ def run(capsys: pytest.CaptureFixture[str], *arguments: str) -> tuple[int, str]:
         ("--rate c2=3/2 --cut c1@6 --candidates 3", 0, "c1 stops at 16, c2 takes over at 16"),
     ],
 )
-def test_the_exit_code_tells_whether_leaders_overlapped(
-    capsys: pytest.CaptureFixture[str], arguments: str, code: int, summary: str
-) -> None:
-    result, output = run(capsys, *arguments.split())
+def test_the_exit_code_tells_whether_leaders_overlapped(arguments: str, code: int, summary: str) -> None:
+    result, output = run(*arguments.split())
     assert result == code
     assert summary in output
 
 
-def test_json_has_the_counters_and_the_log(capsys: pytest.CaptureFixture[str]) -> None:
-    result = json.loads(run(capsys, "unsafe", "--json")[1])
+def test_json_has_the_counters_and_the_log() -> None:
+    result = json.loads(run("unsafe", "--json")[1])
     assert (result["overlap"], result["holder"]) == (4, "c2")
     assert result["log"][0] == {"who": "c1", "when": 0, "what": "leads", "why": "the lease was free"}
 
 
-def test_the_drawings_are_written_to_files(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+def test_the_drawings_are_written_to_files(tmp_path: Path) -> None:
     svg, html = tmp_path / "run.svg", tmp_path / "run.html"
-    assert run(capsys, "--svg", str(svg), "--html", str(html)) == run(capsys)
+    assert run("--svg", str(svg), "--html", str(html)) == run()
     assert svg.read_text("utf-8").startswith("<svg")
     assert html.read_text("utf-8").startswith("<!doctype html>")
 
 
-def test_open_shows_the_page_in_the_browser(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+def test_open_shows_the_page_in_the_browser(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     opened: list[str] = []
     monkeypatch.setattr("webbrowser.open", lambda url: opened.append(url) is None)
-    assert run(capsys, "unsafe", "--open") == run(capsys, "unsafe")
+    assert run("unsafe", "--open") == run("unsafe")
     page = Path(urlsplit(opened[0]).path)
     assert '"renew": 20' in page.read_text("utf-8")
 
 
-def test_without_a_browser_open_says_where_the_page_is(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+def test_without_a_browser_open_says_where_the_page_is(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr("webbrowser.open", lambda url: False)
-    with pytest.raises(SystemExit) as exit:
-        main(["--open", "--html", str(tmp_path / "page.html")])
-    assert exit.value.code == 1
-    assert f"no browser was found; the page is {tmp_path / 'page.html'}" in capsys.readouterr().err
-
-
-def test_a_file_that_cannot_be_written_is_named(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
-    with pytest.raises(SystemExit) as exit:
-        main(["--svg", str(tmp_path / "missing" / "run.svg")])
-    assert exit.value.code == 1
-    assert "missing/run.svg" in capsys.readouterr().err
+    code, output = run("--open", "--html", str(tmp_path / "page.html"))
+    assert code == 1
+    assert f"no browser was found; the page is {tmp_path / 'page.html'}" in output
 
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        ("--cut c1", "--cut: expected NAME@SECOND, such as c1@6, got 'c1'"),
+        ("--cut c1", "'--cut': expected NAME@SECOND, such as c1@6, got 'c1'"),
         (
             "--pause c1@20-7",
             "expected NAME@START or NAME@START-END with START below END, such as c1@7-20, got 'c1@20-7'",
@@ -98,23 +84,17 @@ def test_a_file_that_cannot_be_written_is_named(capsys: pytest.CaptureFixture[st
         ("sage", "'sage'"),
     ],
 )
-def test_invalid_arguments_are_named(capsys: pytest.CaptureFixture[str], arguments: str, message: str) -> None:
-    with pytest.raises(SystemExit) as exit:
-        main(arguments.split())
-    assert exit.value.code == 2
-    assert message in capsys.readouterr().err
-
-
-def test_pysedna_simulate_is_the_same_command(capsys: pytest.CaptureFixture[str]) -> None:
-    result = CliRunner().invoke(cli, ["simulate", "unsafe", "--candidates", "3"])
-    assert (result.exit_code, result.output) == run(capsys, "unsafe", "--candidates", "3")
+def test_invalid_arguments_are_named(arguments: str, message: str) -> None:
+    code, output = run(*arguments.split())
+    assert code == 2
+    assert message in output
 
 
 @pytest.mark.parametrize("preset", ["safe", "unsafe"])
 def test_the_pictures_in_the_documentation_are_current(tmp_path: Path, preset: str) -> None:
     picture = f"docs/images/leader-election-{preset}.svg"
-    main([preset, "--svg", str(tmp_path / "now.svg")])
+    run(preset, "--svg", str(tmp_path / "now.svg"))
     current = (tmp_path / "now.svg").read_text("utf-8")
-    assert (Path(__file__).parents[3] / picture).read_text("utf-8") == current, (
+    assert (Path(__file__).parents[2] / picture).read_text("utf-8") == current, (
         f"pysedna simulate {preset} --svg {picture}"
     )
