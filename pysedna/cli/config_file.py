@@ -1,4 +1,4 @@
-"""The configuration file of `pysedna manager`: the options of the command line as YAML.
+"""The configuration file of `pysedna manager` and `pysedna qrm`: the options of the command line as YAML.
 
 The keys are the names of the options in camelCase, and those that the configuration of Sedna's Global Manager has for
 the same settings. An option on the command line takes precedence over the file.
@@ -48,7 +48,7 @@ def config_option(command: Any) -> Any:
         is_eager=True,
         expose_value=False,
         callback=_load,
-        help="YAML file with values for these options, such as 'logFormat: json'. Options take precedence over it.",
+        help="YAML file with values for these options, such as 'logLevel: debug'. Options take precedence over it.",
     )(command)
 
 
@@ -68,22 +68,23 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
     if document is None:
         return {}
     if not isinstance(document.value, dict):
-        raise click.UsageError(f"{path}: expected lines such as 'logFormat: json'")
+        raise click.UsageError(f"{path}: expected lines such as 'logLevel: debug'")
     options = _options(context.command)
+    # Only the manager, which has --edge, also reads the files of Sedna's Global Manager.
+    allowed = {*options, *_WITHOUT_EFFECT, _ADDRESS, _PORT} if "edge" in options else set(options)
     values: dict[str, Any] = {}
     listener: dict[str, Setting] = {}
-    for one in _settings(document, document.value):
-        where = f"{path}, line {one.line}: {one.key}"
-        if one.key in _WITHOUT_EFFECT:
-            if one.value:
-                _log.warning("%s has no effect: %s", where, _WITHOUT_EFFECT[one.key])
-        elif one.key in (_ADDRESS, _PORT):
-            listener[one.key] = one
-        elif one.key not in options:
-            allowed = ", ".join(sorted({*options, *_WITHOUT_EFFECT, _ADDRESS, _PORT}, key=str.lower))
-            raise click.UsageError(f"{where} is not a known key; allowed: {allowed}")
-        elif one.value is not None and not (one.value == "" and one.key in _UNSET_IF_EMPTY):
-            _set(values, options[one.key], one.value, where, context)
+    for setting in _settings(document, document.value):
+        where = f"{path}, line {setting.line}: {setting.key}"
+        if setting.key not in allowed:
+            raise click.UsageError(f"{where} is not a known key; allowed: {', '.join(sorted(allowed, key=str.lower))}")
+        if setting.key in _WITHOUT_EFFECT:
+            if setting.value:
+                _log.warning("%s has no effect: %s", where, _WITHOUT_EFFECT[setting.key])
+        elif setting.key in (_ADDRESS, _PORT):
+            listener[setting.key] = setting
+        elif setting.value is not None and not (setting.value == "" and setting.key in _UNSET_IF_EMPTY):
+            _set(values, options[setting.key], setting.value, where, context)
     if listener:
         host, port = (listener[key].value if key in listener else "" for key in (_ADDRESS, _PORT))
         first = next(iter(listener.values()))
@@ -92,9 +93,9 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
 
 
 def _options(command: click.Command) -> dict[str, click.Option]:
-    """The options of a command by their keys in the file."""
-    options = [one for one in command.params if isinstance(one, click.Option) and one.expose_value and one.name]
-    return {_SEDNA_NAMES.get(one.name or "", _camel_case(one.opts[-1])): one for one in options}
+    """The options of a command by their keys in the file. Eager options, such as --help, are not settings."""
+    options = [option for option in command.params if isinstance(option, click.Option) and not option.is_eager]
+    return {_SEDNA_NAMES.get(option.name or "", _camel_case(option.opts[-1])): option for option in options}
 
 
 def _camel_case(option: str) -> str:

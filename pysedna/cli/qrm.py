@@ -21,9 +21,9 @@ from pysedna.cli.common import (
     set_up_logging,
     stop_signal,
 )
+from pysedna.cli.config_file import config_option
 
 F = TypeVar("F", bound=Callable[..., object])
-_NOT_IN_FILE = ("help", "config", "demo")
 
 
 def _pod_options(command: F) -> F:
@@ -47,36 +47,11 @@ def _pod_options(command: F) -> F:
     return connection_options(command)
 
 
-def _read_config(context: click.Context, option: click.Parameter, value: str | None) -> None:
-    """Use the values in the file as defaults of the options."""
-    if value is None:
-        return
-    from informers import YAMLError, yaml
-
-    options = {each.opts[0].removeprefix("--"): str(each.name) for each in context.command.params}
-    known = {key: name for key, name in options.items() if key not in _NOT_IN_FILE}
-    try:
-        documents = yaml.load_documents(Path(value).read_bytes(), strict=True)
-        content: object = next((document.value for document in documents), {})
-    except YAMLError as error:
-        raise click.BadParameter(f"{value} is not valid YAML: {error}") from error
-    if not isinstance(content, dict):
-        raise click.BadParameter(f"{value}: expected `option: value` in each line")
-    if unknown := [str(key) for key in content if key not in known]:
-        raise click.BadParameter(f"{value}: unknown: {', '.join(unknown)}; known: {', '.join(sorted(known))}")
-    context.default_map = {known[key]: setting for key, setting in content.items()}
-
-
 @click.group("qrm", invoke_without_command=True)
+@config_option
 @click.option(
-    "--config",
-    type=click.Path(exists=True, dir_okay=False),
-    is_eager=True,
-    expose_value=False,
-    callback=_read_config,
-    help="YAML file with values for these options, such as `backend: map`. The command line has precedence.",
+    "--demo", is_flag=True, is_eager=True, help="Show in 20 seconds what a priority changes, and exit. Needs root."
 )
-@click.option("--demo", is_flag=True, help="Show in 20 seconds what a priority changes, and exit. Needs root.")
 @_pod_options
 @click.option(
     "--enable-oom-priority",

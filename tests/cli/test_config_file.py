@@ -90,7 +90,7 @@ def test_an_empty_file_changes_nothing(tmp_path: Path, monkeypatch: pytest.Monke
         ("websocket:\n  port: many\n", "line 2: websocket: expected an address such as 127.0.0.1:8080, got ':many'"),
         ("workers: 2\nworkers: 3\n", 'line 2: found duplicate key "workers"'),
         ("workers: {\n", "line 2: "),
-        ("- workers\n", "expected lines such as 'logFormat: json'"),
+        ("- workers\n", "expected lines such as 'logLevel: debug'"),
     ],
 )
 def test_an_error_names_the_line_the_key_and_what_is_allowed(tmp_path: Path, text: str, message: str) -> None:

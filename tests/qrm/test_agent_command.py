@@ -128,10 +128,9 @@ def test_pods_of_another_node_are_explained_by_their_requests(tmp_path: Path) ->
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("back-end: map", "unknown: back-end; known: backend, context,"),
+        ("demo: true", "line 1: demo is not a known key; allowed: backend, context,"),
+        ("websocket: {port: 1}", "websocket.port is not a known key"),
         ("backend: cgroup", "'cgroup' is not one of 'map', 'oom-score-adj', 'both'"),
-        ("[", "is not valid YAML"),
-        ("backend", "expected `option: value`"),
     ],
 )
 def test_a_mistake_in_the_config_file_is_named(tmp_path: Path, text: str, message: str) -> None:
@@ -143,13 +142,12 @@ def test_a_mistake_in_the_config_file_is_named(tmp_path: Path, text: str, messag
 
 
 def test_the_config_file_has_the_names_of_the_options_and_the_command_line_has_precedence(tmp_path: Path) -> None:
-    config, absent = tmp_path / "config.yaml", tmp_path / "absent.json"
-    config.write_text(f"enable-oom-priority: false\nlog-level: warning\npods: {absent}\n")
-    result = CliRunner().invoke(cli, ["qrm", "--config", str(config)])
-    assert f"File '{absent}' does not exist" in result.output
-    present = pods_file(tmp_path / "pods.json")
-    result = CliRunner().invoke(cli, ["qrm", "--config", str(config), "--pods", present, "--http", "nonsense"])
-    assert "--http" in result.output
+    config, first, second = tmp_path / "config.yaml", tmp_path / "first.json", tmp_path / "second.json"
+    first.write_text("{")
+    second.write_text("{")
+    config.write_text(f"enableOomPriority: false\nlogLevel: warning\nhttp: ''\npods: {first}\n")
+    assert f"{first}: expected" in CliRunner().invoke(cli, ["qrm", f"--config={config}"]).output
+    assert f"{second}: expected" in CliRunner().invoke(cli, ["qrm", f"--config={config}", f"--pods={second}"]).output
 
 
 DEPLOYMENT = {"kind": "Deployment", "metadata": {"name": "a", "uid": "1"}, "spec": {"template": {}}}
