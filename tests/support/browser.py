@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import subprocess
 from base64 import b64decode
@@ -105,7 +106,8 @@ class Browser:
 def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
     program = shutil.which("chromium")
     if program is None:
-        pytest.skip("chromium is not on the PATH (Debian: apt install chromium)")
+        stop = pytest.fail if os.environ.get("REQUIRE_CHROMIUM") else pytest.skip
+        stop("chromium is not on the PATH (Debian: apt install chromium)")
     options = [
         "--headless",
         "--no-sandbox",
