@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import socket
 import ssl
-import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -14,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import trustme
 
 from informers import Client, RequestTrace
 
@@ -212,43 +212,32 @@ def connect(traces: list[RequestTrace]) -> Iterator[Callable[..., Client]]:
         client.close()
 
 
-def openssl(folder: Path, *arguments: str) -> None:
-    subprocess.run(["openssl", *arguments], cwd=folder, check=True, capture_output=True)
-
-
-NEW_KEY = ("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
-
-
-def sign(folder: Path, name: str, authority: str) -> None:
-    """Write name.crt and name.key for the common name `name` and the address 127.0.0.1."""
-    openssl(folder, *NEW_KEY, "-keyout", f"{name}.key", "-out", "csr", "-subj", f"/CN={name}")
-    signer = ("-CA", f"{authority}.crt", "-CAkey", f"{authority}.key", "-CAcreateserial")
-    (folder / "ext").write_text("subjectAltName=IP:127.0.0.1\n")
-    openssl(folder, "x509", "-req", "-in", "csr", *signer, "-days", "2", "-extfile", "ext", "-out", f"{name}.crt")
+@pytest.fixture(scope="session")
+def authorities() -> dict[str, trustme.CA]:
+    return {"ca": trustme.CA(), "other": trustme.CA()}
 
 
 @pytest.fixture(scope="session")
-def certificates(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def certificates(authorities: dict[str, trustme.CA], tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A folder with two authorities and a server certificate of each: ca.crt and server.crt, other.crt and
-    other-server.crt. Each has its key beside it.
+    other-server.crt. Each server has its key beside it.
     """
     folder = tmp_path_factory.mktemp("certificates")
     for authority, server in (("ca", "server"), ("other", "other-server")):
-        openssl(
-            folder, *NEW_KEY, "-x509", "-keyout", f"{authority}.key", "-out", f"{authority}.crt",
-            "-subj", f"/CN=test {authority}", "-days", "2", "-addext", "keyUsage=critical,keyCertSign",
-        )  # fmt: skip
-        sign(folder, server, authority)
+        authorities[authority].cert_pem.write_to_path(folder / f"{authority}.crt")
+        leaf = authorities[authority].issue_cert("127.0.0.1")
+        leaf.cert_chain_pems[0].write_to_path(folder / f"{server}.crt")
+        leaf.private_key_pem.write_to_path(folder / f"{server}.key")
     return folder
 
 
 @pytest.fixture(scope="session")
-def issue(certificates: Path) -> Callable[..., tuple[str, str]]:
+def issue(authorities: dict[str, trustme.CA]) -> Callable[..., tuple[str, str]]:
     """issue(name, authority="ca") -> (certificate, key) in PEM, of a client of that common name"""
 
     def make(name: str, authority: str = "ca") -> tuple[str, str]:
-        sign(certificates, name, authority)
-        return (certificates / f"{name}.crt").read_text(), (certificates / f"{name}.key").read_text()
+        leaf = authorities[authority].issue_cert("127.0.0.1", common_name=name)
+        return leaf.cert_chain_pems[0].bytes().decode(), leaf.private_key_pem.bytes().decode()
 
     return make
 

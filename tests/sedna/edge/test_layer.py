@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 import ssl
-import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+import trustme
 
 from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
@@ -26,33 +26,16 @@ from tests.sedna.jobs.world import DEFINITIONS
 from tests.support.managers import RunningManager
 
 API = "sedna.io/v1alpha1"
-NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
 CREATED_BY_THE_TEST = {("create", "Secret"), ("create", "Dataset")}
 DEPLOY = Path(__file__).parents[3] / "deploy"
 
 
-class Certificates:
-    """An authority, and certificates for a server on 127.0.0.1 and for nodes."""
-
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        usage = ("-addext", "keyUsage=critical,keyCertSign")
-        self._openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=ca", *usage, "-keyout", "ca.key", "-out", "ca.crt")
-
-    def context(self, name: str, purpose: ssl.Purpose) -> ssl.SSLContext:
-        """A context with a new certificate, for one side of a connection."""
-        # Python 3.13 and newer require the second extension.
-        (self._folder / "extensions").write_text("subjectAltName=IP:127.0.0.1\nauthorityKeyIdentifier=keyid\n")
-        self._openssl("req", *NEW_KEY, "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", "request")
-        signer = ("-CA", "ca.crt", "-CAkey", "ca.key", "-CAcreateserial", "-extfile", "extensions")
-        self._openssl("x509", "-req", "-in", "request", *signer, "-out", f"{name}.crt")
-        context = ssl.create_default_context(purpose, cafile=str(self._folder / "ca.crt"))
-        context.load_cert_chain(self._folder / f"{name}.crt", self._folder / f"{name}.key")
-        context.verify_mode = ssl.CERT_REQUIRED
-        return context
-
-    def _openssl(self, *arguments: str) -> None:
-        subprocess.run(["openssl", *arguments], cwd=self._folder, check=True, capture_output=True)
+def tls_context(authority: trustme.CA, name: str, purpose: ssl.Purpose) -> ssl.SSLContext:
+    """A context with a new certificate, for one side of a connection."""
+    context = ssl.create_default_context(purpose, cadata=authority.cert_pem.bytes().decode())
+    authority.issue_cert("127.0.0.1", common_name=name).configure_cert(context)
+    context.verify_mode = ssl.CERT_REQUIRED
+    return context
 
 
 class Site:
@@ -176,11 +159,11 @@ def with_credentials(site: Site) -> Key:
     return dataset(site, credentialName="keys")
 
 
-def test_a_node_with_a_certificate_gets_credentials(start_site: Callable[..., Site], tmp_path: Path) -> None:
-    certificates = Certificates(tmp_path)
-    site = start_site(ClientCertificates(), certificates.context("server", ssl.Purpose.CLIENT_AUTH))
+def test_a_node_with_a_certificate_gets_credentials(start_site: Callable[..., Site]) -> None:
+    authority = trustme.CA()
+    site = start_site(ClientCertificates(), tls_context(authority, "server", ssl.Purpose.CLIENT_AUTH))
     data = with_credentials(site)
-    tunnel = certificates.context("edge-0", ssl.Purpose.SERVER_AUTH)
+    tunnel = tls_context(authority, "edge-0", ssl.Purpose.SERVER_AUTH)
     with (
         LocalController(site.url, "edge-0", tls=tunnel) as node,
         LocalController(site.url, "edge-1", tls=tunnel) as other,
