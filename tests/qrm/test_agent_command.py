@@ -142,12 +142,10 @@ def test_a_mistake_in_the_config_file_is_named(tmp_path: Path, text: str, messag
 
 
 def test_the_config_file_has_the_names_of_the_options_and_the_command_line_has_precedence(tmp_path: Path) -> None:
-    config, first, second = tmp_path / "config.yaml", tmp_path / "first.json", tmp_path / "second.json"
-    first.write_text("{")
-    second.write_text("{")
-    config.write_text(f"enableOomPriority: false\nlogLevel: warning\nhttp: ''\npods: {first}\n")
-    assert f"{first}: expected" in CliRunner().invoke(cli, ["qrm", f"--config={config}"]).output
-    assert f"{second}: expected" in CliRunner().invoke(cli, ["qrm", f"--config={config}", f"--pods={second}"]).output
+    config = tmp_path / "config.yaml"
+    config.write_text("enableOomPriority: false\nlogLevel: warning\nbackend: map\n")
+    options = cli.commands["qrm"].make_context("qrm", [f"--config={config}", "--backend=both"]).params
+    assert (options["enable_oom_priority"], options["log_level"], options["backend"]) == (False, "warning", "both")
 
 
 DEPLOYMENT = {"kind": "Deployment", "metadata": {"name": "a", "uid": "1"}, "spec": {"template": {}}}
