@@ -61,7 +61,7 @@ def crd(
     """
     if not api_version:
         fields = {field.encode_name: field.default for field in msgspec.structs.fields(type_)}
-        api_version = fields.get("apiVersion", "")
+        api_version = fields.get("apiVersion", getattr(type_, "api_version", ""))
     if not isinstance(api_version, str) or not re.fullmatch(r"[a-z0-9-]+(\.[a-z0-9-]+)+/v[a-z0-9]+", api_version):
         raise ValueError(f"api_version: expected 'group/version' such as 'example.com/v1', got {api_version!r}")
     group, _, version = api_version.partition("/")

@@ -7,6 +7,7 @@ replica act at a time.
 
 from informers.objects.timestamps import rfc3339
 from leaderelection import NotLeading
+from pysedna.controller.custom_resource import Condition, CustomResource, ObjectMeta, Status
 from pysedna.controller.errors import (
     AddressUnavailable,
     Cancelled,
@@ -63,11 +64,13 @@ __all__ = [
     "AsyncClient",
     "AsyncResource",
     "Cancelled",
+    "Condition",
     "Context",
     "Controller",
     "ControllerError",
     "ControllerRefManager",
     "ControllerStatus",
+    "CustomResource",
     "DuplicateName",
     "EventRecorder",
     "LeaderElection",
@@ -75,6 +78,7 @@ __all__ = [
     "Manager",
     "ManagerStopped",
     "NotLeading",
+    "ObjectMeta",
     "OwnershipConflict",
     "PodControl",
     "Predicate",
@@ -84,6 +88,7 @@ __all__ = [
     "Runnable",
     "RunnableFailed",
     "ShutdownTimeout",
+    "Status",
     "TemporaryError",
     "TerminalError",
     "Watch",

@@ -9,6 +9,7 @@ from informers.redaction import redact
 from pysedna.controller.arguments import expect
 
 STATUSES = ("True", "False", "Unknown")
+_MESSAGE_LIMIT = 32768  # characters, as in metav1.Condition
 
 
 def set_condition(
@@ -40,7 +41,8 @@ def set_condition(
     expect(isinstance(conditions, Sequence), "conditions", "a list", conditions)
     text = str(status) if isinstance(status, bool) else status
     expect(text in STATUSES, "status", 'True, False, "True", "False" or "Unknown"', status)
-    fresh: dict[str, Any] = {"type": type, "status": text, "reason": reason, "message": redact(message)}
+    message = redact(message)[:_MESSAGE_LIMIT]
+    fresh: dict[str, Any] = {"type": type, "status": text, "reason": reason, "message": message}
     if observed_generation is not None:
         fresh["observedGeneration"] = observed_generation
     result = [dict(condition) for condition in conditions]

@@ -1,0 +1,146 @@
+"""Base classes for a custom kind and its status."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from functools import cache
+from typing import Annotated, Any, ClassVar, Literal, dataclass_transform
+
+import msgspec
+
+from informers import ObjectKey
+from pysedna.controller.util.conditions import set_condition
+
+_Time = Annotated[str, msgspec.Meta(extra_json_schema={"format": "date-time"})]
+_BY_TYPE = msgspec.Meta(extra_json_schema={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["type"]})
+
+
+class ObjectMeta(msgspec.Struct, kw_only=True, rename="camel", omit_defaults=True):
+    """The metadata of a `CustomResource`."""
+
+    name: str = ""
+    generate_name: str = ""
+    namespace: str = ""
+    uid: str = ""
+    resource_version: str = ""
+    generation: int = 0
+    creation_timestamp: str | None = None
+    deletion_timestamp: str | None = None
+    labels: dict[str, str] = {}
+    annotations: dict[str, str] = {}
+    finalizers: list[str] = []
+    owner_references: list[dict[str, Any]] = []
+
+
+class Condition(msgspec.Struct, kw_only=True, frozen=True, rename="camel", omit_defaults=True):
+    """One aspect of the state of an object."""
+
+    type: str
+    """The aspect, in CamelCase, such as Ready."""
+    status: Literal["True", "False", "Unknown"]
+    """Whether the condition holds."""
+    reason: str
+    """The cause of the status, as a CamelCase word for programs."""
+    message: str
+    """The cause of the status, for people."""
+    observed_generation: int | None = None
+    """The metadata.generation that the condition is based on."""
+    last_transition_time: _Time | None = None
+    """When the status last changed."""
+
+
+class Status(msgspec.Struct, kw_only=True, rename="camel"):
+    """The state of an object, as its controller last observed it."""
+
+    conditions: Annotated[list[Condition], _BY_TYPE] = []
+    """At most one condition per type."""
+    observed_generation: int | None = None
+    """The metadata.generation that the status is based on."""
+
+    def condition(self, type: str) -> Condition | None:
+        """Return a condition, or None if it has not been set.
+
+        :param type: such as "Ready"
+        """
+        return next((condition for condition in self.conditions if condition.type == type), None)
+
+    def set(
+        self, type: str, status: bool | Literal["True", "False", "Unknown"], *, reason: str, message: str = ""
+    ) -> None:
+        """Add or replace a condition, as apimachinery's ``meta.SetStatusCondition`` does.
+
+        This reads no clock. The reconciler fills in lastTransitionTime and observedGeneration when it writes the
+        status.
+
+        :param type: a CamelCase name, such as "Ready"
+        :param status: a bool is written as "True" or "False"
+        :param reason: a CamelCase word for programs
+        :param message: a sentence for people; credentials are removed, and it is cut at 32,768 characters
+        """
+        current = msgspec.to_builtins(self.conditions)
+        updated = set_condition(current, type, status, reason=reason, message=message, now="")
+        for condition in updated:
+            condition["lastTransitionTime"] = condition.get("lastTransitionTime") or None
+        self.conditions = msgspec.convert(updated, list[Condition])
+
+
+@dataclass_transform(kw_only_default=True, field_specifiers=(msgspec.field,))
+class _ResourceMeta(msgspec.StructMeta):
+    """Makes fields keyword-only, and gives `status` a default, because a new object has none."""
+
+    def __new__(mcs, name: str, bases: tuple[type, ...], namespace: dict[str, Any], **options: Any) -> _ResourceMeta:
+        @cache
+        def status_type() -> Any:  # resolved on first use: the annotation may be a forward reference
+            return next(field.type for field in msgspec.structs.fields(cls) if field.name == "status")
+
+        if "status" in _annotations(namespace):
+            namespace.setdefault("status", msgspec.field(default_factory=lambda: msgspec.convert({}, status_type())))
+        options.setdefault("kw_only", True)
+        cls: Any = super().__new__(mcs, name, bases, namespace, **options)
+        created: _ResourceMeta = cls
+        return created
+
+
+def _annotations(namespace: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the annotations of a class body."""
+    if sys.version_info >= (3, 14):
+        import annotationlib
+
+        if annotate := annotationlib.get_annotate_from_class_namespace(namespace):
+            return annotationlib.call_annotate_function(annotate, annotationlib.Format.FORWARDREF)
+    return dict(namespace.get("__annotations__", {}))
+
+
+class CustomResource(msgspec.Struct, metaclass=_ResourceMeta, kw_only=True, rename="camel"):
+    """Base class of a custom kind. The name of the subclass is the kind, and `crd` returns its definition.
+
+    Declare `api_version`, `spec`, and usually `status`: `Status`, or a subclass whose fields all have defaults. An
+    object without a status is read with an empty one. Fields of these two classes are in camelCase in JSON.
+
+    >>> class Backup(CustomResource):
+    ...     api_version = "example.com/v1"
+    ...     spec: dict[str, str]
+    ...     status: Status
+    >>> Backup(spec={"schedule": "@daily"}).status.conditions
+    []
+    """
+
+    api_version: ClassVar[str]
+    """The group and version, such as "example.com/v1"."""
+    metadata: ObjectMeta = msgspec.field(default_factory=ObjectMeta)
+
+    @property
+    def name(self) -> str:
+        """The name in the metadata."""
+        return self.metadata.name
+
+    @property
+    def namespace(self) -> str:
+        """The namespace in the metadata; empty for a cluster-scoped kind."""
+        return self.metadata.namespace
+
+    @property
+    def key(self) -> ObjectKey:
+        """The namespace and the name."""
+        return ObjectKey(self.namespace, self.name)
