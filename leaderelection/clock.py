@@ -18,6 +18,7 @@ WAKE_INTERVAL = 0.25
 
 
 def _now() -> float:
+    """Return the seconds since an arbitrary moment, including the time for which the machine was suspended."""
     if sys.platform == "win32":
         return time.monotonic()
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))

@@ -51,7 +51,10 @@ class Config:
         return math.floor(self.lease_duration)
 
     def validate(self) -> None:
-        """Raise `ConfigError` if the configuration is invalid, with the rule and the values that break it."""
+        """Check the durations, as client-go's `NewLeaderElector` does with its own.
+
+        :raises ConfigError: a rule is broken; the message names it and the values
+        """
         for name in ("lease_duration", "renew_deadline", "retry_period"):
             value = getattr(self, name)
             if not isinstance(value, int | float) or not 0 < value < math.inf:
@@ -83,7 +86,12 @@ class Config:
             )
 
     def safe(self, *, drift: float = 0.0, stall: float = 0.0, exit_time: float = 0.0) -> bool:
-        """Return True if retry_period < renew_deadline < lease_duration and `margin` is not negative."""
+        """Return True if retry_period < renew_deadline < lease_duration and `margin` is not negative.
+
+        :param drift: the largest relative error of any clock's rate, at least 0 and below 1
+        :param stall: the longest pause of the process around its deadline, in seconds
+        :param exit_time: for how many seconds the worker's effects continue after it was told to stop
+        """
         ordered = self.retry_period < self.renew_deadline < self.lease_duration
         return ordered and self.margin(drift=drift, stall=stall, exit_time=exit_time) >= 0
 
@@ -91,8 +99,8 @@ class Config:
         """Return the seconds between the end of one leader and the start of the next (see the module for the formula).
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
-        :param stall: the longest pause of the process around its deadline
-        :param exit_time: how long the worker's effects continue after it was told to stop
+        :param stall: the longest pause of the process around its deadline, in seconds
+        :param exit_time: for how many seconds the worker's effects continue after it was told to stop
         """
         _check_share("drift", drift)
         _check_time("stall", stall)
@@ -100,7 +108,12 @@ class Config:
         return self.stored_duration / (1 + drift) - self.renew_deadline / (1 - drift) - stall - exit_time
 
     def max_overlap(self, *, drift: float = 0.0, stall: float = 0.0, exit_time: float = 0.0) -> float:
-        """Return for how many seconds two leaders may act at the same time; 0 if `margin` is not negative."""
+        """Return for how many seconds two leaders may act at the same time; 0 if `margin` is not negative.
+
+        :param drift: the largest relative error of any clock's rate, at least 0 and below 1
+        :param stall: the longest pause of the process around its deadline, in seconds
+        :param exit_time: for how many seconds the worker's effects continue after it was told to stop
+        """
         return max(0.0, -self.margin(drift=drift, stall=stall, exit_time=exit_time))
 
     def max_failover(self, *, drift: float = 0.0, latency: float = 0.0) -> float:
@@ -108,6 +121,9 @@ class Config:
 
         L / (1 - drift) + 2 R (1 + J) / (1 - drift) + 3 latency: the wait, one poll before and one after it, and three
         requests that take `latency` each.
+
+        :param drift: the largest relative error of any clock's rate, at least 0 and below 1
+        :param latency: seconds that a request takes at most
         """
         _check_share("drift", drift)
         _check_time("latency", latency)

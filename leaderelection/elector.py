@@ -60,8 +60,19 @@ class LeaderElector:
 
     The other callbacks run on the elector's threads: they must return soon, and their exceptions are logged.
 
+    It follows client-go's `tools/leaderelection`. In a cluster, the lock is a `LeaseLock`.
+
+    >>> import threading
+    >>> def work(leadership):
+    ...     leadership.guard()
+    ...     print("leading")
+    >>> LeaderElector(MemoryLock(), "replica-1", on_started_leading=work).run(threading.Event())
+    leading
+
     :param lock: stores the record; use only one elector per lock and identity
     :param identity: the name of this process; must be unique for each run of it, such as host name and random digits
+    :param config: lease duration, renew deadline and retry period; by default 15, 10 and 2 seconds
+    :param on_started_leading: the worker; called once per term
     :param on_stopped_leading: called once after each worker that returned, before the lock is released
     :param on_new_leader: called once per term with the identity of the leader, including this process
     :param on_event: called with each `ElectionEvent`
@@ -70,7 +81,9 @@ class LeaderElector:
     :param release_on_stop: release the lock when the worker has stopped; otherwise others wait until it expires
     :param worker_timeout: seconds to wait for the worker to return after it was told to stop; None waits without limit
     :param name: name for threads, messages and the metrics' label; by default that of the lock
+    :param clock: measures the deadlines; by default a `BootClock`
     :param rng: source of the candidates' jitter
+    :param metrics: exports the state of the election; None disables that
     :raises ConfigError: if `config`, `identity` or `worker_timeout` is invalid, see `Config.validate`
     """
 
@@ -160,6 +173,7 @@ class LeaderElector:
         """Health check: raise `NotRenewed` if the worker is still running although its lease has expired.
 
         :param tolerance: seconds to allow after the lease has expired
+        :raises NotRenewed: the lease expired more than `tolerance` seconds ago
         """
         leadership = self._leadership
         if leadership is None or not self._working:
@@ -182,6 +196,7 @@ class LeaderElector:
         worker. It may be called again. KeyboardInterrupt also stops the worker and releases the lock, and is then
         raised, but `on_stopped_leading` is not called.
 
+        :param stop: set it from any thread to leave the election
         :raises WorkerFailed: the worker raised
         :raises WorkerStuck: the worker did not return in time, or the one of an earlier run is still running
         :raises AlreadyRunning: it is running on another thread

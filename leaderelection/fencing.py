@@ -41,6 +41,10 @@ def fenced_update(
 
     A deleted object has no mark, so an old leader can create it again. To prevent that, remove its contents instead.
 
+    :param leadership: the current term, whose token marks the object
+    :param resource: the client of the object's kind, from `Client.resource`
+    :param key: an `ObjectKey`, or "namespace/name"
+    :param change: edits the object; its result is ignored
     :raises NotLeading: the term has ended; `Superseded` if a later leader has written the object
     :raises ConflictError: the object was changed during each of several attempts
     """

@@ -47,6 +47,9 @@ class Leadership:
 
     The worker runs until `stop` is set, and calls `guard()` right before each action that only the leader may take. A
     short time remains between check and effect; only a resource that compares `token` rules out conflicts.
+
+    :param term: the number, deadline and fencing token, as of the last acknowledged write
+    :param clock: the clock to which the deadline refers
     """
 
     def __init__(self, term: Term, clock: Clock) -> None:
@@ -81,7 +84,10 @@ class Leadership:
         return self._lost
 
     def guard(self) -> None:
-        """Raise `NotLeading` unless this process is the leader at this moment. Never blocks."""
+        """Raise `NotLeading` unless this process is the leader at this moment. Never blocks.
+
+        :raises NotLeading: the term has ended, or its deadline has passed
+        """
         if self._over:
             raise NotLeading(f"term {self.number} has ended: {self._over}")
         late = self._clock.now() - self._deadline
@@ -91,7 +97,10 @@ class Leadership:
     # The rest is called by the elector.
 
     def renewed(self, term: Term) -> None:
-        """Update deadline and token after an acknowledged renewal."""
+        """Update deadline and token after an acknowledged renewal.
+
+        :param term: the number, deadline and fencing token, as of the last acknowledged write
+        """
         self._token = term.token
         self._deadline = term.deadline
 
@@ -101,7 +110,11 @@ class Leadership:
         return bool(self._over)
 
     def end(self, why: str, *, lost: bool) -> None:
-        """End the term: `guard` raises from now on. If the lease was lost, tell the worker to stop."""
+        """End the term: `guard` raises from now on. If the lease was lost, tell the worker to stop.
+
+        :param why: the reason, for the message of `NotLeading`
+        :param lost: True if the lease expired or was taken, False if the leader gave it up
+        """
         if self._over:
             return
         self._over = why

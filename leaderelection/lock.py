@@ -69,15 +69,28 @@ class Lock(Protocol):
     """
 
     def get(self, timeout: float) -> Record | None:
-        """Return the stored record, or None if there is none. Raises an exception if that is unknown."""
+        """Return the stored record, or None if there is none. Raises an exception if that is unknown.
+
+        :param timeout: seconds that the whole call may take
+        """
 
     def create(self, record: Record, timeout: float) -> Record:
-        """Store the first record and return it as stored. Raises `LockConflict` if one exists."""
+        """Store the first record and return it as stored.
+
+        :param record: the holder, duration and times to store
+        :param timeout: seconds that the whole call may take
+        :raises LockConflict: a record exists already
+        """
 
     def update(self, record: Record, version: Version, timeout: float) -> Record:
-        """Replace the record if its version is `version`, and return it as stored. Otherwise raises `LockConflict`.
+        """Replace the record if its version is `version`, and return it as stored.
 
         `record.origin` is that of the record that `get`, `create` or `update` returned with this version.
+
+        :param record: the holder, duration and times to store
+        :param version: that of the record on which the change is based
+        :param timeout: seconds that the whole call may take
+        :raises LockConflict: the record was changed or deleted in the meantime
         """
 
 
@@ -96,10 +109,13 @@ class WatchableLock(Lock, Protocol):
     """A lock whose changes can be watched. Without it, a candidate notices a release at its next attempt."""
 
     def watch(self, version: Version) -> Changes:
-        """Return the changes after `version`. Does not block: the iteration connects."""
+        """Return the changes after `version`. Does not block: the iteration connects.
+
+        :param version: that of the last record read; for a Lease, its resourceVersion
+        """
 
 
-class LeaseLock:
+class LeaseLock(WatchableLock):
     """A lock in a `coordination.k8s.io/v1` Lease, in the format of client-go. Thread-safe.
 
     It writes only the fields of the election and keeps labels, annotations and all other fields of the Lease. If a
@@ -107,6 +123,7 @@ class LeaseLock:
 
     :param client: its requests may be repeated within the time-out if the API server asks for that
     :param key: namespace and name of the Lease
+    :raises ValueError: `key` lacks a namespace or a name
     """
 
     def __init__(self, client: Client, key: ObjectKey | str) -> None:
@@ -119,7 +136,6 @@ class LeaseLock:
         return f"lease {self.key}"
 
     def get(self, timeout: float) -> Record | None:
-        """See `Lock.get`."""
         with self._errors():
             try:
                 return _record(self._leases.get(self.key, timeout=timeout))
@@ -127,7 +143,6 @@ class LeaseLock:
                 return None
 
     def create(self, record: Record, timeout: float) -> Record:
-        """See `Lock.create`."""
         lease = {
             "apiVersion": "coordination.k8s.io/v1",
             "kind": "Lease",
@@ -141,7 +156,6 @@ class LeaseLock:
                 raise LockConflict(f"{self} already exists") from error
 
     def update(self, record: Record, version: Version, timeout: float) -> Record:
-        """See `Lock.update`."""
         base: Any = record.origin
         lease = {} if base is None else base.to_dict()
         lease["apiVersion"], lease["kind"] = "coordination.k8s.io/v1", "Lease"
@@ -157,7 +171,10 @@ class LeaseLock:
                 raise LockConflict(f"{self} was changed or deleted in the meantime") from error
 
     def watch(self, version: Version) -> Changes:
-        """See `WatchableLock.watch`. Needs the permission to watch this Lease."""
+        """See `WatchableLock.watch`. Needs the permission to watch this Lease.
+
+        :param version: that of the last record read; for a Lease, its resourceVersion
+        """
         selector = f"metadata.name={self.key.name}"
         source = self._leases.list_watch(namespace=self.key.namespace, field_selector=selector).for_one_reader()
         return _LeaseChanges(source, version, self._errors)
@@ -236,7 +253,7 @@ def _record(lease: Object) -> Record:
     )
 
 
-class MemoryLock:
+class MemoryLock(Lock):
     """A lock in memory, for tests: it has versions and conflicts like a Lease, and can inject faults. Thread-safe.
 
     It starts released, so that the first candidate leads at once.
@@ -266,13 +283,22 @@ class MemoryLock:
         return self._record
 
     def fail_next(self, verb: str, error: BaseException | None = None, *, count: int = 1, after: bool = False) -> None:
-        """Make the next `count` calls of `verb` ("get", "create", "update") raise `error`, by default a `LockError`."""
+        """Make the next `count` calls of `verb` ("get", "create", "update") raise `error`, by default a `LockError`.
+
+        :param verb: the name of the method that fails
+        :param error: the exception to raise
+        :param count: the number of consecutive calls that fail
+        :param after: let each call take effect first, as if its response were lost
+        """
         with self._lock:
             faults = self._faults.setdefault(verb, deque())
             faults.extend([(error or LockError(f"injected failure of {verb}"), after)] * count)
 
     def write(self, record: Record) -> Record:
-        """Store `record` unconditionally, as another client would."""
+        """Store `record` unconditionally, as another client would.
+
+        :param record: the holder, duration and times to store
+        """
         with self._lock:
             return self._store(record)
 
@@ -282,12 +308,9 @@ class MemoryLock:
             self._record = None
 
     def get(self, timeout: float) -> Record | None:
-        """See `Lock.get`."""
         return self._call("get", lambda: self._record)
 
     def create(self, record: Record, timeout: float) -> Record:
-        """See `Lock.create`."""
-
         def create() -> Record:
             if self._record is not None:
                 raise LockConflict(f"{self} already exists")
@@ -296,8 +319,6 @@ class MemoryLock:
         return self._call("create", create)
 
     def update(self, record: Record, version: Version, timeout: float) -> Record:
-        """See `Lock.update`."""
-
         def update() -> Record:
             if self._record is None or self._record.version != version:
                 raise LockConflict(f"{self} was changed or deleted in the meantime")

@@ -29,7 +29,10 @@ class Pod:
 
     @classmethod
     def from_object(cls, pod: Mapping[str, Any]) -> Self:
-        """Return the `Pod` for an API object."""
+        """Return the `Pod` for an API object.
+
+        :param pod: a v1 Pod as JSON; its status has the IDs of the containers
+        """
         metadata, status = pod["metadata"], pod.get("status") or {}
         running = {
             each["name"]: each["containerID"].rpartition("://")[2]

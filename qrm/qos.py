@@ -63,6 +63,7 @@ _BANDS = {
 def qos_level(annotations: Mapping[str, str]) -> QoSLevel:
     """Return the pod's QoS level, which is `shared_cores` by default.
 
+    :param annotations: the pod's `metadata.annotations`
     :raises InvalidOomPriority: the annotation names an unknown level
     """
     name = annotations.get(LEVEL_KEY, QoSLevel.SHARED.value)
@@ -103,6 +104,7 @@ class OomPriority(int):
     def parse(cls, annotations: Mapping[str, str]) -> Self | None:
         """Return the priority that the annotations ask for, or None if they do not ask for one.
 
+        :param annotations: the pod's `metadata.annotations`
         :raises InvalidOomPriority: the value is not an integer, or not in the band of the pod's QoS level
         """
         level = qos_level(annotations)
@@ -124,7 +126,11 @@ class OomPriority(int):
 
     @classmethod
     def effective(cls, level: QoSLevel, parsed: int | None) -> Self:
-        """Return the priority of a pod of this level: `parsed`, or the lowest of the band if it is None."""
+        """Return the priority of a pod of this level: `parsed`, or the lowest of the band if it is None.
+
+        :param level: the pod's QoS level, which determines the band
+        :param parsed: the result of `parse`
+        """
         return cls(level.band[0] if parsed is None else parsed)
 
 
@@ -134,6 +140,9 @@ def priority_of(annotations: Mapping[str, str], *, node_critical: bool = False) 
     An integer outside the band becomes the nearest one that is allowed; anything else that is invalid counts as unset.
     Node-critical pods without a priority are ignored: with the lowest of their band, kube-proxy would be killed before
     every dedicated pod.
+
+    :param annotations: the pod's `metadata.annotations`
+    :param node_critical: whether the pod's priority class is `system-node-critical`
     """
     try:
         parsed = OomPriority.parse(annotations)

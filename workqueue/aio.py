@@ -73,6 +73,7 @@ class AsyncWorkQueue(QueueShell[T]):
 
     :param name: name for error messages and the label of the metrics
     :param rate_limiter: returns the delays of `add_rate_limited`; by default exponential per item, from 5 ms to 1000 s
+    :param clock: measures delays and timeouts; by default a `MonotonicClock`, in tests a `FakeClock`
     :param metrics: exports the metrics of a queue that has a name; None disables them
     :param max_priority_age: seconds; None orders strictly by priority
     """
@@ -101,7 +102,11 @@ class AsyncWorkQueue(QueueShell[T]):
         return entry.item
 
     async def get_batch(self, limit: int, timeout: float | None = None) -> list[T]:
-        """Return up to `limit` items in the order of `get`. Waits for the first one like `get`, never for more."""
+        """Return up to `limit` items in the order of `get`. Waits for the first one like `get`, never for more.
+
+        :param limit: the largest number of items to return, at least 1
+        :param timeout: seconds to wait for an item; None waits without limit
+        """
         limit = checked_limit(limit)
         entries = await self._wait(limit, timeout)
         if self._metrics is not None:
@@ -118,7 +123,10 @@ class AsyncWorkQueue(QueueShell[T]):
             self.done(item)
 
     def processing(self, timeout: float | None = None) -> AbstractAsyncContextManager[T]:
-        """Return an async context manager: calls `get` on entry, yields the item, and always calls `done` on exit."""
+        """Return an async context manager: calls `get` on entry, yields the item, and always calls `done` on exit.
+
+        :param timeout: seconds to wait for an item; None waits without limit
+        """
         return self._process(timeout)
 
     async def _wait(self, limit: int, timeout: float | None) -> list[Entry[T]]:
@@ -172,6 +180,8 @@ class AsyncWorkQueue(QueueShell[T]):
 
         The workers must continue to call `get` and `done`. Returns True when all items are done, False if `timeout`
         seconds have passed or `shut_down` was called in the meantime.
+
+        :param timeout: seconds to wait for the workers; None waits without limit
         """
         me = _Sleeper()
         with self._lock:

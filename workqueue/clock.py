@@ -32,10 +32,17 @@ class Clock(Protocol):
         None waits without limit; NaN raises ValueError. The time-out counts from the caller's last call of `now()`, if
         it made one just before. Like any wait on a condition it may return early, so call it in a loop that checks the
         condition.
+
+        :param condition: released during the wait, and held again on return
+        :param timeout: seconds on this clock; None waits without limit
         """
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
-        """Wait until `event` is set (True) or `timeout` seconds pass (False), in the running asyncio loop."""
+        """Wait until `event` is set (True) or `timeout` seconds pass (False), in the running asyncio loop.
+
+        :param event: is left set
+        :param timeout: seconds on this clock; None waits without limit
+        """
 
 
 def checked_timeout(timeout: float) -> float:
@@ -45,20 +52,18 @@ def checked_timeout(timeout: float) -> float:
     return timeout
 
 
-class MonotonicClock:
+class MonotonicClock(Clock):
     """The machine's monotonic clock (`time.monotonic`). It stops while the machine is suspended."""
 
     # The builtin itself, without a method around it, since queues read the clock on every operation.
     now = staticmethod(time.monotonic)
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        """See `Clock.wait`."""
         if timeout is None:
             return condition.wait()
         return condition.wait(min(max(checked_timeout(timeout), 0.0), threading.TIMEOUT_MAX))
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
-        """See `Clock.wait_async`."""
         import asyncio  # here, because most users never need asyncio, which is slow to import
 
         if timeout is None:

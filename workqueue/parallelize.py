@@ -20,8 +20,15 @@ def parallelize(
 
     If a piece fails, the others are still processed. No further piece is started once `stop` is set.
 
+    Follows client-go's `workqueue.ParallelizeUntil`.
+
+    :param workers: the largest number of threads
+    :param pieces: the number of calls
+    :param fn: called from several threads at once; its result is ignored
     :param chunk_size: how many consecutive pieces a thread takes at a time
-    :raises ExceptionGroup: the exceptions of the failed pieces, in the order of the pieces
+    :param stop: set it to skip the remaining pieces
+    :raises BaseExceptionGroup: the exceptions of the failed pieces, in the order of the pieces
+    :raises ValueError: `workers` or `chunk_size` is below 1, or `pieces` is negative
     """
     for name, value, least in (("workers", workers, 1), ("pieces", pieces, 0), ("chunk_size", chunk_size, 1)):
         if value < least:

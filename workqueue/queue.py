@@ -33,8 +33,16 @@ class WorkQueue(QueueShell[T]):
     With its lock held, the queue calls no code of its users except the items' `__hash__` and `__eq__` and the clock. Do
     not call its methods from a signal handler or a finalizer.
 
+    >>> queue = WorkQueue()
+    >>> queue.add("default/web")
+    >>> queue.add("default/web")
+    >>> with queue.processing() as key:
+    ...     print(key, len(queue))
+    default/web 0
+
     :param name: name for error messages and the label of the metrics
     :param rate_limiter: returns the delays of `add_rate_limited`; by default exponential per item, from 5 ms to 1000 s
+    :param clock: measures delays and timeouts; by default a `MonotonicClock`, in tests a `FakeClock`
     :param metrics: exports the metrics of a queue that has a name; None disables them
     :param max_priority_age: seconds; None orders strictly by priority
     """
@@ -63,7 +71,11 @@ class WorkQueue(QueueShell[T]):
         return entry.item
 
     def get_batch(self, limit: int, timeout: float | None = None) -> list[T]:
-        """Return up to `limit` items in the order of `get`. Blocks for the first one like `get`, never for more."""
+        """Return up to `limit` items in the order of `get`. Blocks for the first one like `get`, never for more.
+
+        :param limit: the largest number of items to return, at least 1
+        :param timeout: seconds to wait for an item; None waits without limit
+        """
         limit = checked_limit(limit)
         with self._lock:
             now = self._now()
@@ -85,7 +97,10 @@ class WorkQueue(QueueShell[T]):
             self.done(item)
 
     def processing(self, timeout: float | None = None) -> AbstractContextManager[T]:
-        """Return a context manager that calls `get` on entry, yields the item, and always calls `done` on exit."""
+        """Return a context manager that calls `get` on entry, yields the item, and always calls `done` on exit.
+
+        :param timeout: seconds to wait for an item; None waits without limit
+        """
         return self._process(timeout)
 
     def _wait(self, now: float, timeout: float | None) -> Entry[T]:
@@ -130,6 +145,8 @@ class WorkQueue(QueueShell[T]):
 
         The workers must continue to call `get` and `done`. Returns True when all items are done, False if `timeout`
         seconds have passed or `shut_down` was called in the meantime.
+
+        :param timeout: seconds to wait for the workers; None waits without limit
         """
         with self._lock:
             now = self._now()

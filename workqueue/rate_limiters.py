@@ -48,13 +48,22 @@ class RateLimiter(Protocol[T_contra]):
     """Determines the delays of a `WorkQueue`. Called from any thread that uses the queue, without its lock held."""
 
     def when(self, item: T_contra, /) -> float:
-        """Count a failure of `item` and return the seconds until it may run again, at least 0."""
+        """Count a failure of `item` and return the seconds until it may run again, at least 0.
+
+        :param item: the hashable key under which failures are counted
+        """
 
     def forget(self, item: T_contra, /) -> None:
-        """Reset the failures of `item`, because it succeeded or no longer exists. Ignores unknown items."""
+        """Reset the failures of `item`, because it succeeded or no longer exists. Ignores unknown items.
+
+        :param item: the hashable key under which failures are counted
+        """
 
     def num_requeues(self, item: T_contra, /) -> int:
-        """Return how often `when` was called for the item since the last `forget`."""
+        """Return how often `when` was called for the item since the last `forget`.
+
+        :param item: the hashable key under which failures are counted
+        """
 
 
 @runtime_checkable
@@ -65,6 +74,8 @@ class UsageAware(Protocol):
         """Call `in_use(item)` before forgetting an idle item. Called once by each queue that uses the limiter.
 
         `in_use` is a bound method of the queue: keep only a weak reference, or the queue lives as long as the limiter.
+
+        :param in_use: returns True while an item is queued or in process
         """
 
 
@@ -125,22 +136,19 @@ class _Failures(Generic[T]):
         return len(self._items)
 
 
-class _PerItemRateLimiter(Generic[T]):
+class _PerItemRateLimiter(RateLimiter[T], UsageAware):
     """Base class of the rate limiters that count failures per item."""
 
     def __init__(self, idle_after: float, clock: Clock | None) -> None:
         self._failures: _Failures[T] = _Failures(idle_after, clock)
 
     def forget(self, item: T, /) -> None:
-        """See `RateLimiter.forget`."""
         self._failures.forget(item)
 
     def num_requeues(self, item: T, /) -> int:
-        """See `RateLimiter.num_requeues`."""
         return self._failures.count(item)
 
     def watch_usage(self, in_use: Callable[[object], bool]) -> None:
-        """See `UsageAware.watch_usage`."""
         self._failures.watch_usage(in_use)
 
     def __len__(self) -> int:
@@ -164,13 +172,17 @@ class ItemExponentialFailureRateLimiter(_PerItemRateLimiter[T]):
         super().__init__(2 * self._max, clock)
 
     def when(self, item: T, /) -> float:
-        """See `RateLimiter.when`."""
         return exponential_delay(self._base, self._failures.add(item), self._max)
 
 
 class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
     """Delays an item by `fast_delay` after each of its first `max_fast_attempts` failures, then by `slow_delay`.
 
+    Follows client-go's `workqueue.TypedItemFastSlowRateLimiter`.
+
+    :param fast_delay: seconds before each of the first retries
+    :param slow_delay: seconds before each later retry
+    :param max_fast_attempts: how many retries are fast
     :param clock: measures how long items have been idle
     """
 
@@ -185,15 +197,21 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
         super().__init__(2 * max(self._fast, self._slow), clock)
 
     def when(self, item: T, /) -> float:
-        """See `RateLimiter.when`."""
         return self._fast if self._failures.add(item) < self._max_fast_attempts else self._slow
 
 
-class BucketRateLimiter:
+class BucketRateLimiter(RateLimiter[Hashable]):
     """A token bucket shared by all items: gets `qps` tokens per second and holds at most `burst`.
 
     Each `when` takes one token, in advance if there is none, and returns the seconds until it is available. A client
     limits its requests with `reserve`.
+
+    Follows client-go's `workqueue.TypedBucketRateLimiter`.
+
+    :param qps: tokens added per second
+    :param burst: the capacity of the bucket, which starts full
+    :param clock: measures the refill; by default a `MonotonicClock`
+    :raises ValueError: `qps` is not positive and finite, or `burst` is below 1
     """
 
     def __init__(self, qps: float, burst: int, *, clock: Clock | None = None) -> None:
@@ -213,13 +231,14 @@ class BucketRateLimiter:
         self._lock = threading.Lock()
 
     def when(self, item: object, /) -> float:
-        """See `RateLimiter.when`."""
         return self.reserve()
 
     def reserve(self, max_wait: float | None = None) -> float:
         """Take a token and return the seconds until it is available.
 
         If that is longer than `max_wait`, take no token and return infinity.
+
+        :param max_wait: seconds that the caller can wait; None accepts any wait
         """
         with self._lock:
             now = self._clock.now()
@@ -231,15 +250,27 @@ class BucketRateLimiter:
             return wait
 
     def forget(self, item: object, /) -> None:
-        """Do nothing: failures are not counted per item."""
+        """Do nothing: failures are not counted per item.
+
+        :param item: ignored: all items share the bucket
+        """
 
     def num_requeues(self, item: object, /) -> int:
-        """Return 0: failures are not counted per item."""
+        """Return 0: failures are not counted per item.
+
+        :param item: ignored: all items share the bucket
+        """
         return 0
 
 
-class MaxOfRateLimiter(Generic[T]):
-    """Combines several rate limiters and uses the longest of their delays."""
+class MaxOfRateLimiter(RateLimiter[T], UsageAware):
+    """Combines several rate limiters and uses the longest of their delays.
+
+    Follows client-go's `workqueue.TypedMaxOfRateLimiter`.
+
+    :param limiters: each of them counts every failure
+    :raises ValueError: no limiter is given
+    """
 
     def __init__(self, *limiters: RateLimiter[T]) -> None:
         if not limiters:
@@ -247,27 +278,41 @@ class MaxOfRateLimiter(Generic[T]):
         self._limiters = limiters
 
     def when(self, item: T, /) -> float:
-        """Return the longest delay; each limiter counts the failure."""
+        """Return the longest delay; each limiter counts the failure.
+
+        :param item: the hashable key under which failures are counted
+        """
         return max([limiter.when(item) for limiter in self._limiters])
 
     def forget(self, item: T, /) -> None:
-        """Forget the item in all limiters."""
+        """Forget the item in all limiters.
+
+        :param item: the hashable key under which failures are counted
+        """
         for limiter in self._limiters:
             limiter.forget(item)
 
     def num_requeues(self, item: T, /) -> int:
-        """Return the highest count."""
+        """Return the highest count.
+
+        :param item: the hashable key under which failures are counted
+        """
         return max([limiter.num_requeues(item) for limiter in self._limiters])
 
     def watch_usage(self, in_use: Callable[[object], bool]) -> None:
-        """See `UsageAware.watch_usage`."""
         for limiter in self._limiters:
             if isinstance(limiter, UsageAware):
                 limiter.watch_usage(in_use)
 
 
-class WithMaxWaitRateLimiter(Generic[T]):
-    """Limits the delays of another rate limiter to `max_delay` seconds."""
+class WithMaxWaitRateLimiter(RateLimiter[T], UsageAware):
+    """Limits the delays of another rate limiter to `max_delay` seconds.
+
+    Follows client-go's `workqueue.TypedWithMaxWaitRateLimiter`.
+
+    :param limiter: computes the delays and counts the failures
+    :param max_delay: seconds; longer delays are shortened to this
+    """
 
     def __init__(self, limiter: RateLimiter[T], max_delay: float) -> None:
         _check_delay("max_delay", max_delay)
@@ -275,32 +320,34 @@ class WithMaxWaitRateLimiter(Generic[T]):
         self._max = float(max_delay)
 
     def when(self, item: T, /) -> float:
-        """See `RateLimiter.when`."""
         return min(self._limiter.when(item), self._max)
 
     def forget(self, item: T, /) -> None:
-        """See `RateLimiter.forget`."""
         self._limiter.forget(item)
 
     def num_requeues(self, item: T, /) -> int:
-        """See `RateLimiter.num_requeues`."""
         return self._limiter.num_requeues(item)
 
     def watch_usage(self, in_use: Callable[[object], bool]) -> None:
-        """See `UsageAware.watch_usage`."""
         if isinstance(self._limiter, UsageAware):
             self._limiter.watch_usage(in_use)
 
 
 def default_controller_rate_limiter(*, clock: Clock | None = None) -> RateLimiter[Hashable]:
-    """client-go's default: exponential per item from 5 ms to 1000 s, and 10 per second with bursts of 100 overall."""
+    """client-go's default: exponential per item from 5 ms to 1000 s, and 10 per second with bursts of 100 overall.
+
+    :param clock: the clock of the queue that uses the limiter; by default a `MonotonicClock`
+    """
     per_item: ItemExponentialFailureRateLimiter[Hashable]
     per_item = ItemExponentialFailureRateLimiter(0.005, 1000.0, clock=clock)
     return MaxOfRateLimiter[Hashable](per_item, BucketRateLimiter(10.0, 100, clock=clock))
 
 
 def default_item_based_rate_limiter(*, clock: Clock | None = None) -> RateLimiter[Hashable]:
-    """client-go's default per item: exponential from 1 ms to 1000 s."""
+    """client-go's default per item: exponential from 1 ms to 1000 s.
+
+    :param clock: the clock of the queue that uses the limiter; by default a `MonotonicClock`
+    """
     return ItemExponentialFailureRateLimiter(0.001, 1000.0, clock=clock)
 
 

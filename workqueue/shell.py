@@ -72,6 +72,7 @@ class QueueShell(ABC, Generic[T]):
         A waiting item becomes ready now; one in process becomes ready again after `done`. The higher of the old and the
         new priority counts; if it rises, the item moves to the end of its new priority.
 
+        :param item: any hashable value, usually the key of an object; equal values are one item
         :param priority: an int; None means the priority of the current run if the item is in process, otherwise 0
         """
         self._acquire()
@@ -85,13 +86,21 @@ class QueueShell(ABC, Generic[T]):
         """Add `item` after `delay` seconds, or at once if that is 0 or less. Otherwise like `add`.
 
         If the item is already queued, the earlier due time and the higher priority count.
+
+        :param item: any hashable value, usually the key of an object; equal values are one item
+        :param delay: seconds on the queue's clock
+        :param priority: as in `add`; higher priorities are handed out first
         """
         with self._lock:
             if self._core.add_after(item, delay, priority, self._now()) and self._getters:
                 self._wake_getter()
 
     def add_rate_limited(self, item: T, *, priority: int | None = None) -> None:
-        """Add `item` after the delay that the rate limiter returns, and count a failure. Otherwise like `add`."""
+        """Add `item` after the delay that the rate limiter returns, and count a failure. Otherwise like `add`.
+
+        :param item: any hashable value, usually the key of an object; equal values are one item
+        :param priority: as in `add`; higher priorities are handed out first
+        """
         require_hashable(item, self.name)
         delay = 0.0 if self.shutting_down else self._limiter.when(item)
         self.add_after(item, delay, priority=priority)
@@ -100,6 +109,8 @@ class QueueShell(ABC, Generic[T]):
         """Remove the item's queued entry, whether waiting, ready or pending. Returns True if there was one.
 
         This does not affect a run in process, nor the failures that the rate limiter has counted.
+
+        :param item: equal to the value that was added
         """
         with self._lock:
             found = self._core.cancel(item, self._now())
@@ -109,6 +120,7 @@ class QueueShell(ABC, Generic[T]):
     def done(self, item: T) -> None:
         """Mark an item that `get` returned as processed. It becomes ready again if it was added in the meantime.
 
+        :param item: equal to the item that `get` returned
         :raises NotProcessing: the item is not in process
         """
         self._acquire()
@@ -137,11 +149,17 @@ class QueueShell(ABC, Generic[T]):
     # -- retries -----------------------------------------------------------------------------------------------------
 
     def forget(self, item: T) -> None:
-        """Reset the item's failures in the rate limiter, because it succeeded or will not be retried."""
+        """Reset the item's failures in the rate limiter, because it succeeded or will not be retried.
+
+        :param item: equal to the value that was added
+        """
         self._limiter.forget(item)
 
     def num_requeues(self, item: T) -> int:
-        """Return the number of failures that the rate limiter has counted for the item."""
+        """Return the number of failures that the rate limiter has counted for the item.
+
+        :param item: equal to the value that was added
+        """
         return self._limiter.num_requeues(item)
 
     # -- shutdown ----------------------------------------------------------------------------------------------------
@@ -206,6 +224,7 @@ class QueueShell(ABC, Generic[T]):
     def priority(self, item: T) -> int:
         """Return the priority of an item's current run or, if it is not in process, of its queued entry.
 
+        :param item: equal to the value that was added
         :raises UnknownItem: the item is neither queued nor in process
         """
         with self._lock:

@@ -87,7 +87,10 @@ class Run:
         )
 
     def states(self, name: str) -> list[Span[str]]:
-        """What a candidate does over time: leads, cut, paused, a combination such as "leads cut", or "" (waits)."""
+        """What a candidate does over time: leads, cut, paused, a combination such as "leads cut", or "" (waits).
+
+        :param name: one of the names with which the simulation was created
+        """
 
         def describe(flags: dict[str, set[str]]) -> str:
             mine = flags[name]
@@ -109,7 +112,10 @@ class Run:
         return [span for span in self._spans(lambda flags: kind in flags[name]) if span.value]
 
     def moves(self, name: str | None = None) -> list[Move]:
-        """The changes of leadership after the first election, of one candidate or of all."""
+        """The changes of leadership after the first election, of one candidate or of all.
+
+        :param name: the name of a candidate; None for all
+        """
         moves: list[Move] = []
         holder, renewed = "", dict.fromkeys(self.names, 0)
         for who, when, what, why in self.log:

@@ -97,11 +97,14 @@ class _Candidate:
 class Simulation:
     """Candidates that compete for one lease, which has no holder at first. All start at tick 0.
 
+    :param config: the durations of all candidates, in ticks of one second
+    :param names: one for each candidate
     :param cas: if False, writes replace whatever is stored, as without optimistic locking
     :param snapshot_reads: all candidates read the lease as it was before the current tick
     :param guard: workers check the deadline of their term right before they act
     :param fencing: the resource on which the workers act rejects those of earlier terms
     :param worker: called as `worker(name, term)` for each action that takes effect
+    :raises ValueError: there is no name, or one is empty or repeated
     """
 
     def __init__(
@@ -167,7 +170,10 @@ class Simulation:
     # -- faults ------------------------------------------------------------------------------------------------------
 
     def partition(self, name: str) -> None:
-        """Cut a candidate off from the lease, but not from the resource on which its worker acts."""
+        """Cut a candidate off from the lease, but not from the resource on which its worker acts.
+
+        :param name: one of the names with which the simulation was created
+        """
         candidate = self._candidate(name)
         if not candidate.cut:
             candidate.cut, candidate.reply = True, None
@@ -175,28 +181,43 @@ class Simulation:
             self.log.append(Entry(name, max([self.now - 1, 0, *(entry.when for entry in self.log[-1:])]), "cut off"))
 
     def heal(self, name: str) -> None:
-        """Connect a candidate again."""
+        """Connect a candidate again.
+
+        :param name: one of the names with which the simulation was created
+        """
         candidate = self._candidate(name)
         if candidate.cut:
             candidate.cut = False
             self._log(candidate, "connected")
 
     def pause(self, name: str) -> None:
-        """Suspend the process of a candidate. Its clock continues."""
+        """Suspend the process of a candidate. Its clock continues.
+
+        :param name: one of the names with which the simulation was created
+        """
         candidate = self._candidate(name)
         if not candidate.paused:
             candidate.paused = True
             self._log(candidate, "paused")
 
     def resume(self, name: str) -> None:
-        """Let a paused process continue where it was: its worker acts before its elector checks the lease."""
+        """Let a paused process continue where it was: its worker acts before its elector checks the lease.
+
+        :param name: one of the names with which the simulation was created
+        """
         candidate = self._candidate(name)
         if candidate.paused:
             candidate.paused = False
             self._log(candidate, "resumes")
 
     def set_clock(self, name: str, *, rate: Fraction | int = 1, offset: Fraction | int = 0) -> None:
-        """Let a candidate's clock run at `rate` from now on, after it has jumped by `offset`."""
+        """Let a candidate's clock run at `rate` from now on, after it has jumped by `offset`.
+
+        :param name: one of the names with which the simulation was created
+        :param rate: seconds on this clock per tick
+        :param offset: seconds to add at once
+        :raises ValueError: `rate` is not positive, or `offset` is negative after the first tick
+        """
         candidate = self._candidate(name)
         if rate <= 0:
             raise ValueError(f"the rate of the clock of {name} must be above 0, not {rate}")
@@ -208,9 +229,11 @@ class Simulation:
     def set_store(self, name: str, *, delay: int = 0, lose_replies: bool = False, stale: int = 0) -> None:
         """Change how the store answers a candidate.
 
+        :param name: one of the names with which the simulation was created
         :param delay: the number of ticks until a reply arrives
         :param lose_replies: writes are applied, but their replies are lost; rejections arrive
         :param stale: reads return a version that is older by this many writes
+        :raises ValueError: `delay` or `stale` is not an integer of at least 0
         """
         candidate = self._candidate(name)
         for option, value in (("delay", delay), ("stale", stale)):
@@ -226,7 +249,11 @@ class Simulation:
     # -- time --------------------------------------------------------------------------------------------------------
 
     def tick(self, n: int = 1) -> None:
-        """Run `n` ticks."""
+        """Run `n` ticks.
+
+        :param n: the number of simulated seconds
+        :raises ValueError: `n` is negative
+        """
         if n < 0:
             raise ValueError(f"n must be at least 0, not {n}")
         for _ in range(n):

@@ -20,6 +20,8 @@ class Certificate:
     again if they have changed. While they do not belong together, because only one has been replaced yet, the last
     valid pair stays in use.
 
+    :param certificate: the path of the certificate, which intermediate ones may follow in the file
+    :param key: the path of the unencrypted private key
     :raises OSError: a file cannot be read, or the key does not belong to the certificate
     """
 
@@ -48,7 +50,11 @@ class Certificate:
             return self._context
 
     def check(self, host: str) -> None:
-        """Raise OSError if an API server that trusts only this certificate would refuse it for `host`."""
+        """Raise OSError if an API server that trusts only this certificate would refuse it for `host`.
+
+        :param host: the name that the API server connects to, such as "webhook.default.svc"
+        :raises OSError: verification fails, for instance because the certificate has expired or names other hosts
+        """
         client = client_context(self._files[0].read_bytes())
         to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
         ends = (

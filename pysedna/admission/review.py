@@ -112,12 +112,21 @@ Handler = Callable[[Request], Response]
 
 
 def allow(*, warnings: Sequence[str] = ()) -> Response:
-    """Admit the object as it is. kubectl and other clients show the warnings to the user."""
+    """Admit the object as it is. kubectl and other clients show the warnings to the user.
+
+    :param warnings: short messages, which the client receives as `Warning` headers
+    """
     return Response(allowed=True, warnings=warnings)
 
 
 def deny(message: str, *, code: int = 403, warnings: Sequence[str] = ()) -> Response:
-    """Reject the request. The client gets `message` with this HTTP status: 403 Forbidden, 422 Invalid, ..."""
+    """Reject the request. The client gets `message` with this HTTP status: 403 Forbidden, 422 Invalid, ...
+
+    :param message: what is wrong, and what is allowed
+    :param code: an HTTP status from 400 to 599
+    :param warnings: short messages, which the client receives as `Warning` headers
+    :raises ValueError: `code` is outside that range
+    """
     if not (isinstance(code, int) and 400 <= code < 600):
         raise ValueError(f"code: expected an HTTP status from 400 to 599, got {code!r}")
     return Response(allowed=False, message=message, code=code, warnings=warnings)
@@ -127,6 +136,10 @@ def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
     """Admit the object, but store `changed` in its place: the request's `object` after changes, or a changed copy.
 
     Only a webhook in a MutatingWebhookConfiguration may change objects.
+
+    :param changed: the whole object; the JSON patch is computed from it
+    :param warnings: short messages, which the client receives as `Warning` headers
+    :raises TypeError: `changed` is not a dict
     """
     if not isinstance(changed, dict):
         raise TypeError(f"changed: expected the whole object as a dict, got {brief_repr(changed)}")

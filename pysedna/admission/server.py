@@ -87,7 +87,10 @@ class AdmissionServer:
         self._server = server
 
     def stop(self, timeout: float = 10.0) -> bool:
-        """Stop accepting connections and finish the requests in progress. False if some take longer than `timeout`."""
+        """Stop accepting connections and finish the requests in progress. False if some take longer than `timeout`.
+
+        :param timeout: seconds to wait for the requests in progress
+        """
         server, self._server = self._server, None
         if server is None:
             return True
@@ -98,12 +101,18 @@ class AdmissionServer:
         return server.drained
 
     def run(self, stop: threading.Event) -> None:
-        """Serve until `stop` is set. For `manager.add(server, needs_leadership=False)`."""
+        """Serve until `stop` is set. For `manager.add(server, needs_leadership=False)`.
+
+        :param stop: set it from any thread to stop gracefully
+        """
         with self:
             stop.wait()
 
     def check(self) -> None:
-        """Raise RuntimeError if it does not listen. For `manager.add_ready_check("admission", server.check)`."""
+        """Raise RuntimeError if it does not listen. For `manager.add_ready_check("admission", server.check)`.
+
+        :raises RuntimeError: the server has not started, or has stopped
+        """
         if self._server is None:
             raise RuntimeError("the admission server is not listening")
 
@@ -117,7 +126,11 @@ class AdmissionServer:
         self.stop()
 
     def respond(self, path: str, body: bytes) -> tuple[int, str, bytes]:
-        """Return the status, the content type and the body of the response to a POST request."""
+        """Return the status, the content type and the body of the response to a POST request.
+
+        :param path: the path of the URL, which selects the handler
+        :param body: an `admission.k8s.io/v1` AdmissionReview as JSON
+        """
         path = path.partition("?")[0]
         handler = self._handlers.get(path)
         if handler is None:

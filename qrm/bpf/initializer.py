@@ -67,7 +67,12 @@ class InitRegistry:
         self.register("reuse or create", reuse_or_create, order=1000)
 
     def register(self, name: str, function: InitFunction, *, order: int = 0) -> None:
-        """Add a function. Those with a lower `order` are tried first; the same name again replaces the function."""
+        """Add a function. Those with a lower `order` are tried first; the same name again replaces the function.
+
+        :param name: identifies the function
+        :param function: opens or creates the map for a `MapConfig`
+        :param order: its position among the others
+        """
         if name in self._functions:
             _log.warning("the function %r that initializes the BPF map is replaced", name)
         self._functions[name] = (order, function)
@@ -100,6 +105,8 @@ class MapInitializer:
 
     Call `current` and `close` from one thread at a time, because both may close a map that `current` returned before.
 
+    :param config: where the map is pinned, and its size; None for the defaults
+    :param registry: the functions that may provide the map
     :param attach: makes the kernel use the map, and returns a file descriptor to close when it should stop
     """
 

@@ -89,6 +89,8 @@ class KillObserver:
         """Return the kills with what the kernel's log says about them.
 
         React to the kills first: a long log takes some milliseconds, in which the kernel may kill again.
+
+        :param kills: as `wait` or `read` returned them
         """
         if self._ring is None or self._log is None:
             return kills
@@ -96,7 +98,10 @@ class KillObserver:
         return [self._log.complete(kill) for kill in kills]
 
     def wait(self, timeout: float) -> list[Kill]:
-        """Return as soon as there are kills, or after `timeout` seconds with an empty list."""
+        """Return as soon as there are kills, or after `timeout` seconds with an empty list.
+
+        :param timeout: seconds to wait for the first kill
+        """
         kills = self.read()
         if not kills:
             poll = select.poll()

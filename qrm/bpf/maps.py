@@ -95,6 +95,12 @@ class HashMap:
     """A BPF hash map from integers to integers. Thread-safe, and a context manager that closes it.
 
     Every method may raise `BpfError`. Keys and values that do not fit their type raise `OverflowError`.
+
+    :param fd: the file descriptor of a map, which `close` closes
+    :param key: the integer type of the keys, such as "u64"
+    :param value: the integer type of the values, such as "s64"
+    :param what: how error messages refer to the map
+    :raises BpfError: the map has another type, or keys or values of another size
     """
 
     def __init__(self, fd: int, *, key: str = "u64", value: str = "s64", what: str = "the map") -> None:
@@ -121,7 +127,15 @@ class HashMap:
     def create(
         cls, *, name: str, key: str = "u64", value: str = "s64", max_entries: int = 65536, flags: int = 0
     ) -> Self:
-        """Create a map. `key` and `value` are among `FORMATS`; `flags` are the kernel's `BPF_F_...`."""
+        """Create a map. `key` and `value` are among `FORMATS`; `flags` are the kernel's `BPF_F_...`.
+
+        :param name: shown by `bpftool`: 1 to 15 letters, digits, underscores or dots
+        :param key: the integer type of the keys, such as "u64"
+        :param value: the integer type of the values, such as "s64"
+        :param max_entries: the capacity, which cannot be changed later
+        :param flags: `map_flags` of bpf(2)
+        :raises ValueError: `name` or `max_entries` is invalid
+        """
         if not re.fullmatch(r"[A-Za-z0-9_.]{1,15}", name):
             raise ValueError(f"name: expected 1 to 15 letters, digits, '_' or '.', got {name!r}")
         if not 0 < max_entries < 1 << 32:
@@ -141,6 +155,9 @@ class HashMap:
     def open_pinned(cls, path: str, *, key: str = "u64", value: str = "s64") -> Self:
         """Open the map that is pinned at `path`. File permissions are enough for this, without any capability.
 
+        :param path: a file in a BPF file system, usually below /sys/fs/bpf
+        :param key: the integer type of the keys, such as "u64"
+        :param value: the integer type of the values, such as "s64"
         :raises BpfError: `errno` is ENOENT if nothing is pinned there, and EINVAL if it is another type of map
         """
         text = ctypes.create_string_buffer(os.fsencode(path))
@@ -154,6 +171,12 @@ class HashMap:
         """Open the map that is pinned at `path`, or create it and its folder. Any number of processes may try at once.
 
         An existing map keeps its size, and a map of another type is left alone.
+
+        :param path: a file in a BPF file system, usually below /sys/fs/bpf
+        :param name: shown by `bpftool`: 1 to 15 letters, digits, underscores or dots
+        :param key: the integer type of the keys, such as "u64"
+        :param value: the integer type of the values, such as "s64"
+        :param max_entries: the capacity, which cannot be changed later
         """
         attempts = 10
         while True:
@@ -176,7 +199,10 @@ class HashMap:
                 return created
 
     def pin(self, path: str) -> None:
-        """Pin the map at `path`, where other processes can open it. An existing pin is never replaced."""
+        """Pin the map at `path`, where other processes can open it. An existing pin is never replaced.
+
+        :param path: a file in a BPF file system, usually below /sys/fs/bpf
+        """
         text = ctypes.create_string_buffer(os.fsencode(path))
         self._call(Command.OBJ_PIN, Path(path=ctypes.addressof(text)), f"pin at {path}", _PIN)
 
@@ -185,19 +211,29 @@ class HashMap:
         return self._fd
 
     def lookup(self, key: int) -> int | None:
-        """Return the value of `key`, or None if there is no such entry."""
+        """Return the value of `key`, or None if there is no such entry.
+
+        :param key: an integer that fits the map's key type, such as a cgroup ID
+        """
         the_key, value = self._key.one(key), self._value.scalar()
         element = Element(key=ctypes.addressof(the_key), value=ctypes.addressof(value))
         return value.value if self._found(Command.MAP_LOOKUP, element, "look up a key") else None
 
     def update(self, key: int, value: int) -> None:
-        """Write one entry."""
+        """Write one entry.
+
+        :param key: an integer that fits the map's key type, such as a cgroup ID
+        :param value: replaces an existing value
+        """
         the_key, the_value = self._key.one(key), self._value.one(value)
         element = Element(key=ctypes.addressof(the_key), value=ctypes.addressof(the_value))
         self._call(Command.MAP_UPDATE, element, "write an entry", _WRITE)
 
     def delete(self, key: int) -> bool:
-        """Delete one entry, and return whether it was there."""
+        """Delete one entry, and return whether it was there.
+
+        :param key: an integer that fits the map's key type, such as a cgroup ID
+        """
         the_key = self._key.one(key)
         return self._found(Command.MAP_DELETE, Element(key=ctypes.addressof(the_key)), "delete an entry")
 
@@ -205,6 +241,8 @@ class HashMap:
         """Write many entries, in their order, with one call (one by one before Linux 5.6).
 
         If this raises, the first entries may have been written.
+
+        :param entries: values by key; other entries of the map stay
         """
         if not entries:
             return

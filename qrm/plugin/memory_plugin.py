@@ -102,6 +102,7 @@ class MemoryPlugin:
         Call this regularly with all pods on the node. It waits until a pod has been missing for five minutes, as the
         manager knows new pods first. An empty collection changes nothing.
 
+        :param pods: all pods on the node, not only those that changed
         :raises OSError: the state file cannot be written
         """
         # The kubelet knows a static pod by this annotation of its mirror pod, not by the mirror pod's UID.
@@ -121,7 +122,11 @@ class MemoryPlugin:
     # -- calls that change something ---------------------------------------------------------------------------------
 
     def allocate(self, request: pb.ResourceRequest, context: Context) -> pb.ResourceAllocationResponse:
-        """Give a container its memory. Repeated calls return the same."""
+        """Give a container its memory. Repeated calls return the same.
+
+        :param request: the container, the bytes that it requests, and the chosen hint
+        :param context: the context of the gRPC call
+        """
         response = answer(request, pb.ResourceAllocationResponse())
         wanted = memory_request(request)
         if wanted is None:
@@ -133,7 +138,12 @@ class MemoryPlugin:
         return response
 
     def remove_pod(self, request: pb.RemovePodRequest, context: Context) -> pb.RemovePodResponse:
-        """Free the memory of a pod, which need not exist."""
+        """Free the memory of a pod, which need not exist.
+
+        :param request: has the UID of the pod
+        :param context: the context of the gRPC call
+        :raises InvalidRequest: the UID is empty
+        """
         if not request.pod_uid:
             raise InvalidRequest("pod_uid is missing")
         self._change(lambda memory: memory.remove(request.pod_uid))
@@ -154,11 +164,19 @@ class MemoryPlugin:
     # -- calls that only read ----------------------------------------------------------------------------------------
 
     def get_resource_plugin_options(self, request: pb.Empty, context: Context) -> pb.ResourcePluginOptions:
-        """Ask for topology hints and for regular calls of `GetResourcesAllocation`."""
+        """Ask for topology hints and for regular calls of `GetResourcesAllocation`.
+
+        :param request: not used
+        :param context: the context of the gRPC call
+        """
         return _OPTIONS
 
     def get_topology_hints(self, request: pb.ResourceRequest, context: Context) -> pb.ResourceHintsResponse:
-        """Return the sets of NUMA nodes that a container fits on; an empty list means no preference."""
+        """Return the sets of NUMA nodes that a container fits on; an empty list means no preference.
+
+        :param request: the container, the bytes that it requests, and its annotations
+        :param context: the context of the gRPC call
+        """
         response = answer(request, pb.ResourceHintsResponse())
         wanted = memory_request(request)
         hints = response.resource_hints[RESOURCE if wanted is None else wanted.resource]
@@ -169,7 +187,11 @@ class MemoryPlugin:
     def get_resources_allocation(
         self, request: pb.GetResourcesAllocationRequest, context: Context
     ) -> pb.GetResourcesAllocationResponse:
-        """Return what every container has now, so that the manager can apply changes and notice what is missing."""
+        """Return what every container has now, so that the manager can apply changes and notice what is missing.
+
+        :param request: not used
+        :param context: the context of the gRPC call
+        """
         memory, response = self._memory, pb.GetResourcesAllocationResponse()
         for uid, containers in memory.pods.items():
             for name, allocation in containers.items():
@@ -180,7 +202,12 @@ class MemoryPlugin:
     def get_topology_aware_resources(
         self, request: pb.GetTopologyAwareResourcesRequest, context: Context
     ) -> pb.GetTopologyAwareResourcesResponse:
-        """Return how much memory a container has on which NUMA nodes."""
+        """Return how much memory a container has on which NUMA nodes.
+
+        :param request: the UID of the pod and the name of the container
+        :param context: the context of the gRPC call
+        :raises NotAllocated: the container has no allocation
+        """
         memory = self._memory
         allocation = memory.pods.get(request.pod_uid, {}).get(request.container_name)
         if allocation is None:
@@ -200,20 +227,38 @@ class MemoryPlugin:
     def get_topology_aware_allocatable_resources(
         self, request: pb.GetTopologyAwareAllocatableResourcesRequest, context: Context
     ) -> pb.GetTopologyAwareAllocatableResourcesResponse:
-        """Return the memory of each NUMA node."""
+        """Return the memory of each NUMA node.
+
+        :param request: not used
+        :param context: the context of the gRPC call
+        """
         memory = allocatable(self._memory)
         return pb.GetTopologyAwareAllocatableResourcesResponse(allocatable_resources={RESOURCE: memory})
 
     def pre_start_container(
         self, request: pb.PreStartContainerRequest, context: Context
     ) -> pb.PreStartContainerResponse:
-        """Do nothing: the plugin does not ask for this call."""
+        """Do nothing: the plugin does not ask for this call.
+
+        :param request: not used
+        :param context: the context of the gRPC call
+        """
         return pb.PreStartContainerResponse()
 
     def get_pod_topology_hints(self, request: pb.PodResourceRequest, context: Context) -> pb.PodResourceHintsResponse:
-        """Not implemented: memory is allocated to containers."""
+        """Not implemented: memory is allocated to containers.
+
+        :param request: not used
+        :param context: the context of the gRPC call
+        :raises NotImplementedError: always
+        """
         raise NotImplementedError("memory is allocated to containers, not to pods")
 
     def allocate_for_pod(self, request: pb.PodResourceRequest, context: Context) -> pb.PodResourceAllocationResponse:
-        """Not implemented: memory is allocated to containers."""
+        """Not implemented: memory is allocated to containers.
+
+        :param request: not used
+        :param context: the context of the gRPC call
+        :raises NotImplementedError: always
+        """
         raise NotImplementedError("memory is allocated to containers, not to pods")

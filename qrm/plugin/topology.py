@@ -28,6 +28,7 @@ def read_topology(sys: Path = Path("/sys"), *, reserved: int = 0) -> tuple[NumaN
 
     A machine without NUMA has one node. Memory without CPUs belongs to socket -1.
 
+    :param sys: where sysfs is mounted
     :param reserved: bytes that containers must leave to the system, taken from all nodes in equal parts
     """
     found = {}

@@ -30,6 +30,11 @@ def manifests(certificate: bytes, key: bytes, *, namespace: str, failure_policy:
 
     `certificate` is self-signed, or followed by the authority that signed it. The API server asks only about pods whose
     annotations matter, so no other pod depends on the webhook.
+
+    :param certificate: the server's certificate, in PEM
+    :param key: its private key, in PEM
+    :param namespace: where the webhook's Service and Secret are
+    :param failure_policy: "Fail" or "Ignore": what the API server does if the webhook does not respond
     """
     secret = {
         "apiVersion": "v1",

@@ -37,6 +37,10 @@ class Rules:
 
         An update that changes neither annotation is always admitted, so that a pod from before the webhook, or from
         before a stricter rule, can still be changed and deleted.
+
+        :param pod: `request.object` of the AdmissionReview
+        :param old: `request.oldObject`; None for a new pod
+        :param namespace: that of the request, since a new pod may not name its own
         """
         if pod is None or _asks(pod) == _asks(old):
             return Decision()

@@ -20,7 +20,10 @@ class Call(Protocol[T_co]):
     """A call that runs in another thread or task."""
 
     def finished(self, timeout: float) -> bool:
-        """Wait up to `timeout` real seconds for the call to end. Returns True if it has."""
+        """Wait up to `timeout` real seconds for the call to end. Returns True if it has.
+
+        :param timeout: seconds of real time, regardless of the fake clock
+        """
 
     def result(self) -> T_co:
         """Return the result of the finished call, or raise its exception."""
@@ -62,46 +65,80 @@ class QueueAdapter(ABC):
 
     @abstractmethod
     def add(self, item: int, priority: int | None) -> None:
-        """Add `item`. Ignored after shutdown."""
+        """Add `item`. Ignored after shutdown.
+
+        :param item: a small integer that the test chose
+        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        """
 
     @abstractmethod
     def get(self, limit: int) -> list[int] | None:
-        """Return up to `limit` items without waiting: [] if none is ready, None if the queue was also shut down."""
+        """Return up to `limit` items without waiting: [] if none is ready, None if the queue was also shut down.
+
+        :param limit: the largest number of items to return, at least 1
+        """
 
     @abstractmethod
     def done(self, item: int) -> bool:
-        """End the processing of `item`. Returns False if the queue rejects it, because it is not in process."""
+        """End the processing of `item`. Returns False if the queue rejects it, because it is not in process.
+
+        :param item: a small integer that the test chose
+        """
 
     @abstractmethod
     def shut_down(self) -> None:
         """Ignore further adds and drop waiting items. `get` still returns ready ones."""
 
     def add_after(self, item: int, delay: float, priority: int | None) -> None:
-        """Add `item` after `delay` seconds, or at once if that is 0 or less."""
+        """Add `item` after `delay` seconds, or at once if that is 0 or less.
+
+        :param item: a small integer that the test chose
+        :param delay: seconds on the queue's clock
+        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        """
         raise _lacks(self, "add_after")
 
     def add_rate_limited(self, item: int, priority: int | None) -> None:
-        """Add `item` after the delay that the rate limiter returns."""
+        """Add `item` after the delay that the rate limiter returns.
+
+        :param item: a small integer that the test chose
+        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        """
         raise _lacks(self, "add_rate_limited")
 
     def forget(self, item: int) -> None:
-        """Reset the failures of `item` in the rate limiter."""
+        """Reset the failures of `item` in the rate limiter.
+
+        :param item: a small integer that the test chose
+        """
         raise _lacks(self, "forget")
 
     def num_requeues(self, item: int) -> int:
-        """Return the number of failures that the rate limiter has counted for `item`."""
+        """Return the number of failures that the rate limiter has counted for `item`.
+
+        :param item: a small integer that the test chose
+        """
         raise _lacks(self, "num_requeues")
 
     def priority(self, item: int) -> int | None:
-        """Return the priority of `item` in process or else queued, or None if it is neither."""
+        """Return the priority of `item` in process or else queued, or None if it is neither.
+
+        :param item: a small integer that the test chose
+        """
         raise _lacks(self, "priority")
 
     def cancel(self, item: int) -> bool:
-        """Remove the item's queued entry, whether waiting, ready or pending. Returns True if there was one."""
+        """Remove the item's queued entry, whether waiting, ready or pending. Returns True if there was one.
+
+        :param item: a small integer that the test chose
+        """
         raise _lacks(self, "cancel")
 
     def advance(self, seconds: float) -> None:
-        """Advance the queue's clock. Required for delays, rate limits and ageing."""
+        """Advance the queue's clock. Required for delays, rate limits and ageing.
+
+        :param seconds: how far to move the clock forward
+        """
         raise _lacks(self, "advance")
 
     def start_get(self, limit: int, timeout: float | None) -> Call[list[int] | None]:
@@ -109,6 +146,9 @@ class QueueAdapter(ABC):
 
         The call's result is that of `get`, or [] after `timeout` seconds on the queue's clock. With a limit above 1 it
         waits for the first item, never for more.
+
+        :param limit: the largest number of items to return, at least 1
+        :param timeout: seconds to wait for an item; None waits without limit
         """
         raise _lacks(self, "start_get")
 
@@ -116,6 +156,8 @@ class QueueAdapter(ABC):
         """Shut down and start to wait until all ready and running items are done. Returns when that call waits.
 
         The call's result is False if `timeout` seconds passed on the queue's clock first, or `shut_down` was called.
+
+        :param timeout: seconds to wait for the workers; None waits without limit
         """
         raise _lacks(self, "start_drain")
 

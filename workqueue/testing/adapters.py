@@ -102,6 +102,9 @@ class WorkQueueAdapter(CommonAdapter):
     """Adapter for a `WorkQueue`, or for the queue that `make` returns when called with the same arguments.
 
     Waiting calls run on their own threads, which end after `close`.
+
+    :param make: a class or factory with the parameters of `WorkQueue`
+    :param max_priority_age: seconds, passed to the queue; give `queue_machine` the same value
     """
 
     queue: WorkQueue[int]

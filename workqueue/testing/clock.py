@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from workqueue.clock import checked_timeout
+from workqueue.clock import Clock, checked_timeout
 
 if TYPE_CHECKING:
     import asyncio
@@ -28,13 +28,22 @@ class _Sleeper:
         return now >= self._since + self._timeout or now - self._since >= self._timeout
 
 
-class FakeClock:
+class FakeClock(Clock):
     """A `workqueue.Clock` whose time changes only by `advance`. Thread-safe.
 
     The time-out of a wait counts from the waiting thread's last `now()`. So a test may advance the clock between that
     call and the wait without making the thread sleep too long.
 
+    >>> from workqueue import WorkQueue
+    >>> clock = FakeClock()
+    >>> queue = WorkQueue(clock=clock)
+    >>> queue.add_after("default/web", 3600)
+    >>> clock.advance(3600)
+    >>> queue.get(timeout=0)
+    'default/web'
+
     :param start: the initial time in seconds
+    :raises ValueError: `start` is not finite
     """
 
     def __init__(self, start: float = 0.0) -> None:
@@ -46,7 +55,6 @@ class FakeClock:
         self._last_read = threading.local()
 
     def now(self) -> float:
-        """See `workqueue.Clock.now`."""
         with self._changed:
             self._last_read.value = self._now
             return self._now
@@ -56,6 +64,9 @@ class FakeClock:
 
         Returns when they have been notified, not when they have run. The caller must not hold a condition on which
         another thread waits.
+
+        :param seconds: how far to move the clock forward
+        :raises ValueError: `seconds` is negative or not finite
         """
         if not 0 <= seconds < math.inf:
             raise ValueError(f"seconds must be at least 0 and finite, not {seconds!r}")
@@ -73,6 +84,8 @@ class FakeClock:
     def wait_for_sleepers(self, count: int, timeout: float = 10.0) -> None:
         """Block, in real time, until `sleepers()` is at least `count`.
 
+        :param count: how many threads and tasks must be waiting on this clock
+        :param timeout: seconds of real time, regardless of the fake clock
         :raises TimeoutError: this did not happen within `timeout` real seconds
         """
         with self._changed:
@@ -83,7 +96,6 @@ class FakeClock:
         return sum(not sleeper.is_due(self._now) for sleeper in self._sleepers)
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        """See `workqueue.Clock.wait`."""
         if timeout is None:
             return condition.wait()
 
@@ -101,7 +113,6 @@ class FakeClock:
         return not reached
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
-        """See `workqueue.Clock.wait_async`."""
         import asyncio
 
         if timeout is None:

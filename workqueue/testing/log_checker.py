@@ -54,7 +54,9 @@ def check_log(events: Iterable[Event], statistics: Statistics | None = None) -> 
 
     The workers must have continued until `get` raised `ShutDown`.
 
+    :param events: the recorded calls of all writers, from `WorkLog.events`
     :param statistics: the queue's final statistics; they must match the log, with no items left
+    :raises LogRefused: a rule is broken; the message names the calls
     """
     by_item: defaultdict[int, list[Event]] = defaultdict(list)
     closings, drains, everything = [], [], sorted(events, key=lambda event: event.start)

@@ -49,7 +49,7 @@ class QueueModel:
     """Models a work queue with the given settings. Items are ints.
 
     :param max_priority_age: see `WorkQueue`; None orders strictly by priority
-    :param retry_delay: returns the delay of the rate limiter for a number of earlier failures
+    :param retry_delay: returns the rate limiter's delay in seconds for a number of earlier failures
     """
 
     def __init__(
@@ -70,14 +70,23 @@ class QueueModel:
     # -- operations --------------------------------------------------------------------------------------------------
 
     def add(self, item: int, priority: int | None = None) -> None:
-        """See `WorkQueue.add`."""
+        """See `WorkQueue.add`.
+
+        :param item: the integer that stands for a key
+        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        """
         if self.shutting_down:
             self._dropped += 1
         else:
             self._add(item, 0.0, priority)
 
     def add_after(self, item: int, delay: float, priority: int | None = None) -> None:
-        """See `WorkQueue.add_after`."""
+        """See `WorkQueue.add_after`.
+
+        :param item: the integer that stands for a key
+        :param delay: seconds on the queue's clock
+        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        """
         if self.shutting_down:
             self._dropped += 1
         else:
@@ -85,7 +94,11 @@ class QueueModel:
             self._add(item, delay, priority)
 
     def add_rate_limited(self, item: int, priority: int | None = None) -> None:
-        """See `WorkQueue.add_rate_limited`."""
+        """See `WorkQueue.add_rate_limited`.
+
+        :param item: the integer that stands for a key
+        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        """
         delay = 0.0
         if not self.shutting_down:
             failures = self.failures.get(item, 0)
@@ -118,7 +131,11 @@ class QueueModel:
                 self._adds += 1
 
     def take(self, item: int) -> None:
-        """Hand out `item`, which must be ready. `next` returns the one that is next in order."""
+        """Hand out `item`, which must be ready. `next` returns the one that is next in order.
+
+        :param item: the integer that stands for a key
+        :raises ValueError: the item is not ready
+        """
         if item not in self.ready():
             raise ValueError(f"{item} is not ready")
         if self._is_aged(item):
@@ -132,7 +149,10 @@ class QueueModel:
         self._queue_seconds += self.now - entry.asked_at
 
     def done(self, item: int) -> None:
-        """See `WorkQueue.done`; the item must be in process."""
+        """See `WorkQueue.done`; the item must be in process.
+
+        :param item: the integer that stands for a key
+        """
         self._calls += 1
         run = self.running.pop(item)
         self._ended += 1
@@ -142,11 +162,17 @@ class QueueModel:
             entry.place = entry.ready_at = (self.now, self._calls)
 
     def forget(self, item: int) -> None:
-        """See `WorkQueue.forget`."""
+        """See `WorkQueue.forget`.
+
+        :param item: the integer that stands for a key
+        """
         self.failures.pop(item, None)
 
     def cancel(self, item: int) -> bool:
-        """See `WorkQueue.cancel`."""
+        """See `WorkQueue.cancel`.
+
+        :param item: the integer that stands for a key
+        """
         if self.queued.pop(item, None) is None:
             return False
         self._cancelled += 1
@@ -159,7 +185,10 @@ class QueueModel:
         self.queued = {item: entry for item, entry in self.queued.items() if not entry.waits}
 
     def advance(self, seconds: float) -> None:
-        """Advance the time."""
+        """Advance the time.
+
+        :param seconds: how far to move the clock forward
+        """
         self.now += seconds
         self._let_fall_due()
 
@@ -204,13 +233,19 @@ class QueueModel:
         return turn and item == self._oldest() != self._first()
 
     def priority(self, item: int) -> int | None:
-        """See `WorkQueue.priority`; None if the item is neither queued nor in process."""
+        """See `WorkQueue.priority`; None if the item is neither queued nor in process.
+
+        :param item: the integer that stands for a key
+        """
         if item in self.running:
             return self.running[item].priority
         return self.queued[item].priority if item in self.queued else None
 
     def num_requeues(self, item: int) -> int:
-        """See `WorkQueue.num_requeues`."""
+        """See `WorkQueue.num_requeues`.
+
+        :param item: the integer that stands for a key
+        """
         return self.failures.get(item, 0)
 
     def numbers(self) -> dict[str, float]:

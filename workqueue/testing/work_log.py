@@ -73,15 +73,24 @@ class WorkLog:
         return sorted((event for notes in self._notes for event in notes), key=lambda event: event.start)
 
     def noting(self, limiter: RateLimiter[int]) -> RateLimiter[int]:
-        """Wrap `limiter` so that writers can record its delays. Required for `add_rate_limited`."""
+        """Wrap `limiter` so that writers can record its delays. Required for `add_rate_limited`.
+
+        :param limiter: computes the delays; give the queue the wrapper instead
+        """
         return _Noting(limiter, self.delays)
 
     def writer(self, queue: WorkQueue[int]) -> Writer:
-        """Return a writer for one thread."""
+        """Return a writer for one thread.
+
+        :param queue: receives the calls that the writer records
+        """
         return Writer(self, queue)
 
     def async_writer(self, queue: AsyncWorkQueue[int]) -> AsyncWriter:
-        """Return a writer for one task, or for a thread that does not wait."""
+        """Return a writer for one task, or for a thread that does not wait.
+
+        :param queue: receives the calls that the writer records
+        """
         return AsyncWriter(self, queue)
 
 
