@@ -60,6 +60,7 @@ from informers.errors import (
 from informers.key import ObjectKey
 from informers.kinds import GroupVersionKind
 from informers.list_watch import ListWatch, ObjectList, WatchEvent, WatchStream
+from informers.objects.models import kind_of, to_json
 from informers.objects.object import Object, OwnerReference
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.objects.views import ListView, MappingView, thaw
@@ -151,7 +152,9 @@ __all__ = [
     "WatchStream",
     "YAMLError",
     "field_index",
+    "kind_of",
     "retry_on_conflict",
     "thaw",
+    "to_json",
     "wait_for_sync",
 ]

@@ -24,15 +24,6 @@ class GroupVersionKind(NamedTuple):
         return self.api_version.rpartition("/")[0]
 
 
-def as_kind(api_version: tuple[str, str] | str, kind: str | None = None) -> GroupVersionKind:
-    """Convert a pair, or two strings, to a `GroupVersionKind`. Raises TypeError for anything else."""
-    match api_version, kind:
-        case ((str(version), str(name)), None) | (str(version), str(name)):
-            return GroupVersionKind(version, name)
-    given = api_version if kind is None else (api_version, kind)
-    raise TypeError(f'expected an API version and a kind, such as ("apps/v1", "Deployment"), not {given!r}')
-
-
 NAMESPACE = GroupVersionKind("v1", "Namespace")
 NODE = GroupVersionKind("v1", "Node")
 POD = GroupVersionKind("v1", "Pod")

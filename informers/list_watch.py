@@ -10,12 +10,13 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Collection, Iterator, Sequence
 from types import TracebackType
-from typing import Protocol, Self
+from typing import Generic, Protocol, Self
 
 import msgspec
 
 from informers.key import ObjectKey
 from informers.objects.compression import Compress
+from informers.objects.models import ModelT
 from informers.objects.object import Object
 
 __all__ = ["ListWatch", "ObjectList", "Outage", "WatchListSupport", "WatchEvent", "WatchStream"]
@@ -28,7 +29,7 @@ class WatchEvent(msgspec.Struct, frozen=True, gc=False):
     object: Object
 
 
-class ObjectList(msgspec.Struct, frozen=True):
+class ObjectList(msgspec.Struct, Generic[ModelT], frozen=True):
     """One page of a list. Iterating over it yields its items.
 
     `continue_` is the token for the next page, "" on the last one. `remaining` is the server's estimate of how
@@ -36,14 +37,14 @@ class ObjectList(msgspec.Struct, frozen=True):
     unreadable too. `size` is the length of the response body in bytes, 0 if there was none.
     """
 
-    items: Sequence[Object]
+    items: Sequence[ModelT]
     resource_version: str
     continue_: str = ""
     remaining: int | None = None
     unreadable: Sequence[ObjectKey | None] = ()
     size: int = 0
 
-    def __iter__(self) -> Iterator[Object]:
+    def __iter__(self) -> Iterator[ModelT]:
         return iter(self.items)
 
     def __len__(self) -> int:

@@ -10,13 +10,14 @@ from typing import Final, NamedTuple, Protocol, Self
 
 from informers.cache.delta_fifo import Transform
 from informers.cache.indexer import IndexFunction
+from informers.cache.lister import Lister
 from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.shared_informer import SharedInformer
 from informers.cache.status import MetricsProvider
 from informers.cache.wait_for_sync import wait_for_sync
 from informers.errors import InformerStopped
-from informers.kinds import as_kind
 from informers.list_watch import ListWatch
+from informers.objects.models import Kind, ModelT, as_kind
 from informers.objects.selectors import FieldSelector, LabelSelector
 from workqueue.clock import Clock, Deadline
 from workqueue.fork import after_fork
@@ -119,7 +120,7 @@ class SharedInformerFactory:
 
     def informer(
         self,
-        api_version: tuple[str, str] | str,
+        api_version: Kind | str,
         kind: str | None = None,
         *,
         namespace: Namespaces | _Default = _FACTORY,
@@ -131,10 +132,10 @@ class SharedInformerFactory:
     ) -> SharedInformer:
         """Return the informer for this kind and scope. It is created on the first call, and started if the factory is.
 
-        Does no I/O.
+        Does no I/O. A class and its pair share an informer, which holds `Object`s; `lister` returns models.
 
-        :param api_version: a `GroupVersionKind` or plain pair; or an API version such as "apps/v1", followed by `kind`
-        :param kind: such as "Deployment"; omitted after a pair
+        :param api_version: a model class or a pair; or an API version such as "apps/v1", followed by `kind`
+        :param kind: such as "Deployment"; omitted after a class or a pair
         :param namespace: one, several (one watch each, into one cache), or None for all; by default the factory's
         :param label_selector: replaces the factory's; None for all objects
         :param field_selector: replaces the factory's; None for all objects
@@ -167,6 +168,14 @@ class SharedInformerFactory:
             if self._started:
                 informer.start()
         return informer
+
+    def lister(self, model: type[ModelT]) -> Lister[ModelT]:
+        """Return a lister of models, on the informer for their kind in the factory's scope; see `Lister.typed`.
+
+        :param model: a class that stands for a kind; see `kind_of`
+        :raises InformerStopped: the factory was stopped
+        """
+        return self.informer(model).lister.typed(model)
 
     def informers(self) -> list[SharedInformer]:
         """Return all informers created so far."""

@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import builtins
+from typing import Any, Generic, TypeVar
+
 from informers.cache.indexer import NAMESPACE_INDEX, Indexer, Keys, Objects, Strings
 from informers.key import ObjectKey
+from informers.objects.models import ModelT, from_object
 from informers.objects.object import Object
 from informers.objects.selectors import LabelSelector
 
 __all__ = ["Lister"]
 
+T = TypeVar("T")
 
-class Lister:
+
+class Lister(Generic[ModelT]):
     """Reads a cache, like the listers of client-go. Usually ``informer.lister``. Thread-safe.
 
     No method contacts the server, so results may lag behind it. Objects are shared and immutable.
@@ -28,38 +34,53 @@ class Lister:
 
     def __init__(self, indexer: Indexer) -> None:
         self._indexer = indexer
+        self._model: type[Any] = Object
 
-    def get(self, key: ObjectKey | str) -> Object | None:
+    def typed(self, model: type[T]) -> Lister[T]:
+        """Return a lister of the same cache that returns models. Each read decodes new ones, which may be changed.
+
+        Its methods raise `MalformedObjectError` if an object does not match the class.
+
+        :param model: see `Object.decode`
+        """
+        lister: Lister[T] = Lister(self._indexer)
+        lister._model = model
+        return lister
+
+    def get(self, key: ObjectKey | str) -> ModelT | None:
         """Return the object, or None if it is not in the cache. It may still exist on the server.
 
         :param key: an `ObjectKey`, ``"namespace/name"``, or ``"name"`` for a cluster-scoped object
         """
-        return self._indexer.get(key)
+        obj = self._indexer.get(key)
+        return None if obj is None else from_object(obj, self._model)
 
-    def list(self, *, selector: LabelSelector | str | None = None, namespace: str | None = None) -> Objects:
+    def list(
+        self, *, selector: LabelSelector | str | None = None, namespace: str | None = None
+    ) -> builtins.list[ModelT]:
         """Return the cached objects.
 
         :param selector: only those whose labels match, such as ``"app=web"``
         :param namespace: only those of this namespace; None for all
         :raises SelectorError: the selector is invalid
         """
-        objects = self._indexer.list() if namespace is None else self.by_index(NAMESPACE_INDEX, namespace)
+        objects = self._indexer.list() if namespace is None else self._indexer.by_index(NAMESPACE_INDEX, namespace)
         if isinstance(selector, str):
             selector = LabelSelector.parse(selector)
-        return objects if selector is None else [obj for obj in objects if selector.matches(obj.labels)]
+        return self._decode(objects if selector is None else [obj for obj in objects if selector.matches(obj.labels)])
 
     def keys(self) -> Keys:
         """Return the keys of all cached objects."""
         return self._indexer.keys()
 
-    def by_index(self, name: str, value: str) -> Objects:
+    def by_index(self, name: str, value: str) -> builtins.list[ModelT]:
         """Return the objects that an index has under one value.
 
         :param name: the name of the index
         :param value: one of the strings that its function returns
         :raises UnknownIndex: there is no such index
         """
-        return self._indexer.by_index(name, value)
+        return self._decode(self._indexer.by_index(name, value))
 
     def index_names(self) -> Strings:
         """Return the names of all indexes."""
@@ -77,4 +98,7 @@ class Lister:
         return len(self._indexer)
 
     def __contains__(self, key: ObjectKey | str) -> bool:
-        return self.get(key) is not None
+        return self._indexer.get(key) is not None
+
+    def _decode(self, objects: Objects) -> builtins.list[Any]:
+        return objects if self._model is Object else [obj.decode(self._model) for obj in objects]

@@ -10,10 +10,11 @@ import os
 import sys
 from collections.abc import Callable, Mapping
 from types import TracebackType
-from typing import TYPE_CHECKING, Self, TypedDict, Unpack
+from typing import TYPE_CHECKING, Any, Self, TypedDict, Unpack, overload
 
-from informers.kinds import as_kind
 from informers.objects.compression import Compression
+from informers.objects.models import Kind, ModelT, as_kind
+from informers.objects.object import Object
 from informers.objects.source import FieldCache
 from informers.rest.http_backend import HttpBackend
 from informers.rest.request import Backend, ResourceInfo
@@ -190,14 +191,22 @@ class Client:
         """
         return self._backend.namespace
 
-    def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> Resource:
+    @overload
+    def resource(self, api_version: type[ModelT]) -> Resource[ModelT]: ...
+    @overload
+    def resource(self, api_version: tuple[str, str]) -> Resource: ...
+    @overload
+    def resource(self, api_version: str, kind: str) -> Resource: ...
+    def resource(self, api_version: Kind | str, kind: str | None = None) -> Resource[Any]:
         """Return access to a kind. Does no I/O: the first call asks the server how it serves the kind.
 
-        :param api_version: such as "apps/v1"; or the API version and the kind as a pair
-        :param kind: such as "Deployment"; omit it after a pair
+        :param api_version: such as "apps/v1"; or the API version and the kind as a pair; or a model class (see
+            `informers.kind_of`), whose instances are then returned instead of `Object`s
+        :param kind: such as "Deployment"; omit it after a pair or a class
         """
+        model = api_version if isinstance(api_version, type) else Object
         api_version, kind = as_kind(api_version, kind)
-        return self._resource(api_version, kind=kind)
+        return self._resource(api_version, kind=kind, model=model)
 
     def resource_by_plural(self, api_version: str, plural: str) -> Resource:
         """Return access to a resource by its plural, as used in URL paths and RBAC rules. Does no I/O.
@@ -207,7 +216,9 @@ class Client:
         """
         return self._resource(api_version, plural=plural)
 
-    def _resource(self, api_version: str, *, kind: str = "", plural: str = "") -> Resource:
+    def _resource(
+        self, api_version: str, *, kind: str = "", plural: str = "", model: type[Any] = Object
+    ) -> Resource[Any]:
         for name, value in (("api_version", api_version), ("plural" if plural else "kind", plural or kind)):
             if not isinstance(value, str) or not value:
                 raise TypeError(f"{name}: expected a non-empty string, got {value!r:.100}")
@@ -216,6 +227,7 @@ class Client:
             api_version,
             kind=kind,
             plural=plural,
+            model=model,
             timeout=self._timeout,
             cache=self._cache,
             compression=self._compression,

@@ -1,8 +1,8 @@
 """`Resource`: get, list, watch and write objects of one kind.
 
 It checks arguments, builds `Request` values and decodes the responses; the client's backend sends them. It accepts
-dicts and `Object`s and returns `Object`s. No request is retried behind the caller's back, and no call takes longer than
-`timeout`, its total time in seconds (by default the client's).
+dicts, `Object`s and models, and returns `Object`s or models. No request is retried behind the caller's back, and no
+call takes longer than `timeout`, its total time in seconds (by default the client's).
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Any, Literal
+from typing import Any, Generic, Literal
 
 import msgspec
 
@@ -18,9 +18,11 @@ from informers.errors import KindNotFoundError, MalformedResponseError
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ObjectList, WatchStream
 from informers.objects.compression import Compression
+from informers.objects.models import ModelT, from_object, to_json
 from informers.objects.object import Object
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.objects.source import FieldCache
+from informers.objects.unknown_fields import keep_unknown_fields
 from informers.objects.views import plain
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import (
@@ -45,7 +47,6 @@ from workqueue.clock import Deadline
 
 __all__ = ["Resource"]
 
-Body = Mapping[str, Any] | Object
 FieldValidation = Literal["Strict", "Warn", "Ignore"]
 PatchType = Literal["merge", "json", "strategic"]
 Propagation = Literal["Background", "Foreground", "Orphan"]
@@ -58,11 +59,12 @@ _PATCH_TYPES: Mapping[str, str] = {
     "strategic": "application/strategic-merge-patch+json",
     "apply": "application/apply-patch+yaml",
 }
+_WHOLE_OBJECT = ("", "status", "approval", "ephemeralcontainers", "finalize", "resize")  # subresources that return it
 _PARTIAL = "application/json;as=PartialObjectMetadata{};g=meta.k8s.io;v=v1,application/json"
 _encode = msgspec.json.Encoder(enc_hook=plain).encode
 
 
-class Resource:
+class Resource(Generic[ModelT]):
     """One resource of an API server. Created by `Client.resource`; does no I/O until the first call. Thread-safe.
 
     Keys are `ObjectKey`s or strings: ``namespace/name``, or ``name`` for cluster-scoped kinds. Invalid arguments
@@ -70,6 +72,9 @@ class Resource:
     (`KindNotFoundError` while it does not serve the kind), a subclass of `TransportError` if no response arrives, and
     `MalformedResponseError` if the response is invalid. For writes, `maybe_applied` of the error says whether the write
     may have taken effect.
+
+    The resource of a model class returns models, except in `watch` and `list_watch`. It raises `MalformedObjectError`
+    if an object does not match the class, even if that is the result of a successful write.
 
     >>> from pysedna.testing import FakeClient
     >>> maps = FakeClient().resource("v1", "ConfigMap")
@@ -81,6 +86,7 @@ class Resource:
     :param api_version: such as "apps/v1"
     :param kind: such as "Deployment"
     :param plural: such as "deployments"; used if `kind` is empty
+    :param model: the class of the objects that are returned
     :param timeout: the default total time of a call, in seconds; None means no limit
     :param cache: holds the decoded fields of objects; shared by all resources of a client
     :param compression: compresses objects for the caches of informers
@@ -94,6 +100,7 @@ class Resource:
         *,
         kind: str = "",
         plural: str = "",
+        model: type[Any] = Object,
         timeout: float | None = 30.0,
         cache: FieldCache | None = None,
         compression: Compression | None = None,
@@ -101,6 +108,7 @@ class Resource:
     ) -> None:
         self.api_version = api_version
         self._backend = backend
+        self._model: type[ModelT] = model
         self._wanted = {"kind": kind} if kind else {"plural": plural}
         self._timeout = timeout
         self._cache = FieldCache() if cache is None else cache
@@ -140,7 +148,7 @@ class Resource:
 
     # --- reads
 
-    def get(self, key: ObjectKey | str, *, subresource: str | None = None, timeout: float | None = None) -> Object:
+    def get(self, key: ObjectKey | str, *, subresource: str | None = None, timeout: float | None = None) -> ModelT:
         """Return the latest state of an object.
 
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
@@ -163,7 +171,7 @@ class Resource:
         resource_version_match: str | None = None,
         metadata_only: bool = False,
         timeout: float | None = None,
-    ) -> ObjectList:
+    ) -> ObjectList[ModelT]:
         """Return a list of objects, or one page of it.
 
         :param namespace: None means all namespaces
@@ -177,6 +185,8 @@ class Resource:
         :param timeout: the total time in seconds; by default the client's
         :raises ExpiredError: the version or token is too old
         """
+        if metadata_only:
+            self._require_untyped("metadata_only")
         deadline = self._deadline(timeout)
         query = selection(label_selector, field_selector)
         query |= query_of(
@@ -186,7 +196,10 @@ class Resource:
         info = self.info(timeout=deadline.left())
         accept = _PARTIAL.format("List") if metadata_only else "application/json"
         request = Request("list", info, scope(info, namespace), query=query, accept=accept)
-        return self._decoder_for(metadata_only).page(self._call(request, deadline.left()))
+        page: ObjectList[Any] = self._decoder_for(metadata_only).page(self._call(request, deadline.left()))
+        if self._model is Object:
+            return page
+        return msgspec.structs.replace(page, items=[obj.decode(self._model) for obj in page])
 
     def iterate(
         self,
@@ -197,7 +210,7 @@ class Resource:
         field_selector: Fields | None = None,
         metadata_only: bool = False,
         timeout: float | None = None,
-    ) -> Iterator[Object]:
+    ) -> Iterator[ModelT]:
         """Iterate over a list, fetching each page when it is needed, like client-go's ``ListPager``.
 
         :param page_size: the most objects per request
@@ -295,9 +308,9 @@ class Resource:
         :param managed_fields: keep metadata.managedFields; by default as the client does
         :param metadata_only: fetch the objects without spec, data and status
         """
-        resource = self
+        resource = self._untyped()
         if managed_fields is not None and managed_fields != self._managed_fields:
-            resource = copy.copy(self)
+            resource = copy.copy(resource)
             resource._managed_fields, resource._info = managed_fields, None  # `info` creates the new decoder
         labels, fields = selector_text(label_selector), selector_text(field_selector)
         selected: dict[str, Any] = {"namespace": namespace, "label_selector": labels, "field_selector": fields}
@@ -314,9 +327,9 @@ class Resource:
     def wait_until(
         self,
         key: ObjectKey | str,
-        predicate: Callable[[Object | None], bool],
+        predicate: Callable[[ModelT | None], bool],
         timeout: float | None = None,
-    ) -> Object | None:
+    ) -> ModelT | None:
         """Wait until an object reaches a state, and return that state.
 
         Lists and then watches this one object, like client-go's ``UntilWithSync``. Temporary failures are retried.
@@ -328,21 +341,28 @@ class Resource:
         """
         key = as_key(key)
         selected: dict[str, Any] = {"namespace": key.namespace or None, "field_selector": f"metadata.name={key.name}"}
-        read, open_watch = partial(self.list, **selected), partial(self.watch, **selected)
-        return ObjectWait(read, open_watch, key, predicate, timeout, description=self.description).run()
+        read, open_watch = partial(self._untyped().list, **selected), partial(self.watch, **selected)
+
+        def decode(obj: Object | None) -> ModelT | None:
+            return None if obj is None else from_object(obj, self._model)
+
+        wait = ObjectWait(
+            read, open_watch, key, lambda obj: predicate(decode(obj)), timeout, description=self.description
+        )
+        return decode(wait.run())
 
     # --- writes
 
     def create(
         self,
-        obj: Body,
+        obj: ModelT | Mapping[str, Any],
         *,
         subresource: str | None = None,
         dry_run: bool = False,
         field_manager: str | None = None,
         field_validation: FieldValidation | None = None,
         timeout: float | None = None,
-    ) -> Object:
+    ) -> ModelT:
         """Create an object, and return it as stored.
 
         :param obj: has metadata.name, or metadata.generateName to let the server choose; apiVersion and kind are
@@ -358,7 +378,8 @@ class Resource:
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
-        key = key_of(obj, info)
+        manifest = _manifest(obj)
+        key = key_of(manifest, info)
         if subresource and not key.name:
             raise ValueError("metadata.name is required")
         request = Request(
@@ -368,14 +389,14 @@ class Resource:
             key.name if subresource else "",
             subresource or "",
             write_options(dry_run, field_manager, field_validation),
-            body_of(obj, info, subresource),
+            body_of(manifest, info, subresource),
             about=key if key.name else None,
         )
         return self._send(request, deadline)
 
     def replace(
         self,
-        obj: Body,
+        obj: ModelT | Mapping[str, Any],
         *,
         subresource: str | None = None,
         unconditional: bool = False,
@@ -383,8 +404,10 @@ class Resource:
         field_manager: str | None = None,
         field_validation: FieldValidation | None = None,
         timeout: float | None = None,
-    ) -> Object:
+    ) -> ModelT:
         """Replace an object if it has not changed since it was read, and return it as stored.
+
+        A model costs one more request: the object is read first, to keep the fields that the class does not know.
 
         :param obj: the whole object, with the resourceVersion that was read
         :param subresource: such as "status" or "scale"
@@ -396,19 +419,24 @@ class Resource:
         :param timeout: the total time in seconds; by default the client's
         :raises ConflictError: the object has changed
         :raises NotFoundError: it does not exist
-        :raises ValueError: `obj` lacks its name, namespace or resourceVersion
+        :raises ValueError: `obj` lacks its name, namespace or resourceVersion; or it is a model, and it is unclear
+            what became of a list item with unknown fields
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
-        key = key_of(obj, info)
+        manifest = _manifest(obj)
+        key = key_of(manifest, info)
         if not key.name:
             raise ValueError("metadata.name is required")
-        if unconditional:
-            obj = without_version(obj)
-        elif not metadata_of(obj).get("resourceVersion"):
+        if not unconditional and not metadata_of(manifest).get("resourceVersion"):
             raise ValueError(f"{info.kind} {key}: replace needs metadata.resourceVersion, or unconditional=True")
+        if not isinstance(obj, Mapping):
+            changed = without_version(manifest) if unconditional else manifest
+            manifest = self._complete(changed, type(obj), key, subresource, deadline)
+        if unconditional:
+            manifest = without_version(manifest)
         query = write_options(dry_run, field_manager, field_validation)
-        body = body_of(obj, info, subresource)
+        body = body_of(manifest, info, subresource)
         return self._send(Request("update", info, key.namespace, key.name, subresource or "", query, body), deadline)
 
     def patch(
@@ -422,7 +450,7 @@ class Resource:
         field_manager: str | None = None,
         field_validation: FieldValidation | None = None,
         timeout: float | None = None,
-    ) -> Object:
+    ) -> ModelT:
         """Change parts of an object, and return it as stored.
 
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
@@ -449,7 +477,7 @@ class Resource:
 
     def apply(
         self,
-        obj: Body,
+        obj: ModelT | Mapping[str, Any],
         *,
         field_manager: str,
         force: bool = False,
@@ -457,7 +485,7 @@ class Resource:
         dry_run: bool = False,
         field_validation: FieldValidation | None = None,
         timeout: float | None = None,
-    ) -> Object:
+    ) -> ModelT:
         """Set the fields that this manager owns (server-side apply). Creates the object if it does not exist.
 
         :param obj: name, namespace, and all fields that the manager wants; those that it no longer names are removed
@@ -474,13 +502,16 @@ class Resource:
             raise ValueError("field_manager is required")
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
-        key = key_of(obj, info)
+        manifest = _manifest(obj)
+        key = key_of(manifest, info)
         if not key.name:
             raise ValueError("metadata.name is required")
         query = write_options(dry_run, field_manager, field_validation)
         if force:
             query["force"] = "true"
-        body = body_of(obj, info, subresource)
+        if not isinstance(obj, Mapping) and metadata_of(manifest).get("creationTimestamp"):  # it was read, not built
+            manifest = self._complete(manifest, type(obj), key, subresource, deadline)
+        body = body_of(manifest, info, subresource)
         return self._send(
             Request("apply", info, key.namespace, key.name, subresource or "", query, body, _PATCH_TYPES["apply"]),
             deadline,
@@ -496,7 +527,7 @@ class Resource:
         resource_version: str | None = None,
         dry_run: bool = False,
         timeout: float | None = None,
-    ) -> Object | None:
+    ) -> ModelT | None:
         """Delete an object.
 
         Returns the object's state if the server sends it, and always if the object is only marked for deletion because
@@ -516,8 +547,8 @@ class Resource:
         deadline = self._deadline(timeout)
         preconditions = query_of(uid=uid, resourceVersion=resource_version)
         body = delete_options(propagation, grace_period, preconditions, dry_run)
-        deleted = self._send(self._request("delete", key, None, deadline, body=body), deadline)
-        return None if deleted.get("kind") == "Status" else deleted
+        deleted = self._fetch(self._request("delete", key, None, deadline, body=body), deadline)
+        return None if deleted.get("kind") == "Status" else from_object(deleted, self._model)
 
     def delete_collection(
         self,
@@ -557,6 +588,30 @@ class Resource:
             deadline.left(),
         )
 
+    # --- models
+
+    def _untyped(self) -> Resource:
+        resource: Resource[Any] = self if self._model is Object else copy.copy(self)
+        resource._model = Object
+        return resource
+
+    def _require_untyped(self, option: str) -> None:
+        if self._model is not Object:
+            name = self._model.__name__
+            raise ValueError(f"{option} does not return a {name}: use client.resource(kind_of({name}))")
+
+    def _complete(
+        self, manifest: Mapping[str, Any], model: type[Any], key: ObjectKey, subresource: str | None, deadline: Deadline
+    ) -> Mapping[str, Any]:
+        """Return the JSON of a model with the fields of the stored object that its class does not know."""
+        part = None if subresource in _WHOLE_OBJECT else subresource
+        stored = self._fetch(self._request("get", key, part, deadline), deadline)
+        if metadata_of(manifest).get("resourceVersion") not in (None, "", "0", stored.resource_version):
+            return manifest  # the server will report the conflict
+        before = to_json(stored.decode(model))
+        merged: Mapping[str, Any] = keep_unknown_fields(stored.to_dict(), before, manifest)
+        return merged
+
     # --- sending requests
 
     def _time(self, timeout: float | None) -> float | None:
@@ -580,7 +635,12 @@ class Resource:
         check_scope(info, key)
         return Request(verb, info, key.namespace, key.name, subresource or "", query or {}, body, content_type)
 
-    def _send(self, request: Request, deadline: Deadline) -> Object:
+    def _send(self, request: Request, deadline: Deadline) -> ModelT:
+        if request.subresource not in _WHOLE_OBJECT:
+            self._require_untyped(f"subresource {request.subresource!r}")
+        return from_object(self._fetch(request, deadline), self._model)
+
+    def _fetch(self, request: Request, deadline: Deadline) -> Object:
         body = self._call(request, deadline.left())
         # a subresource may return another kind, and so may a delete
         own = not request.subresource or request.subresource == "status"
@@ -599,3 +659,7 @@ class Resource:
         decoder = self._metadata_decoder if metadata_only else self._decoder
         assert decoder is not None
         return decoder
+
+
+def _manifest(obj: object) -> Mapping[str, Any]:
+    return obj if isinstance(obj, Mapping) else to_json(obj)

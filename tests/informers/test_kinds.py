@@ -2,7 +2,8 @@
 
 import pytest
 
-from informers.kinds import DEPLOYMENT, as_kind
+from informers.kinds import DEPLOYMENT
+from informers.objects.models import as_kind
 
 
 @pytest.mark.parametrize("arguments", [[DEPLOYMENT], [("apps/v1", "Deployment")], ["apps/v1", "Deployment"]])

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from functools import wraps
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, Generic, ParamSpec, TypeVar, overload
 
-from informers import Client, Object, ObjectKey, Resource, Timeout
+from informers import Client, ObjectKey, Resource, Timeout
+from informers.objects.models import Kind, ModelT, as_kind
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -22,13 +23,35 @@ class AsyncClient:
     """
 
     def __init__(self, client: Client) -> None:
-        self.resource = _returning_async(client.resource)
-        """Like `informers.Client.resource`, but returns an `AsyncResource`."""
-        self.resource_by_plural = _returning_async(client.resource_by_plural)
-        """Like `informers.Client.resource_by_plural`, but returns an `AsyncResource`."""
+        self._client = client
+
+    @overload
+    def resource(self, api_version: type[ModelT]) -> AsyncResource[ModelT]: ...
+    @overload
+    def resource(self, api_version: tuple[str, str]) -> AsyncResource: ...
+    @overload
+    def resource(self, api_version: str, kind: str) -> AsyncResource: ...
+    def resource(self, api_version: Kind | str, kind: str | None = None) -> AsyncResource[Any]:
+        """Like `informers.Client.resource`, but returns an `AsyncResource`.
+
+        :param api_version: such as "apps/v1"; or the API version and the kind as a pair; or a model class (see
+            `informers.kind_of`), whose instances are then returned instead of `Object`s
+        :param kind: such as "Deployment"; omit it after a pair or a class
+        """
+        if isinstance(api_version, type) and kind is None:
+            return AsyncResource(self._client.resource(api_version))
+        return AsyncResource(self._client.resource(as_kind(api_version, kind)))
+
+    def resource_by_plural(self, api_version: str, plural: str) -> AsyncResource:
+        """Like `informers.Client.resource_by_plural`, but returns an `AsyncResource`.
+
+        :param api_version: such as "apps/v1"
+        :param plural: such as "deployments"
+        """
+        return AsyncResource(self._client.resource_by_plural(api_version, plural))
 
 
-class AsyncResource:
+class AsyncResource(Generic[ModelT]):
     """An `informers.Resource` whose methods are coroutines.
 
     `get`, `list`, `create`, `replace`, `patch`, `apply`, `delete` and `delete_collection` have the parameters, results
@@ -40,7 +63,7 @@ class AsyncResource:
     :param resource: sends the requests
     """
 
-    def __init__(self, resource: Resource) -> None:
+    def __init__(self, resource: Resource[ModelT]) -> None:
         self.get = _on_thread(resource.get)
         self.list = _on_thread(resource.list)
         self.create = _on_thread(resource.create)
@@ -52,8 +75,8 @@ class AsyncResource:
         self._wait_until = _on_thread(resource.wait_until)
 
     async def wait_until(
-        self, key: ObjectKey | str, predicate: Callable[[Object | None], bool], timeout: float | None = None
-    ) -> Object | None:
+        self, key: ObjectKey | str, predicate: Callable[[ModelT | None], bool], timeout: float | None = None
+    ) -> ModelT | None:
         """Wait until an object reaches a state, and return that state; see `informers.Resource.wait_until`.
 
         :param key: the object to watch
@@ -66,10 +89,6 @@ class AsyncResource:
         while True:  # in short waits, because the manager stops only when the thread of a cancelled call has ended
             with suppress(Timeout):
                 return await self._wait_until(key, predicate, _WAIT_SECONDS)
-
-
-def _returning_async(function: Callable[P, Resource]) -> Callable[P, AsyncResource]:
-    return lambda *args, **kwargs: AsyncResource(function(*args, **kwargs))
 
 
 def _on_thread(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:

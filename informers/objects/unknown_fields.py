@@ -1,0 +1,103 @@
+"""`keep_unknown_fields`: puts back what a model could not hold, before it is written. A pure three-way merge.
+
+A model that is older than the server, or declares only a few fields, loses the others when it is decoded. Writing it
+back as it is would delete them, as the typed clients of client-go do.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+__all__ = ["keep_unknown_fields"]
+
+# The fields that usually identify a list item (`x-kubernetes-list-map-keys`).
+_LIST_KEYS = ("uid", "mountPath", "devicePath", "containerPort", "port", "name", "type")
+
+
+def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") -> Any:
+    """Return `after` with the fields of `stored` that `before` lacks. Unchanged values keep their stored spelling.
+
+    >>> stored = [{"name": "a", "new": 1}, {"name": "b", "new": 2}]
+    >>> keep_unknown_fields(stored, [{"name": "a"}, {"name": "b"}], [{"name": "b", "image": "x"}])
+    [{'name': 'b', 'new': 2, 'image': 'x'}]
+
+    :param stored: JSON as the server has it
+    :param before: the same, decoded into a model and encoded again
+    :param after: the JSON of the changed model
+    :param path: where these values are, for the error message
+    :raises ValueError: it is unclear what became of a list item that has unknown fields
+    """
+    match stored, before, after:
+        case dict(), dict(), dict():
+            merged = {key: value for key, value in stored.items() if key in after or key not in before} | after
+            for key in stored.keys() & before.keys() & after.keys():
+                merged[key] = keep_unknown_fields(stored[key], before[key], after[key], f"{path}.{key}")
+            return merged
+        case list(), list(), list() if before != after and _has_unknown_fields(stored, before):
+            return _merge_items(stored, before, after, path)
+    return stored if before == after and type(before) is type(after) else after
+
+
+def _has_unknown_fields(stored: Any, known: Any) -> bool:
+    if isinstance(stored, dict) and isinstance(known, dict):
+        return any(
+            _has_unknown_fields(value, known[key]) if key in known else value is not None
+            for key, value in stored.items()
+        )
+    return isinstance(stored, list) and isinstance(known, list) and any(map(_has_unknown_fields, stored, known))
+
+
+def _merge_items(stored: list[Any], before: list[Any], after: list[Any], path: str) -> list[Any]:
+    origins = _match_items(before, after)
+    for old in sorted(set(range(len(before))) - set(origins.values())):
+        maybe_renamed = len(origins) < len(after) and _has_unknown_fields(stored[old], before[old])
+        has_twin = any(before[kept] == before[old] and stored[kept] != stored[old] for kept in origins.values())
+        if maybe_renamed or has_twin:
+            raise ValueError(
+                f"cannot tell whether {path}[{old}] was changed or removed, and the list has fields that the model "
+                "does not know: use a patch, or add the fields to the model"
+            )
+    merged = list(after)
+    for new, old in origins.items():
+        merged[new] = keep_unknown_fields(stored[old], before[old], after[new], f"{path}[{old}]")
+    return merged
+
+
+def _match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
+    """Return the old index of each item by its new one. Items that are new, or not recognizable, are left out."""
+    origins: dict[int, int] = {}
+    olds, news = dict(enumerate(before)), dict(enumerate(after))
+
+    def pair(new: int, old: int | None) -> None:
+        if old is not None:
+            origins[new] = old
+            del olds[old], news[new]
+
+    same_length = len(before) == len(after)
+    for new, item in [*news.items()]:
+        pair(new, new if same_length and before[new] == item else None)
+    for new, item in [*news.items()]:
+        pair(new, next((old for old in olds if olds[old] == item), None))
+    keys = [key for key in _LIST_KEYS if _identifies(key, before)]
+    for new, item in [*news.items()]:
+        old = _most_similar(item, olds, keys)
+        pair(new, old if old is not None and _most_similar(olds[old], news, keys) == new else None)
+    if same_length and "name" not in keys and "uid" not in keys and all(new == old for new, old in origins.items()):
+        origins |= {index: index for index in news}  # nothing has moved, so these were edited in place
+    return origins
+
+
+def _identifies(key: str, items: list[Any]) -> bool:
+    return len({repr(item[key]) for item in items if isinstance(item, dict) and key in item}) == len(items)
+
+
+def _most_similar(item: Any, candidates: dict[int, Any], keys: list[str]) -> int | None:
+    """Return the only candidate that agrees with `item` in the most `keys`, or without keys in the most fields."""
+    scores = {
+        index: sum(key in item and key in other and item[key] == other[key] for key in keys or item)
+        for index, other in candidates.items()
+        if isinstance(item, dict) and isinstance(other, dict)
+    }
+    highest = max(scores.values(), default=0)
+    best = [index for index, score in scores.items() if score == highest]
+    return best[0] if highest and len(best) == 1 else None
