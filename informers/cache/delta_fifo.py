@@ -184,9 +184,8 @@ class DeltaFIFO:
             else:  # as for a first list; a copy would need as much memory again
                 self._items = listed
                 self._queue.extend(listed)
-            source = namespace if namespace is not None else ""
-            if source in self._unlisted:
-                self._unlisted.discard(source)
+            if covered := {source for source in self._unlisted if namespace in (None, source)}:
+                self._unlisted -= covered
                 initial = listed.keys() | {tombstone.key for tombstone in tombstones} if tombstones else listed.keys()
                 behind = next((index for index, key in enumerate(reversed(self._queue)) if key in initial), None)
                 if behind is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Mapping, Sequence
 from enum import Enum
+from functools import partial
 from types import TracebackType
 from typing import Final, NamedTuple, Protocol, Self
 
@@ -62,6 +63,7 @@ class _Key(NamedTuple):
     label_selector: str
     field_selector: str
     metadata_only: bool
+    variant: str
 
 
 class SharedInformerFactory:
@@ -78,7 +80,7 @@ class SharedInformerFactory:
     'a'
 
     :param client: a `Client`; the factory does not close it
-    :param namespace: the default for informers: one, several, or None for all
+    :param namespace: the default for informers of namespaced kinds: one, several, or None for all
     :param label_selector: the default for informers, such as ``"app=web"``
     :param field_selector: the default for informers, such as ``"spec.nodeName=edge-1"``
     :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
@@ -101,7 +103,7 @@ class SharedInformerFactory:
         clock: Clock | None = None,
     ) -> None:
         self._client = client
-        self._namespace = namespace
+        self._namespace = _namespaces(namespace)
         self._label_selector = label_selector
         self._field_selector = field_selector
         self._resync = resync
@@ -110,7 +112,6 @@ class SharedInformerFactory:
         self._clock = clock
         self._lock = threading.Lock()
         self._informers: dict[_Key, SharedInformer] = {}
-        self._transforms: dict[_Key, Transform | None] = {}
         self._started = False
         self._stopped = False
         after_fork(self, SharedInformerFactory._after_fork)
@@ -129,6 +130,7 @@ class SharedInformerFactory:
         metadata_only: bool = False,
         transform: Transform | None = None,
         indexers: Mapping[str, IndexFunction] | None = None,
+        variant: str = "",
     ) -> SharedInformer:
         """Return the informer for this kind and scope. It is created on the first call, and started if the factory is.
 
@@ -142,6 +144,7 @@ class SharedInformerFactory:
         :param metadata_only: request only the metadata of the objects
         :param transform: applied to each object before it is cached; must be fast and keep the key
         :param indexers: index functions by name; an existing informer gets those that it lacks
+        :param variant: share the informer only with callers that give the same name, to keep a transform from others
         :raises ValueError: the informer exists with another transform
         :raises SelectorError: a selector is invalid
         :raises InformerStopped: the factory was stopped
@@ -154,6 +157,7 @@ class SharedInformerFactory:
             _labels(self._label_selector if isinstance(label_selector, _Default) else label_selector),
             _fields(self._field_selector if isinstance(field_selector, _Default) else field_selector),
             metadata_only,
+            variant,
         )
         with self._lock:
             informer = self._informers.get(key)
@@ -164,7 +168,6 @@ class SharedInformerFactory:
                 raise InformerStopped(f"cannot create an informer for {kind}: the factory was stopped")
             informer = self._make(key, transform, indexers)
             self._informers[key] = informer
-            self._transforms[key] = transform
             if self._started:
                 informer.start()
         return informer
@@ -244,6 +247,7 @@ class SharedInformerFactory:
         namespaces = key.namespaces
         return SharedInformer(
             source(None) if namespaces is None else {namespace: source(namespace) for namespace in namespaces},
+            cluster_source=partial(source, None) if namespaces and namespaces == self._namespace else None,
             resync=self._resync,
             indexers=indexers,
             transform=transform,
@@ -260,7 +264,7 @@ class SharedInformerFactory:
         transform: Transform | None,
         indexers: Mapping[str, IndexFunction] | None,
     ) -> None:
-        if transform is not None and transform is not self._transforms[key]:
+        if transform is not None and transform != informer.transform:
             raise ValueError(f"the informer for {_name(key)} already exists with another transform")
         present = informer.lister.index_names()
         for name, fn in (indexers or {}).items():
@@ -298,4 +302,6 @@ def _name(key: _Key) -> str:
         words.append(f"with fields {key.field_selector}")
     if key.metadata_only:
         words.append("(metadata only)")
+    if key.variant:
+        words.append(f"({key.variant})")
     return " ".join(words)

@@ -243,8 +243,9 @@ class Reflector:
             if failure is None:
                 self._counters.failing_since = None
             elif failure is not before and not self._stopped:
-                self._counters.record_failure(self._clock.now(), failure)
                 self._notify()
+                if not self._stopped:  # the owner may have reacted by replacing this reflector
+                    self._counters.record_failure(self._clock.now(), failure)
 
     def _step(self) -> None:
         if not self._watch_list_support.work:

@@ -15,6 +15,7 @@ from functools import partial
 
 from informers.cache.delta_fifo import DeltaFIFO, Deltas, Transform
 from informers.cache.event import Event, EventType, Reason
+from informers.cache.failure import FailureKind
 from informers.cache.handlers import (
     OTHER_HANDLERS_TIMEOUT,
     EventHandler,
@@ -78,6 +79,7 @@ class SharedInformer:
     True
 
     :param source: a `ListWatch`, or a mapping from namespaces to several that fill one cache
+    :param cluster_source: returns the source to use in place of the mapping if the kind turns out to be cluster-scoped
     :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
         never
     :param indexers: index functions by name; "namespace" always exists. They run while the cache is locked and must be
@@ -97,6 +99,7 @@ class SharedInformer:
         self,
         source: ListWatch | Mapping[str, ListWatch],
         *,
+        cluster_source: Callable[[], ListWatch] | None = None,
         resync: float = 0.0,
         indexers: Mapping[str, IndexFunction] | None = None,
         transform: Transform | None = None,
@@ -120,6 +123,7 @@ class SharedInformer:
         self._indexer = Indexer(
             {NAMESPACE_INDEX: namespace_index, **(indexers or {})}, on_index_error=self._on_index_error
         )
+        self.transform = transform
         compress = next(iter(sources.values())).compress
         if compress is not None and transform is not None:
             compress, transform = None, _with_compression(transform)
@@ -130,20 +134,18 @@ class SharedInformer:
             namespaces=by_namespace or (),
             clock=self._clock,
         )
-        self._sinks = {namespace: QueueSink(self._fifo, namespace) for namespace in sources}
-        self._reflectors = {
-            namespace: Reflector(
-                list_watch,
-                self._sinks[namespace],
-                reflector_config=reflector_config,
-                request_timeout=request_timeout,
-                clock=self._clock,
-                random=self._random,
-                on_change=partial(self._on_source_change, namespace),
-                on_arrival=partial(_on_arrival, self._indexer, compress),
-            )
-            for namespace, list_watch in sources.items()
-        }
+        self._new_reflector = partial(
+            Reflector,
+            reflector_config=reflector_config,
+            request_timeout=request_timeout,
+            clock=self._clock,
+            random=self._random,
+            on_arrival=partial(_on_arrival, self._indexer, compress),
+        )
+        self._set_sources(sources)
+        self._cluster_source = cluster_source
+        self._replaced: list[Reflector] = []  # by that of the cluster source
+        self._synced_namespaces: set[str | None] = set()
         self.lister = Lister(self._indexer)
         # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
         # Re-entrant, because index functions run while it is held and may call `status`.
@@ -166,6 +168,20 @@ class SharedInformer:
             metrics.informer(self.status)
         after_fork(self, SharedInformer._after_fork)
 
+    def _set_sources(self, sources: Mapping[str | None, ListWatch]) -> None:
+        self._sinks = {namespace: QueueSink(self._fifo, namespace) for namespace in sources}
+        self._reflectors = {
+            namespace: self._new_reflector(
+                source, self._sinks[namespace], on_change=partial(self._on_source_change, namespace)
+            )
+            for namespace, source in sources.items()
+        }
+
+    @property
+    def namespaces(self) -> tuple[str, ...]:
+        """The namespaces that have a source of their own; empty if there is one source for everything."""
+        return tuple(filter(None, self._sinks))
+
     def _after_fork(self) -> None:
         self._lock = threading.RLock()
         if not self._running or self._stopped:
@@ -178,7 +194,7 @@ class SharedInformer:
         self._indexer.disown(self._inherited)
         for registration in self._registrations:
             registration.disown(self._inherited)
-        self._reflectors = {}
+        self._reflectors, self._replaced, self._synced_namespaces = {}, [], set()
         self._fifo = DeltaFIFO(self._indexer)
         self._changed = ChangeSignal(self._clock)
 
@@ -300,7 +316,7 @@ class SharedInformer:
         """
         self.request_stop()
         deadline = Deadline(timeout)  # in real time, even if the informer uses a fake clock
-        for reflector in self._reflectors.values():
+        for reflector in (*self._reflectors.values(), *self._replaced):
             reflector.join(deadline.left())
         if self._thread is not None and self._thread is not threading.current_thread():
             self._thread.join(deadline.left())
@@ -325,9 +341,14 @@ class SharedInformer:
 
     # ---- waiting
 
-    def has_synced(self) -> bool:
-        """Whether the first list is in the cache and queued for the handlers. See also `Registration.has_synced`."""
-        return self._synced
+    def has_synced(self, namespace: str | None = None) -> bool:
+        """Whether the first list is in the cache and queued for the handlers. See also `Registration.has_synced`.
+
+        :param namespace: ask only for this one of the informer's `namespaces`, which sync independently
+        """
+        if self._synced:
+            return namespace is None or None in self._sinks or namespace in self._sinks
+        return namespace in self._synced_namespaces
 
     def wait_for_sync(self, timeout: float | None = None, *, fail_fast: bool = False) -> None:
         """Wait until the informer has synced.
@@ -445,7 +466,9 @@ class SharedInformer:
     def _permanent_failure(self) -> str:
         # After a successful list the cache will sync, even if the watch fails.
         failures = [reflector.failure for reflector in self._reflectors.values() if not reflector.listed]
-        return "; ".join(failure.message for failure in failures if failure is not None and failure.kind.is_permanent)
+        permanent = [failure for failure in failures if failure is not None and failure.kind.is_permanent]
+        remedied = FailureKind.SCOPE if self._cluster_source is not None else None
+        return "; ".join(failure.message for failure in permanent if failure.kind is not remedied)
 
     def _sync_reason(self) -> str:
         if not self._running:
@@ -499,7 +522,7 @@ class SharedInformer:
 
     def _unfinished(self) -> list[str]:
         threads = [self._thread] if self._thread is not None else []
-        for reflector in self._reflectors.values():
+        for reflector in (*self._reflectors.values(), *self._replaced):
             threads.extend(reflector.threads)
         for registration in self._all_registrations():
             threads.extend(registration.threads)
@@ -508,10 +531,25 @@ class SharedInformer:
     # ---- called from the reflectors' threads
 
     def _on_source_change(self, namespace: str | None) -> None:
+        sink, reflector = self._sinks.get(namespace), self._reflectors.get(namespace)
+        if sink is None or reflector is None:  # it was replaced
+            return
+        if reflector.failure is not None and reflector.failure.kind is FailureKind.SCOPE:
+            self._use_cluster_source()
         # Everything up to the reflector's version has been queued by now.
-        self._sinks[namespace].version = self._reflectors[namespace].resource_version
+        sink.version = reflector.resource_version
         self._check_synced()
         self._changed.notify()
+
+    def _use_cluster_source(self) -> None:
+        with self._lock:
+            if self._cluster_source is None or self._replaced or self._stopped:
+                return
+            self._replaced = [*self._reflectors.values()]
+            for reflector in self._replaced:
+                reflector.request_stop()
+            self._set_sources({None: self._cluster_source()})
+            self._reflectors[None].start()
 
     def _on_transform_error(self, key: ObjectKey, error: BaseException) -> None:
         self._unreadable += 1
@@ -553,7 +591,12 @@ class SharedInformer:
                     registration.offer(shared)
 
     def _check_synced(self) -> None:
-        if self._synced or not self._fifo.has_synced():
+        if self._synced:
+            return
+        if not self._fifo.has_synced():
+            listed = [namespace for namespace, sink in self._sinks.items() if namespace and sink.listed]
+            if listed and not len(self._fifo):  # in this order: their lists were queued before the queue was empty
+                self._synced_namespaces.update(listed)
             return
         with self._lock:
             if not self._synced:

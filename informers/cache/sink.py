@@ -86,6 +86,7 @@ class QueueSink:
         self._fifo = fifo
         self._namespace = namespace
         self.version = ""
+        self.listed = False
 
     def add(self, obj: Object) -> None:
         """See `Sink`."""
@@ -121,7 +122,7 @@ class QueueSink:
             for obj in objs:
                 self._check(obj.key)
         self._fifo.replace(objs, resource_version, namespace=self._namespace, keep=keep)
-        self.version = resource_version
+        self.version, self.listed = resource_version, True
 
     def _check(self, key: ObjectKey) -> None:
         if self._namespace is None or key.namespace == self._namespace:
