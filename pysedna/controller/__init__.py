@@ -44,7 +44,7 @@ from pysedna.controller.reconcile.predicates import (
     resource_version_changed,
 )
 from pysedna.controller.reconcile.result import Result
-from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch
+from pysedna.controller.reconcile.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch
 from pysedna.controller.util.adoption import ControllerRefManager
 from pysedna.controller.util.conditions import set_condition
 from pysedna.controller.util.ownership import (
@@ -59,10 +59,12 @@ from pysedna.controller.util.pods import PodControl, is_pod_active, rank_for_del
 from pysedna.crd import crd, rule
 
 __all__ = [
+    "ALL_NAMESPACES",
     "LOW_PRIORITY",
     "AddressUnavailable",
     "AsyncClient",
     "AsyncResource",
+    "CacheOptions",
     "Cancelled",
     "Condition",
     "Context",
@@ -80,6 +82,7 @@ __all__ = [
     "NotLeading",
     "ObjectMeta",
     "OwnershipConflict",
+    "Owns",
     "PodControl",
     "Predicate",
     "Reconcile",

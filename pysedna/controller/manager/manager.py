@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING
 
@@ -38,7 +38,7 @@ from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.reconcile.controller import Controller, Reconcile
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.reconcile.predicates import Predicate, owners
-from pysedna.controller.reconcile.watches import Watch, own_key
+from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, own_key
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
 from workqueue.clock import Deadline
 from workqueue.fork import after_fork
@@ -76,7 +76,7 @@ class Manager:
 
     :param client: used for all requests; the manager does not close it
     :param name: labels logs and threads
-    :param namespaces: the namespaces to cache; None means all
+    :param namespaces: the namespaces to cache; None means all. Cluster-scoped kinds are not affected
     :param leader_election: without it, the manager acts at once
     :param http: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables them
     :param graceful_timeout: seconds to wait for runnables on shutdown; 0 does not wait, a negative number has no limit
@@ -118,6 +118,7 @@ class Manager:
         self._inbox: SimpleQueue[str | BaseException] = SimpleQueue()
         self._lock = threading.Lock()
         self._controllers: dict[str, Controller] = {}
+        self._transforms: list[Callable[[Object], Object]] = []
         self._begun = self._caches_started = False
         self._abandoned = threading.Event()
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
@@ -165,9 +166,10 @@ class Manager:
         kind: tuple[str, str],
         reconcile: Reconcile,
         *,
-        owns: Sequence[tuple[str, str]] = (),
+        owns: Sequence[tuple[str, str] | Owns] = (),
         watches: Sequence[Watch] = (),
         predicates: Sequence[Predicate] = (),
+        cache: CacheOptions | None = None,
         workers: int = 1,
         timeout: float | None = None,
         rate_limiter: RateLimiter[ObjectKey] | None = None,
@@ -180,9 +182,10 @@ class Manager:
         :param kind: (api_version, kind) of the objects to reconcile
         :param reconcile: a function of (key, context), see `Reconciler`. If it is `async`, all its coroutines share one
             event loop: use `context.async_client`, and `asyncio.to_thread` for other blocking calls
-        :param owns: kinds of children; their events reconcile the controlling owner if it is of `kind`
+        :param owns: kinds of children, or `Owns`; their events reconcile the controlling owner if it is of `kind`
         :param watches: further kinds, each with its own mapping to keys
         :param predicates: filter the events of `kind` itself
+        :param cache: which objects of `kind` are cached, and so reconciled
         :param workers: how many keys are reconciled at once
         :param timeout: seconds that a reconcile may take; cooperative, see `Context.check`
         :param rate_limiter: the backoff of failed keys; by default from 5 ms to 1000 s
@@ -192,9 +195,15 @@ class Manager:
         :raises ManagerStopped: the manager is stopping or has stopped
         """
         expect(is_kind(kind), "kind", KIND, kind)
-        expect(is_collection(owns, is_kind), "owns", "a list of pairs (api_version, kind)", owns)
+        expect(isinstance(cache, CacheOptions | None), "cache", "CacheOptions or None", cache)
+        valid = is_collection(owns, lambda child: isinstance(child, Owns) or is_kind(child))
+        expect(valid, "owns", "a list of pairs (api_version, kind)", owns)
         expect(is_collection(watches, lambda watch: isinstance(watch, Watch)), "watches", "a list of Watch", watches)
-        sources = [Watch(kind, own_key, predicates), *(self._watch_children(child, kind) for child in owns), *watches]
+        sources = [
+            Watch(kind, own_key, predicates, **(cache or CacheOptions()).keywords()),
+            *(self._watch_children(child if isinstance(child, Owns) else Owns(child), kind) for child in owns),
+            *watches,
+        ]
         group = self._leaders if needs_leadership else self._others
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
@@ -434,11 +443,22 @@ class Manager:
         self._inbox.put(failure)
 
     def _informer(self, watch: Watch) -> SharedInformer:
-        if watch.cluster_scoped:
-            return self.informers.informer(watch.kind, namespace=None, metadata_only=watch.metadata_only)
-        return self.informers.informer(watch.kind, metadata_only=watch.metadata_only)
+        variant = ""
+        if watch.transform is not None:  # other readers of the kind must not get what it leaves
+            if watch.transform not in self._transforms:
+                self._transforms.append(watch.transform)
+            variant = f"transform {self._transforms.index(watch.transform) + 1}"
+        return self.informers.informer(
+            watch.kind,
+            namespace=self.namespaces if watch.namespaces is None else watch.namespaces,
+            label_selector=watch.labels,
+            field_selector=watch.fields,
+            metadata_only=watch.metadata_only,
+            transform=watch.transform,
+            variant=variant,
+        )
 
-    def _watch_children(self, child: tuple[str, str], owner: tuple[str, str]) -> Watch:
+    def _watch_children(self, child: Owns, owner: tuple[str, str]) -> Watch:
         """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""
         resource = self.client.resource(owner)
         cluster_scoped: list[bool] = []
@@ -448,7 +468,7 @@ class Manager:
                 cluster_scoped.append(not resource.info().namespaced)
             return owners(owner, cluster_scoped=cluster_scoped[0])(obj)
 
-        return Watch(child, to_owners)
+        return Watch(child.kind, to_owners, child.predicates, **child.keywords())
 
 
 def _describe_unsynced(informers: Iterable[SharedInformer]) -> str:

@@ -8,13 +8,15 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Callable, MutableMapping
+from collections.abc import Callable, MutableMapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from informers import ObjectKey
+from informers import LabelSelector, Lister, Object, ObjectKey
+from informers.key import as_key
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.async_client import AsyncClient
+from pysedna.controller.reconcile.caches import Cache, CachedReader, CacheMiss, get_live
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
 from workqueue import Clock, MonotonicClock
 
@@ -58,6 +60,7 @@ class Context:
     :param reconcile_id: unique for each reconcile
     :param log: the controller's logger adds controller, key and reconcile_id to each record
     :param on_write: called after each write of a single object
+    :param caches: those of the controller; without them, all reads go to the server
     """
 
     def __init__(
@@ -72,6 +75,7 @@ class Context:
         reconcile_id: str = "",
         log: logging.Logger | logging.LoggerAdapter[Any] | None = None,
         on_write: OnWrite | None = None,
+        caches: Sequence[Cache] = (),
     ) -> None:
         self.stop = stop if stop is not None else threading.Event()
         self.deadline = deadline
@@ -83,6 +87,7 @@ class Context:
         self._client = client
         self._on_write = on_write
         self._writes = WritesInFlight()
+        self._reader = CachedReader(caches)
 
     # Created on first use: many reconciles need no client, and it forms a reference cycle with the context.
     @cached_property
@@ -93,12 +98,52 @@ class Context:
         `NotLeading` and send nothing. The next reconcile of the key waits until the controller's caches show what this
         client wrote, except with `delete_collection` and `raw`. Closing it has no effect.
         """
-        return self._client.wrap(lambda backend: GuardedBackend(backend, self, self._writes, self._on_write))
+        return self._client.wrap(
+            lambda backend: GuardedBackend(backend, self, self._writes, self._on_write, self._reader)
+        )
 
     @cached_property
     def async_client(self) -> AsyncClient:
         """The same client for `async` reconciles."""
         return AsyncClient(self.client)
+
+    def get(self, kind: tuple[str, str], key: ObjectKey | str) -> Object | None:
+        """Return an object, or None if it does not exist.
+
+        A cache of the controller answers if it can, and may lag behind the server. Otherwise the server is asked: if
+        the kind is not watched or only its metadata, if a selector may hide the object, or if this reconcile has
+        written it. To ask the server in any case, use `client`.
+
+        :param kind: (api_version, kind)
+        :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
+        """
+        try:
+            return self._reader.get(kind, as_key(key))
+        except CacheMiss:
+            return get_live(self.client.resource(kind), as_key(key))
+
+    def list(
+        self, kind: tuple[str, str], *, namespace: str | None = None, labels: LabelSelector | str | None = None
+    ) -> Sequence[Object]:
+        """Return all objects that match: from a cache of the controller that has them all, or else from the server.
+
+        :param kind: (api_version, kind)
+        :param namespace: None means all namespaces
+        :param labels: a selector such as "app=web"
+        """
+        selector = LabelSelector.parse(labels) if isinstance(labels, str) else labels
+        try:
+            return self._reader.list(kind, namespace or None, selector)
+        except CacheMiss:
+            return [*self.client.resource(kind).iterate(namespace=namespace, label_selector=selector)]
+
+    def lister(self, kind: tuple[str, str]) -> Lister:
+        """Return the controller's cache of a kind. It never asks the server, so an object that it lacks may exist.
+
+        :param kind: (api_version, kind). If it is watched twice, the order is: own kind, ``owns``, ``watches``
+        :raises LookupError: the controller does not watch the kind
+        """
+        return self._reader.informer(kind).lister
 
     def close(self) -> None:
         """Refuse further writes, and block until those under way have returned. Called after the reconcile.

@@ -25,6 +25,7 @@ from informers.redaction import redact_record
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
+from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.context import Context, Gate, ReconcileLog
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
@@ -137,6 +138,7 @@ class Controller:
         self.reconciler = reconcile
         self._reconcile = reconcile_function(reconcile)
         self._sources = list(sources)
+        self.caches = [Cache(watch.kind, watch, informer) for watch, informer in sources]
         self._client = client
         self._clock = clock
         self._gate = gate
@@ -305,6 +307,7 @@ class Controller:
             reconcile_id=reconcile_id,
             log=ReconcileLog(_log, self.name, key, reconcile_id),
             on_write=partial(self._own_writes.record, key),
+            caches=self.caches,
         )
 
     def _call(self, key: ObjectKey, context: Context) -> Result | Exception | None:

@@ -14,6 +14,7 @@ from informers import Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Request
 from pysedna.controller.errors import Cancelled
+from pysedna.controller.reconcile.caches import CachedReader
 
 _decode = ObjectDecoder().object
 
@@ -67,7 +68,10 @@ class WritesInFlight:
 class GuardedBackend:
     """The `Backend` of one reconcile, around that of the manager's client."""
 
-    def __init__(self, backend: Backend, guard: Guard, writes: WritesInFlight, on_write: OnWrite | None) -> None:
+    def __init__(
+        self, backend: Backend, guard: Guard, writes: WritesInFlight, on_write: OnWrite | None, reader: CachedReader
+    ) -> None:
+        self.reader = reader
         self._backend = backend
         self._guard = guard
         self._writes = writes
@@ -88,6 +92,8 @@ class GuardedBackend:
 
     def call(self, request: Request, timeout: float | None) -> bytes:
         """See `Backend.call`."""
+        if request.is_write:  # first, because a request that fails may still be applied
+            self.reader.invalidate((request.info.api_version, request.info.kind), request.key)
         with self._writes if request.is_write else nullcontext():
             response = self._backend.call(request, self._admit(timeout, request))
             if request.is_write and self._on_write is not None:

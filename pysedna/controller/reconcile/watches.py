@@ -8,20 +8,72 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from typing import Any
 
-from informers import Event, EventType, Object, ObjectKey, Reason
+from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
 from pysedna.controller.arguments import KIND, expect, is_kind
 from pysedna.controller.reconcile.predicates import Predicate, check_predicates
 
+ALL_NAMESPACES = ""  # as metav1.NamespaceAll
 LOW_PRIORITY = -100
 Map = Callable[[Object], Iterable[ObjectKey]]
 
 
-@dataclass(frozen=True, slots=True)
-class Watch:
+@dataclass(frozen=True, kw_only=True)
+class CacheOptions:
+    """Which objects of a kind a controller caches, and how much of each, like controller-runtime's ``cache.ByObject``.
+
+    `Watch` and `Owns` take the same keywords. Controllers that give the same options share a cache.
+
+    :param labels: a selector such as ``"app=web"``; an object that stops matching counts as deleted
+    :param fields: a selector such as ``"spec.nodeName=edge-1"``; the server supports only a few fields per kind
+    :param namespaces: replaces those of the manager; `ALL_NAMESPACES` for all
+    :param metadata_only: fetch and cache the objects without spec, data and status
+    :param transform: applied to each object before it is cached; must be fast and keep the key
+    :param optional: run while the server does not serve the kind, and reconcile everything again when it appears
+    """
+
+    labels: LabelSelector | str | None = None
+    fields: FieldSelector | str | None = None
+    namespaces: Sequence[str] | None = None
+    metadata_only: bool = False
+    transform: Callable[[Object], Object] | None = None
+    optional: bool = False
+
+    def __post_init__(self) -> None:
+        expect(isinstance(self.labels, LabelSelector | str | None), "labels", 'a selector such as "a=b"', self.labels)
+        expect(isinstance(self.fields, FieldSelector | str | None), "fields", 'a selector such as "a=b"', self.fields)
+        expect(self.transform is None or callable(self.transform), "transform", "a function", self.transform)
+
+    def keywords(self) -> dict[str, Any]:
+        """Return these options as keyword arguments for `Watch` or `Owns`."""
+        return {name: getattr(self, name) for name in CacheOptions.__dataclass_fields__}
+
+
+@dataclass(frozen=True)
+class Owns(CacheOptions):
+    """A kind of children, with the keywords of `CacheOptions`. An entry for ``owns=``.
+
+    >>> certificates = Owns(("cert-manager.io/v1", "Certificate"), optional=True)
+
+    :param kind: (api_version, kind)
+    :param predicates: filter events; all of them must pass
+    """
+
+    kind: tuple[str, str]
+    predicates: Sequence[Predicate] = ()
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        expect(is_kind(self.kind), "kind", KIND, self.kind)
+        check_predicates(self.predicates)
+
+
+@dataclass(frozen=True)
+class Watch(CacheOptions):
     """A further kind whose events make a controller reconcile, like ``Watches`` of controller-runtime's builder.
 
-    To reconcile the object that a label of a Secret names:
+    It takes the keywords of `CacheOptions`. To reconcile the object that a label of a Secret names:
 
     >>> from informers import ObjectKey
     >>> secrets = Watch(
@@ -33,17 +85,14 @@ class Watch:
     :param kind: (api_version, kind)
     :param map: returns the keys to reconcile for an object; called for the old and the new state of an update
     :param predicates: filter events; all of them must pass
-    :param metadata_only: fetch and cache the objects without spec, data and status
-    :param cluster_scoped: the kind has no namespace, so the `namespaces` of the manager do not apply to it
     """
 
     kind: tuple[str, str]
     map: Map
     predicates: Sequence[Predicate] = ()
-    metadata_only: bool = False
-    cluster_scoped: bool = False
 
     def __post_init__(self) -> None:
+        super().__post_init__()
         expect(is_kind(self.kind), "kind", KIND, self.kind)
         expect(callable(self.map), "map", "a function", self.map)
         check_predicates(self.predicates)

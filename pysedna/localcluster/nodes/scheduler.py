@@ -19,11 +19,9 @@ _SOON = 0.05
 def setup_scheduler(manager: Manager, own: Sequence[tuple[str, Mapping[str, str]]]) -> None:
     """Add the scheduler to a manager. `own`: the name and labels of each node that pods may be bound to."""
     pods = manager.informers.informer(POD).lister
-    nodes = manager.informers.informer(NODE, namespace=None).lister
+    nodes = manager.informers.informer(NODE).lister
     scheduler = Scheduler(pods, nodes, own, manager.recorder("default-scheduler"))
-    node_changed = Watch(
-        NODE, lambda node: scheduler.pending_pods(), predicates=[_placement_changed], cluster_scoped=True
-    )
+    node_changed = Watch(NODE, lambda node: scheduler.pending_pods(), predicates=[_placement_changed])
     manager.controller("pod-binder", POD, scheduler, predicates=[_is_unbound], watches=[node_changed])
 
 

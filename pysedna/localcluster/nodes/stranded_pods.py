@@ -24,9 +24,9 @@ def setup_stranded_pods(manager: Manager, simulated: frozenset[str]) -> None:
     It does nothing on a cluster with real nodes, which has its own pod garbage collector.
     """
     pods = manager.informers.informer(POD, indexers={NODE_INDEX: field_index("spec.nodeName")}).lister
-    nodes = manager.informers.informer(NODE, namespace=None).lister
+    nodes = manager.informers.informer(NODE).lister
     controller = StrandedPods(pods, nodes, simulated, manager.recorder("pod-garbage-collector"))
-    node_gone = Watch(NODE, controller.pods_of, predicates=[lambda event: event.new is None], cluster_scoped=True)
+    node_gone = Watch(NODE, controller.pods_of, predicates=[lambda event: event.new is None])
     manager.controller("stranded-pods", POD, controller, predicates=[_concerns], watches=[node_gone])
 
 
