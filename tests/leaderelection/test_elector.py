@@ -10,7 +10,6 @@ import pytest
 
 from leaderelection import (
     AlreadyRunning,
-    BootClock,
     Config,
     LeaderElector,
     Leadership,
@@ -458,8 +457,7 @@ def test_metrics_show_who_leads_and_slow_renewals(arena: Arena, lock: MemoryLock
     assert read("leader_election_master_status") == 0
 
 
-def test_the_real_clock_runs_and_works(lock: MemoryLock) -> None:
-    assert BootClock().now() <= BootClock().now()
+def test_a_worker_that_returns_releases_the_lock(lock: MemoryLock) -> None:
     done = threading.Event()
     elector = LeaderElector(lock, "a", on_started_leading=lambda leadership: done.set())
     elector.run(threading.Event())

@@ -5,9 +5,11 @@ from __future__ import annotations
 import threading
 import weakref
 from collections.abc import Hashable
+from queue import SimpleQueue
 
 import pytest
 
+from tests.support.waiting import eventually
 from tests.workqueue.background import Background
 from workqueue import (
     ItemExponentialFailureRateLimiter,
@@ -71,41 +73,49 @@ def test_a_sooner_delay_wakes_a_waiting_getter(clock: FakeClock, background: Bac
     assert result() == "sooner"
 
 
-def test_whoever_leaves_passes_the_time_keeping_on(clock: FakeClock, background: Background) -> None:
-    queue: WorkQueue[str] = WorkQueue(clock=clock)
-    queue.add_after("a", 3)
-    queue.add_after("b", 5)
-    results = [background.start(queue.get) for _ in range(3)]
-    clock.wait_for_sleepers(1)
-    clock.advance(3)
-    clock.wait_for_sleepers(1)
-    clock.advance(2)
-    queue.add("c")
-    assert sorted(str(result()) for result in results) == ["a", "b", "c"]
+class PollingClock(MonotonicClock):
+    """Never wakes a thread that waits without a timeout. `FakeClock.advance` does, which hides a lost wake-up."""
+
+    def __init__(self) -> None:
+        self.time = 0.0
+        self.waiters: set[threading.Thread] = set()
+
+    def now(self) -> float:
+        return self.time
+
+    def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
+        self.waiters.add(threading.current_thread())
+        return condition.wait(None if timeout is None else 0.001)
 
 
-def test_a_getter_that_times_out_passes_the_time_keeping_on(clock: FakeClock, background: Background) -> None:
+@pytest.mark.parametrize("delays", [(1, 2, 3), (1, 1, 1)], ids=["due in turn", "due at once"])
+def test_a_getter_that_takes_a_delayed_item_wakes_the_next(delays: tuple[int, ...], background: Background) -> None:
+    clock = PollingClock()
+    queue: WorkQueue[int] = WorkQueue(clock=clock)
+    taken: SimpleQueue[int] = SimpleQueue()
+    for item, delay in enumerate(delays):
+        queue.add_after(item, delay)
+    for _ in delays:
+        background.start(lambda: taken.put(queue.get()))
+    eventually(lambda: len(clock.waiters) == len(delays))
+    for delay in delays:
+        clock.time = delay
+        assert delays[taken.get(timeout=LONG)] == delay
+
+
+def test_a_getter_that_times_out_leaves_a_delayed_item_to_the_next(background: Background) -> None:
+    clock = PollingClock()
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("a", 9)
     impatient = background.start(lambda: queue.get(timeout=4))
-    clock.wait_for_sleepers(1)
+    eventually(lambda: len(clock.waiters) == 1)
     patient = background.start(queue.get)
-    clock.advance(4)
+    eventually(lambda: len(clock.waiters) == 2)
+    clock.time = 4
     with pytest.raises(Timeout):
         impatient()
-    clock.wait_for_sleepers(1)
-    clock.advance(5)
+    clock.time = 9
     assert patient() == "a"
-
-
-def test_several_due_at_once_wake_several_getters(clock: FakeClock, background: Background) -> None:
-    queue: WorkQueue[int] = WorkQueue(clock=clock)
-    for item in range(4):
-        queue.add_after(item, 1)
-    results = [background.start(queue.get) for _ in range(4)]
-    clock.wait_for_sleepers(1)
-    clock.advance(1)
-    assert sorted(result() for result in results) == [0, 1, 2, 3]
 
 
 def test_get_batch_blocks_for_the_first_item_and_never_for_more(background: Background) -> None:
