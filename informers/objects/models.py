@@ -46,6 +46,7 @@ _MICRO_TIMES = {
 def kind_of(kind: Kind) -> GroupVersionKind:
     """Return the kind that a class stands for, like controller-runtime's ``GVKForObject``.
 
+    >>> import msgspec
     >>> class Widget(msgspec.Struct):
     ...     api_version = "example.com/v1"
     >>> kind_of(Widget)

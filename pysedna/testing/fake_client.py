@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 
 from informers.key import ObjectKey, as_key
+from informers.objects.models import Kind, kind_of, to_json
 from informers.objects.object import Object
 from informers.objects.source import FieldCache, ObjectSource
 from informers.objects.views import Json
@@ -38,10 +39,10 @@ class FakeClient(Client):
     >>> [str(action) for action in client.writes]
     ['patch Node edge-0']
 
-    :param objects: the initial objects, with apiVersion, kind and name. They may be incomplete, such as a pod without
+    :param objects: dicts or models, with apiVersion, kind and name. They may be incomplete, such as a pod without
         containers. What a server would set (uid, resourceVersion, creationTimestamp, defaults) is added if missing.
     :param kinds: custom kinds to serve besides those of the objects: CustomResourceDefinitions, whose schemas are
-        enforced, or pairs of API version and kind, which are namespaced, have a status and accept any field
+        enforced, or model classes and pairs, which are namespaced, have a status and accept any field
     :param clock: times out watches; by default the monotonic clock
     :param now: returns epoch seconds, for timestamps
     :param managed_fields: keep ``metadata.managedFields`` in the returned objects
@@ -53,14 +54,15 @@ class FakeClient(Client):
 
     def __init__(
         self,
-        *objects: Mapping[str, Any] | Object,
-        kinds: Iterable[tuple[str, str] | Mapping[str, Any]] = (),
+        *objects: object,
+        kinds: Iterable[Kind | Mapping[str, Any]] = (),
         clock: Clock | None = None,
         now: Callable[[], float] = time.time,
         managed_fields: bool = False,
     ) -> None:
-        plain = [Object.from_dict(obj).to_dict() for obj in objects]
-        self._fake = FakeBackend(_definitions(list(kinds), plain), plain, clock=clock or MonotonicClock(), now=now)
+        plain = [Object.from_dict(to_json(obj)).to_dict() for obj in objects]
+        served = [kind_of(kind) if isinstance(kind, type) else kind for kind in kinds]
+        self._fake = FakeBackend(_definitions(served, plain), plain, clock=clock or MonotonicClock(), now=now)
         super().__init__(self._fake, managed_fields=managed_fields)
 
     @classmethod
