@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from contextlib import suppress
 
+from informers.objects.models import kind_of
 from informers.redaction import brief_repr
 
-KIND = 'a pair (api_version, kind) such as ("apps/v1", "Deployment")'
+KIND = 'the model class of a kind, or a pair (api_version, kind) such as ("apps/v1", "Deployment")'
 
 
 def expect(valid: object, argument: str, expected: str, value: object) -> None:
@@ -16,7 +18,10 @@ def expect(valid: object, argument: str, expected: str, value: object) -> None:
 
 
 def is_kind(value: object) -> bool:
-    """Return True if `value` is a pair (api_version, kind). API versions are lower case, so ("Pod", "v1") is not."""
+    """Return True if `value` stands for a kind. API versions are lower case, so ("Pod", "v1") does not."""
+    if isinstance(value, type):
+        with suppress(TypeError):
+            value = kind_of(value)
     if not isinstance(value, tuple | list) or len(value) != 2:
         return False
     return all(isinstance(part, str) and part for part in value) and value[0] == value[0].lower()

@@ -28,7 +28,7 @@ from pysedna.controller import (
 from pysedna.testing import FakeClient
 
 POD = ("v1", "Pod")
-PAIR = 'a pair (api_version, kind) such as ("apps/v1", "Deployment")'
+PAIR = 'the model class of a kind, or a pair (api_version, kind) such as ("apps/v1", "Deployment")'
 BODY = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "one", "namespace": "ns", "uid": "u"}}
 OBJ: Any = Object.from_dict(BODY)
 
@@ -65,7 +65,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
     "kind before version": (lambda: controller(("Pod", "v1")), f"kind: expected {PAIR}, got ('Pod', 'v1')"),
     "one owned kind": (
         lambda: controller(owns=("v1", "ConfigMap")),
-        "owns: expected a list of pairs (api_version, kind), got ('v1', 'ConfigMap')",
+        "owns: expected a list of model classes, pairs (api_version, kind) or Owns, got ('v1', 'ConfigMap')",
     ),
     "one watch": (lambda: controller(watches=Watch(POD, nothing)), "watches: expected a list of Watch, got Watch("),
     "a kind as a watch": (lambda: controller(watches=[POD]), "watches: expected a list of Watch, got [('v1', 'Pod')]"),
@@ -126,7 +126,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
     ),
     "event about a key": (
         lambda: manager().recorder("c").event(OBJ.key, "Normal", "Up", "It is up."),
-        "obj: expected an informers.Object or a dict",
+        "obj: expected an informers.Object, a model or a dict",
     ),
     "kind of an informer": (
         lambda: manager().informers.informer(POD, "Pod"),

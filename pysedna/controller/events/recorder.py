@@ -15,13 +15,14 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from informers import ObjectKey
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
+from informers.objects.models import to_json
 from informers.objects.timestamps import rfc3339
 from informers.redaction import redact
-from pysedna.controller.arguments import expect
+from pysedna.controller.arguments import expect, is_kind
 from pysedna.controller.events.event_correlator import MESSAGE_LIMIT, Correlator, EventRecord, Write, involved_object
 from pysedna.controller.events.metrics import EventMetrics
 from workqueue.fork import after_fork
@@ -48,19 +49,20 @@ class EventRecorder:
         self.component = component
         self._submit = submit
 
-    def event(self, obj: Mapping[str, Any], type: str, reason: str, message: str) -> None:
+    def event(self, obj: object, type: str, reason: str, message: str) -> None:
         """Record an event about an object. Never blocks.
 
-        :param obj: an `informers.Object`, or a dict with apiVersion, kind and metadata
+        :param obj: an `informers.Object`, a model, or a dict with apiVersion, kind and metadata
         :param type: "Normal" or "Warning"
         :param reason: a CamelCase word for programs
         :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
         :raises ValueError: `type` is another one, or `obj` has no kind or name
         """
-        expect(isinstance(obj, Mapping), "obj", "an informers.Object or a dict", obj)
+        expect(isinstance(obj, Mapping) or is_kind(obj.__class__), "obj", "an informers.Object, a model or a dict", obj)
         if type not in TYPES:
             raise ValueError(f"type must be {' or '.join(TYPES)}, not {type!r}")
-        self._submit(EventRecord(self.component, involved_object(obj), type, reason, redact(message)))
+        involved = involved_object(obj if isinstance(obj, Mapping) else to_json(obj))
+        self._submit(EventRecord(self.component, involved, type, reason, redact(message)))
 
 
 class EventBroadcaster:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from informers import Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
 from informers.cache.wait_for_sync import by_reason
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
+from informers.objects.models import Kind
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
@@ -163,10 +164,10 @@ class Manager:
     def controller(
         self,
         name: str,
-        kind: tuple[str, str],
+        kind: Kind,
         reconcile: Reconcile,
         *,
-        owns: Sequence[tuple[str, str] | Owns] = (),
+        owns: Sequence[Kind | Owns] = (),
         watches: Sequence[Watch] = (),
         predicates: Sequence[Predicate] = (),
         cache: CacheOptions | None = None,
@@ -179,7 +180,7 @@ class Manager:
         """Add a controller. Its workers start when the caches have synced and the election is won.
 
         :param name: labels logs, metrics and threads
-        :param kind: (api_version, kind) of the objects to reconcile
+        :param kind: the model class or (api_version, kind) of the objects to reconcile
         :param reconcile: a function of (key, context), see `Reconciler`. If it is `async`, all its coroutines share one
             event loop: use `context.async_client`, and `asyncio.to_thread` for other blocking calls
         :param owns: kinds of children, or `Owns`; their events reconcile the controlling owner if it is of `kind`
@@ -197,7 +198,7 @@ class Manager:
         expect(is_kind(kind), "kind", KIND, kind)
         expect(isinstance(cache, CacheOptions | None), "cache", "CacheOptions or None", cache)
         valid = is_collection(owns, lambda child: isinstance(child, Owns) or is_kind(child))
-        expect(valid, "owns", "a list of pairs (api_version, kind)", owns)
+        expect(valid, "owns", "a list of model classes, pairs (api_version, kind) or Owns", owns)
         expect(is_collection(watches, lambda watch: isinstance(watch, Watch)), "watches", "a list of Watch", watches)
         sources = [
             Watch(kind, own_key, predicates, **(cache or CacheOptions()).keywords()),
@@ -458,7 +459,7 @@ class Manager:
             variant=variant,
         )
 
-    def _watch_children(self, child: Owns, owner: tuple[str, str]) -> Watch:
+    def _watch_children(self, child: Owns, owner: Kind) -> Watch:
         """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""
         resource = self.client.resource(owner)
         cluster_scoped: list[bool] = []

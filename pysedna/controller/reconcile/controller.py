@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from informers import Event, InformersError, InformerStopped, ObjectKey, Registration, SharedInformer, Timeout
 from informers.errors import describe_exception
+from informers.objects.models import kind_of
 from informers.redaction import redact_record
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
@@ -138,14 +139,14 @@ class Controller:
         self.reconciler = reconcile
         self._reconcile = reconcile_function(reconcile)
         self._sources = list(sources)
-        self.caches = [Cache(watch.kind, watch, informer) for watch, informer in sources]
+        self.caches = [Cache(kind_of(watch.kind), watch, informer) for watch, informer in sources]
         self._client = client
         self._clock = clock
         self._gate = gate
         self._workers = workers
         self._timeout = timeout
         self._throttle = Throttle(min_interval) if min_interval else None
-        self._own_writes = OwnWrites((watch.kind, informer) for watch, informer in sources)
+        self._own_writes = OwnWrites((cache.kind, cache.informer) for cache in self.caches)
         self._lock = threading.Lock()
         self._active = self._runs = self._failures = 0
         self._seconds = 0.0
@@ -160,7 +161,7 @@ class Controller:
     @property
     def kind(self) -> tuple[str, str]:
         """API version and kind of the objects that it reconciles."""
-        return self._sources[0][0].kind
+        return self.caches[0].kind
 
     def enqueue(self, key: ObjectKey, *, after: float = 0.0, priority: int | None = None) -> None:
         """Queue a key, for example after an event outside the cluster. Thread-safe; never blocks.

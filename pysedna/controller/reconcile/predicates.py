@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from informers import Event, FieldSelector, LabelSelector, Object, ObjectKey
+from informers.objects.models import Kind, kind_of
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 
 Predicate = Callable[[Event], bool]
@@ -102,10 +103,10 @@ def field_selector(selector: str | FieldSelector) -> Predicate:
     return lambda event: parsed.matches(event.object)
 
 
-def owned_by(kind: tuple[str, str]) -> Predicate:
+def owned_by(kind: Kind) -> Predicate:
     """Pass events of objects that an object of that kind controls, or did before an update.
 
-    :param kind: (api_version, kind) of the owner; the version is ignored
+    :param kind: the model class or (api_version, kind) of the owner; the version is ignored
     """
     to_owners = owners(kind)
     return lambda event: any(to_owners(obj) for obj in (event.old, event.new) if obj is not None)
@@ -149,16 +150,16 @@ def negate(predicate: Predicate) -> Predicate:
 
 
 def owners(
-    kind: tuple[str, str], *, cluster_scoped: bool = False, controller_only: bool = True
+    kind: Kind, *, cluster_scoped: bool = False, controller_only: bool = True
 ) -> Callable[[Object], Iterable[ObjectKey]]:
     """Return a mapping for `Watch` from an object to its owners, like controller-runtime's ``EnqueueRequestForOwner``.
 
-    :param kind: (api_version, kind) of the owner; the version is ignored
+    :param kind: the model class or (api_version, kind) of the owner; the version is ignored
     :param cluster_scoped: the owner has no namespace
     :param controller_only: ignore owners that are not the object's controller
     """
     expect(is_kind(kind), "kind", KIND, kind)
-    group, wanted = api_group(kind[0]), kind[1]
+    group, wanted = kind_of(kind).group, kind_of(kind).kind
 
     def map_to_owners(obj: Object) -> list[ObjectKey]:
         namespace = "" if cluster_scoped else obj.namespace

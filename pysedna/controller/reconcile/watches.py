@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
+from informers.objects.models import Kind, kind_of
 from pysedna.controller.arguments import KIND, expect, is_kind
 from pysedna.controller.reconcile.predicates import Predicate, check_predicates
 
@@ -56,11 +57,11 @@ class Owns(CacheOptions):
 
     >>> certificates = Owns(("cert-manager.io/v1", "Certificate"), optional=True)
 
-    :param kind: (api_version, kind)
+    :param kind: the model class or (api_version, kind)
     :param predicates: filter events; all of them must pass
     """
 
-    kind: tuple[str, str]
+    kind: Kind
     predicates: Sequence[Predicate] = ()
 
     def __post_init__(self) -> None:
@@ -82,12 +83,12 @@ class Watch(CacheOptions):
     ...     metadata_only=True,
     ... )
 
-    :param kind: (api_version, kind)
+    :param kind: the model class or (api_version, kind)
     :param map: returns the keys to reconcile for an object; called for the old and the new state of an update
     :param predicates: filter events; all of them must pass
     """
 
-    kind: tuple[str, str]
+    kind: Kind
     map: Map
     predicates: Sequence[Predicate] = ()
 
@@ -123,7 +124,7 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event], None]) -> 
 def describe(watch: Watch, event: Event) -> str:
     """Describe `event` for the log: "v1 Pod ns/web-0 was updated (watch)"."""
     verb = {EventType.ADD: "added", EventType.UPDATE: "updated", EventType.DELETE: "deleted"}[event.type]
-    return f"{' '.join(watch.kind)} {event.object.key} was {verb} ({event.reason.value})"
+    return f"{' '.join(kind_of(watch.kind))} {event.object.key} was {verb} ({event.reason.value})"
 
 
 def priority(event: Event) -> int:
