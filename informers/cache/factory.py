@@ -47,6 +47,7 @@ class ListWatches(Protocol):
         label_selector: str | None = None,
         field_selector: str | None = None,
         metadata_only: bool = False,
+        managed_fields: bool = False,
     ) -> ListWatch: ...
 
 
@@ -63,6 +64,7 @@ class _Key(NamedTuple):
     label_selector: str
     field_selector: str
     metadata_only: bool
+    managed_fields: bool
     variant: str
 
 
@@ -128,6 +130,7 @@ class SharedInformerFactory:
         label_selector: Labels | _Default = _FACTORY,
         field_selector: Fields | _Default = _FACTORY,
         metadata_only: bool = False,
+        managed_fields: bool = False,
         transform: Transform | None = None,
         indexers: Mapping[str, IndexFunction] | None = None,
         variant: str = "",
@@ -142,6 +145,7 @@ class SharedInformerFactory:
         :param label_selector: replaces the factory's; None for all objects
         :param field_selector: replaces the factory's; None for all objects
         :param metadata_only: request only the metadata of the objects
+        :param managed_fields: keep metadata.managedFields, even if the client drops them
         :param transform: applied to each object before it is cached; must be fast and keep the key
         :param indexers: index functions by name; an existing informer gets those that it lacks
         :param variant: share the informer only with callers that give the same name, to keep a transform from others
@@ -157,6 +161,7 @@ class SharedInformerFactory:
             _labels(self._label_selector if isinstance(label_selector, _Default) else label_selector),
             _fields(self._field_selector if isinstance(field_selector, _Default) else field_selector),
             metadata_only,
+            managed_fields,
             variant,
         )
         with self._lock:
@@ -242,6 +247,7 @@ class SharedInformerFactory:
                 label_selector=key.label_selector or None,
                 field_selector=key.field_selector or None,
                 metadata_only=key.metadata_only,
+                managed_fields=key.managed_fields or None,
             )
 
         namespaces = key.namespaces
@@ -302,6 +308,8 @@ def _name(key: _Key) -> str:
         words.append(f"with fields {key.field_selector}")
     if key.metadata_only:
         words.append("(metadata only)")
+    if key.managed_fields:
+        words.append("(with managedFields)")
     if key.variant:
         words.append(f"({key.variant})")
     return " ".join(words)
