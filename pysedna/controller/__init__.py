@@ -25,6 +25,7 @@ from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.manager.election import LeaderElection
 from pysedna.controller.manager.manager import Manager
 from pysedna.controller.manager.runnables import Runnable
+from pysedna.controller.operator.children import Child, Children
 from pysedna.controller.reconcile.async_client import AsyncClient, AsyncResource
 from pysedna.controller.reconcile.context import Context
 from pysedna.controller.reconcile.controller import Controller, ControllerStatus, Reconcile, Reconciler
@@ -67,6 +68,8 @@ __all__ = [
     "CacheOptions",
     "Cancelled",
     "Condition",
+    "Child",
+    "Children",
     "Context",
     "Controller",
     "ControllerError",

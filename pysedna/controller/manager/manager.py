@@ -11,12 +11,12 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 
 from informers import Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
 from informers.cache.wait_for_sync import by_reason
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
-from informers.objects.models import Kind
+from informers.objects.models import Kind, kind_of
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
@@ -36,7 +36,9 @@ from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import Runnable, RunnableGroup
 from pysedna.controller.manager.signals import on_signals
-from pysedna.controller.reconcile.controller import Controller, Reconcile
+from pysedna.controller.operator.reconciler import ObjectReconciler, default_name
+from pysedna.controller.reconcile.context import Context
+from pysedna.controller.reconcile.controller import Controller, Reconcile, ReconcileResult
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, own_key
@@ -49,10 +51,25 @@ if TYPE_CHECKING:
     from informers import Client
     from leaderelection import Leadership
 
+T = TypeVar("T")
+
 _log = logging.getLogger(__name__)
 _POLL = 0.05
 _FLUSH_SECONDS = 5.0
 _LAST_EVENT_SECONDS = 0.25  # to record that the lease was lost
+
+
+class ControllerOptions(TypedDict, total=False):
+    """The keywords that `Manager.reconciler` passes on to `Manager.controller`."""
+
+    watches: Sequence[Watch]
+    predicates: Sequence[Predicate]
+    cache: CacheOptions | None
+    workers: int
+    timeout: float | None
+    rate_limiter: RateLimiter[ObjectKey] | None
+    min_interval: float
+    needs_leadership: bool
 
 
 class _Stop(Exception):
@@ -161,6 +178,64 @@ class Manager:
         """The clock of the manager's queues, for reconciles that depend on elapsed time."""
         return self._clock
 
+    @overload
+    def reconciler(
+        self,
+        kind: type[T],
+        reconcile: Callable[[T, Context], ReconcileResult],
+        *,
+        finalize: Callable[[T, Context], ReconcileResult] | None = None,
+        owns: Sequence[Kind | Owns] = (),
+        name: str | None = None,
+        **options: Unpack[ControllerOptions],
+    ) -> Controller: ...
+    @overload
+    def reconciler(
+        self,
+        kind: tuple[str, str],
+        reconcile: Callable[[dict[str, Any], Context], ReconcileResult],
+        *,
+        finalize: Callable[[dict[str, Any], Context], ReconcileResult] | None = None,
+        owns: Sequence[Kind | Owns] = (),
+        name: str | None = None,
+        **options: Unpack[ControllerOptions],
+    ) -> Controller: ...
+    def reconciler(
+        self,
+        kind: Kind,
+        reconcile: Callable[[Any, Context], ReconcileResult],
+        *,
+        finalize: Callable[[Any, Context], ReconcileResult] | None = None,
+        owns: Sequence[Kind | Owns] = (),
+        name: str | None = None,
+        **options: Unpack[ControllerOptions],
+    ) -> Controller:
+        """Add a controller that calls ``reconcile(obj, context)`` with a copy of each object that is not being deleted.
+
+        What the function changes in the status is written afterwards; other changes are ignored. An exception is
+        recorded as a Warning event. The status of a custom kind also gets observedGeneration, and Ready=False after an
+        exception. The function may be `async`, and returns and raises as a `Reconciler` does.
+
+        :param kind: a model class; or (api_version, kind), for which the functions get dicts
+        :param reconcile: brings the world into the state that the object asks for, see `Context.apply_children`
+        :param finalize: called instead when the object is being deleted. A finalizer keeps the object until this has
+            returned without a ``requeue_after``. It may be called again, and also if `reconcile` has never succeeded
+        :param owns: the kinds of the children, or `Owns`. Only the children of this controller are cached
+        :param name: also names the field manager, the finalizer and the children's label, so keep it stable. By
+            default such as "app.example.com"; for a built-in kind, the manager's name takes the place of the group
+        :param options: the other keywords of `controller`, such as ``watches``, ``workers`` and ``timeout``
+        :raises DuplicateName: another controller has this name
+        :raises ManagerStopped: the manager is stopping or has stopped
+        :raises ValueError: `name` is not a label value, or `owns` has a kind twice
+        """
+        expect(isinstance(owns, Sequence), "owns", "a list of kinds", owns)
+        name = name or default_name(kind, self.name)
+        owned = [child if isinstance(child, Owns) else Owns(kind_of(child)) for child in owns]
+        adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned, recorder=self.recorder(name))
+        options["watches"] = [*adapter.watches(), *options.get("watches", ())]
+        options["predicates"] = [adapter.is_news, *options.get("predicates", ())]
+        return self.controller(name, kind_of(kind), adapter, **options)
+
     def controller(
         self,
         name: str,
@@ -224,6 +299,8 @@ class Manager:
                 timeout=timeout,
                 min_interval=min_interval,
             )
+            if isinstance(reconcile, ObjectReconciler):
+                reconcile.bind(controller)
             self._controllers[name] = controller
             if self._caches_started:
                 self.informers.start()
@@ -455,6 +532,7 @@ class Manager:
             label_selector=watch.labels,
             field_selector=watch.fields,
             metadata_only=watch.metadata_only,
+            managed_fields=watch.managed_fields,
             transform=watch.transform,
             variant=variant,
         )

@@ -6,15 +6,17 @@ after its deadline, or when the manager no longer leads.
 
 from __future__ import annotations
 
+import copy
 import logging
 import threading
-from collections.abc import Callable, MutableMapping, Sequence
+from collections.abc import Callable, Iterable, MutableMapping, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from informers import LabelSelector, Lister, Object, ObjectKey
 from informers.key import as_key
-from pysedna.controller.errors import Cancelled
+from pysedna.controller.errors import Cancelled, ControllerError
+from pysedna.controller.operator.children import Child, Children, ChildSet
 from pysedna.controller.reconcile.async_client import AsyncClient
 from pysedna.controller.reconcile.caches import Cache, CachedReader, CacheMiss, get_live
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
@@ -84,6 +86,7 @@ class Context:
         self.log = log if log is not None else logging.getLogger(__name__)
         self._clock = clock if clock is not None else MonotonicClock()
         self._gate = gate
+        self.child_set: ChildSet | None = None
         self._client = client
         self._on_write = on_write
         self._writes = WritesInFlight()
@@ -144,6 +147,46 @@ class Context:
         :raises LookupError: the controller does not watch the kind
         """
         return self._reader.informer(kind).lister
+
+    def apply_children(self, children: Iterable[Child]) -> Children:
+        """Create or update the children of the object that is reconciled, and return them as stored.
+
+        Each gets its owner and, by default, the owner's name and namespace. It is written with a forced server-side
+        apply, unless it is up to date. If one fails, the next ones of the same kind are still tried, but no others.
+
+        It may be called more than once. When the reconcile has returned and all calls have succeeded, the children that
+        none of them named are deleted. A reconcile that does not call it deletes nothing.
+
+        :param children: models or dicts, of kinds in the ``owns`` of `Manager.reconciler`; they are not modified
+        :raises OwnershipConflict: an object of that name exists and does not belong to the owner
+        :raises TemporaryError: an immutable field would change
+        :raises ValueError: a child is named twice, or its kind or namespace is not watched
+        :raises ControllerError: the controller was not added with `Manager.reconciler`
+        """
+        if self.child_set is None:
+            raise ControllerError("apply_children needs a controller that was added with manager.reconciler")
+        return self.child_set.apply(children)
+
+    async def apply_children_async(self, children: Iterable[Child]) -> Children:
+        """Like `apply_children`, for `async` reconciles.
+
+        :param children: iterated on another thread
+        """
+        import asyncio  # here, because few controllers need it
+
+        return await asyncio.to_thread(self.apply_children, children)
+
+    def client_for(self, seconds: float) -> Client:
+        """Return `client` with some time left even after the deadline, to report that the reconcile has timed out.
+
+        :param seconds: the least time from now until its requests are refused
+        """
+        if self.deadline is None:
+            return self.client
+        extended = copy.copy(self)
+        extended.deadline = max(self.deadline, self._clock.now() + seconds)
+        vars(extended).pop("client", None)
+        return extended.client
 
     def close(self) -> None:
         """Refuse further writes, and block until those under way have returned. Called after the reconcile.

@@ -315,14 +315,19 @@ class Controller:
         try:
             result: object = self._reconcile(key, context)
             if result is not None and inspect.isawaitable(result):
-                result = self._wait_for(result, context)
+                result = self.wait_for(result, context)
         except Exception as error:  # noqa: BLE001 - any failure of a reconcile is an outcome: counted, logged, retried
             return error
         if result is None or isinstance(result, Result):
             return result
         return TypeError(f"reconcile must return a Result or None, not {type(result).__name__}")
 
-    def _wait_for(self, result: Awaitable[object], context: Context) -> object:
+    def wait_for(self, result: Awaitable[object], context: Context) -> object:
+        """Run a coroutine on the controller's event loop and return its result. For a plain reconcile; blocks.
+
+        :param result: what an `async` function has returned
+        :param context: that of the reconcile; the coroutine is cancelled when its `check` raises
+        """
         from pysedna.controller.reconcile.event_loop import EventLoop  # here, because few controllers need asyncio
 
         with self._lock:
@@ -358,14 +363,14 @@ class Controller:
             self.queue.add_after(key, decision.delay, priority=decision.priority)
 
 
-def reconcile_function(reconcile: Reconcile) -> ReconcileFunction:
+def reconcile_function(reconcile: Reconcile, argument: str = "reconcile", first: str = "key") -> ReconcileFunction:
     """Return the function to call for each key. Raises TypeError if every call of it would fail."""
-    expect(not inspect.isclass(reconcile), "reconcile", "an instance", reconcile)
+    expect(not inspect.isclass(reconcile), argument, "an instance", reconcile)
     function: Any = getattr(reconcile, "reconcile", reconcile)
-    expect(callable(function), "reconcile", "a function or an object with a method reconcile", reconcile)
+    expect(callable(function), argument, "a function or an object with a method reconcile", reconcile)
     has_yield = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
-    expect(not has_yield, "reconcile", "a function without yield", reconcile)
-    expect(_takes_two_arguments(function), "reconcile", "a function of (key, context)", reconcile)
+    expect(not has_yield, argument, "a function without yield", reconcile)
+    expect(_takes_two_arguments(function), argument, f"a function of ({first}, context)", reconcile)
     return cast(ReconcileFunction, function)
 
 

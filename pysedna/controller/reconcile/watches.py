@@ -30,6 +30,7 @@ class CacheOptions:
     :param fields: a selector such as ``"spec.nodeName=edge-1"``; the server supports only a few fields per kind
     :param namespaces: replaces those of the manager; `ALL_NAMESPACES` for all
     :param metadata_only: fetch and cache the objects without spec, data and status
+    :param managed_fields: keep metadata.managedFields, even if the client drops them
     :param transform: applied to each object before it is cached; must be fast and keep the key
     :param optional: run while the server does not serve the kind, and reconcile everything again when it appears
     """
@@ -38,6 +39,7 @@ class CacheOptions:
     fields: FieldSelector | str | None = None
     namespaces: Sequence[str] | None = None
     metadata_only: bool = False
+    managed_fields: bool = False
     transform: Callable[[Object], Object] | None = None
     optional: bool = False
 
@@ -59,10 +61,12 @@ class Owns(CacheOptions):
 
     :param kind: the model class or (api_version, kind)
     :param predicates: filter events; all of them must pass
+    :param update: with False, `Context.apply_children` creates such a child but never changes its content
     """
 
     kind: Kind
     predicates: Sequence[Predicate] = ()
+    update: bool = True
 
     def __post_init__(self) -> None:
         super().__post_init__()

@@ -1,0 +1,1 @@
+"""`Manager.reconciler`: decodes an object, and keeps its status, children and finalizer."""

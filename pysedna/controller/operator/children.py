@@ -1,0 +1,236 @@
+"""Applies and deletes the children of one object during one reconcile. `manifests` decides, this module sends.
+
+Each write names the version of the child that was checked, so a stale cache leads to a conflict and a live read, never
+to a change of somebody else's object. For the same reason a cache may lack objects, such as one without our label.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from itertools import groupby
+from typing import Any, NamedTuple, Protocol, TypeAlias, TypeVar, overload
+
+from informers import ApiError, Client, ConflictError, InvalidError, NotFoundError, Object, ObjectKey, Resource
+from informers.objects.models import Kind, from_object, kind_of, to_json
+from pysedna.controller.arguments import expect
+from pysedna.controller.errors import OwnershipConflict, TemporaryError
+from pysedna.controller.operator import manifests
+from pysedna.controller.operator.manifests import Json
+from pysedna.controller.reconcile.caches import Cache, get_live
+from pysedna.controller.util.ownership import add_finalizer
+
+T = TypeVar("T")
+
+BY_OWNER = "owner-uid"  # the name of an index
+# etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
+# conflict if the object exists, and creates it otherwise.
+_ONLY_IF_ABSENT = "1"
+_RETRIES = 3
+_IMMUTABLE = re.compile(r"immutable|may not change|cannot change|updates to \w+ spec")  # the server has no code for it
+
+
+class _Model(Protocol):
+    @property
+    def metadata(self) -> object: ...
+
+
+Child: TypeAlias = _Model | Mapping[str, Any]
+"""An object for `Context.apply_children`: a model, or a dict with apiVersion and kind."""
+
+
+class Children:
+    """What `Context.apply_children` returns: the children as they are stored, with their status.
+
+    ``children[Deployment]`` is the only child of a kind, and ``children[Deployment, "web"]`` the one with that name or
+    "namespace/name". Both raise KeyError unless there is exactly one. Iteration yields `informers.Object` values.
+
+    :param objects: in the order in which they were named
+    """
+
+    def __init__(self, objects: Sequence[Object]) -> None:
+        self._objects = objects
+
+    def __iter__(self) -> Iterator[Object]:
+        return iter(self._objects)
+
+    def __len__(self) -> int:
+        return len(self._objects)
+
+    @overload
+    def __getitem__(self, index: type[T] | tuple[type[T], str]) -> T: ...
+    @overload
+    def __getitem__(self, index: tuple[str, str] | tuple[tuple[str, str], str]) -> Object: ...
+    def __getitem__(self, index: Any) -> Any:
+        kind, name = index if isinstance(index, tuple) and not isinstance(index[0], str) else (index, "")
+        wanted = kind_of(kind)
+        found = [obj for obj in self if _kind(obj) == wanted and name in ("", obj.name, str(obj.key))]
+        if len(found) != 1:
+            what = f"{wanted.kind} {name}".rstrip()
+            raise KeyError(f"expected one child {what}, found {len(found)}; select one with children[kind, name]")
+        return from_object(found[0], kind) if isinstance(kind, type) else found[0]
+
+
+class OwnedKind(NamedTuple):
+    """The cache of a kind of children, which has the index `BY_OWNER`, and whether they are updated."""
+
+    cache: Cache
+    update: bool
+
+
+class ChildSet:
+    """The children of `owner` during one reconcile. `owner` is replaced when it gets the finalizer."""
+
+    def __init__(self, owner: Object, controller: str, kinds: Mapping[Kind, OwnedKind], client: Client) -> None:
+        self.owner = owner
+        self.finalizer = f"pysedna.io/{controller}"
+        self._controller = controller
+        self._kinds = kinds
+        self._client = client
+        self._named: set[tuple[Kind, ObjectKey]] = set()
+        self._applied: list[Object] = []
+        self._calls: list[bool] = []  # whether each call of `apply` has succeeded
+
+    def add_finalizer(self) -> None:
+        """Keep the owner until the controller has cleaned up."""
+        self.owner = add_finalizer(self._client.resource(_kind(self.owner)), self.owner, self.finalizer)
+
+    def apply(self, children: Iterable[Child]) -> Children:
+        """See `Context.apply_children`."""
+        self._calls.append(False)
+        valid = isinstance(children, Iterable) and not isinstance(children, Mapping)
+        expect(valid, "children", "a list or a generator of objects", type(children))
+        stored: list[Object] = []
+        for kind, group in groupby([self._to_json(child) for child in children], _kind):
+            resource = self._client.resource(kind)
+            errors = []
+            for manifest in [self._manifest(resource, child) for child in group]:
+                try:
+                    stored.append(self._apply(resource, manifest))
+                except (ApiError, TemporaryError) as error:
+                    errors.append(error)
+            if errors:  # what follows may depend on it: a pod must not mount the Secret that was just refused
+                raise errors[0]
+        self._applied += stored
+        self._calls[self._calls.index(False)] = True
+        return Children(stored)
+
+    def prune(self) -> None:
+        """Delete the children that were not named, if `apply` was called and has never failed."""
+        if self._calls and all(self._calls):
+            self._delete(child for child in self._cached() if (_kind(child), child.key) not in self._named)
+
+    def is_loading(self) -> bool:
+        """Whether a cache is about to get further children. One that cannot be filled does not count."""
+        statuses = [owned.cache.informer.status() for owned in self._kinds.values()]
+        return any(not status.synced and not status.last_error for status in statuses)
+
+    def delete_unreferenced(self) -> None:
+        """Delete the children that the garbage collector does not know."""
+        children = {child.uid: child for child in (*self._cached(), *self._applied)}
+        self._delete(child for child in children.values() if not manifests.can_reference(self.owner, child.namespace))
+
+    def _to_json(self, child: Child) -> Json:
+        data = to_json(child)
+        expect(data.get("apiVersion") and data.get("kind"), "children", "objects with apiVersion and kind", data)
+        if _kind(data) not in self._kinds:
+            raise ValueError(f"{self._controller} does not own {' '.join(_kind(data))}: add it to owns")
+        return data
+
+    def _manifest(self, resource: Resource, child: Json) -> Json:
+        manifest = manifests.manifest_of(child, self.owner, self._controller, namespaced=resource.info().namespaced)
+        kind, key = _kind(manifest), _key(manifest)
+        namespaces = self._kinds[kind].cache.informer.namespaces
+        if key.namespace and namespaces and key.namespace not in namespaces:
+            raise ValueError(f"the namespace of {kind[1]} {key} is not watched: add it to Owns(..., namespaces=)")
+        if (kind, key) in self._named:
+            raise ValueError(f"{kind[1]} {key} is named twice: give each child of a kind its own metadata.name")
+        self._named.add((kind, key))
+        return manifest
+
+    def _apply(self, resource: Resource, manifest: Json) -> Object:
+        key = _key(manifest)
+        if not manifests.can_reference(self.owner, key.namespace):
+            self.add_finalizer()
+        cached = self._kinds[_kind(manifest)].cache.informer.lister.get(key)
+        return write_checked(resource, key, cached, partial(self._write, resource, manifest))
+
+    def _write(self, resource: Resource, manifest: Json, current: Object | None) -> Object:
+        if current is None:
+            return self._send(resource, manifest, resourceVersion=_ONLY_IF_ABSENT)
+        self._check_owner(current)
+        marks = manifests.missing_marks(current, manifest)
+        version = {"uid": current.uid, "resourceVersion": current.resource_version}
+        if not self._kinds[_kind(manifest)].update or current.deletion_timestamp is not None:
+            return resource.patch(current.key, {"metadata": marks | version}) if marks else current
+        if not marks and manifests.is_up_to_date(current, manifest, self._controller):
+            return current
+        try:
+            return self._send(resource, manifest, **version)
+        except InvalidError as error:
+            if not _IMMUTABLE.search(str(error)):
+                raise
+            raise TemporaryError(
+                f"an immutable field of {current.kind} {current.key} would change. Undo the change, give the child "
+                f"another name, or delete it so that it is created again. {error}"
+            ) from error
+
+    def _send(self, resource: Resource, manifest: Json, **preconditions: str) -> Object:
+        body = {**manifest, "metadata": manifest["metadata"] | preconditions}
+        return resource.apply(body, field_manager=self._controller, force=True)
+
+    def _check_owner(self, child: Object) -> None:
+        if not self._is_ours(child):
+            other = child.controller
+            whose = f" but to {other.kind} {other.name} with uid {other.uid}" if other is not None else ""
+            raise OwnershipConflict(
+                f"{child.kind} {child.key} already exists and does not belong to {self.owner.kind} {self.owner.key}"
+                f"{whose}: delete it, or use another name"
+            )
+
+    def _is_ours(self, child: Object) -> bool:
+        if self.owner.uid not in manifests.owner_uids(child):
+            return False
+        if child.controller is not None or not manifests.can_reference(self.owner, child.namespace):
+            return True
+        # It has lost its owner reference: by an edit, or by `kubectl delete --cascade=orphan`, which our cache may not
+        # show yet. client-go's RecheckDeletionTimestamp makes the same live read.
+        owner = get_live(self._client.resource(_kind(self.owner)), self.owner.key)
+        return owner is not None and owner.uid == self.owner.uid and owner.deletion_timestamp is None
+
+    def _cached(self) -> Iterator[Object]:
+        for owned in self._kinds.values():
+            for child in owned.cache.informer.lister.by_index(BY_OWNER, self.owner.uid):
+                # Anybody who copies a child copies its label and annotations too.
+                if child.controller is not None or manifests.applied_fields(child, self._controller) is not None:
+                    yield child
+
+    def _delete(self, children: Iterable[Object]) -> None:
+        def delete(resource: Resource, child: Object | None) -> None:
+            if child is not None and child.deletion_timestamp is None and self._is_ours(child):
+                version = child.resource_version
+                resource.delete(child.key, uid=child.uid, resource_version=version, propagation="Background")
+
+        for child in children:
+            resource = self._client.resource(_kind(child))
+            write_checked(resource, child.key, child, partial(delete, resource))
+
+
+def write_checked(resource: Resource, key: ObjectKey, known: Object | None, write: Callable[[Object | None], T]) -> T:
+    """Call `write` with the `known` state of an object; if that was stale, with the live one. None means absent."""
+    for _ in range(_RETRIES):
+        stale = (ConflictError,) if known is None else (ConflictError, NotFoundError)
+        with suppress(*stale):
+            return write(known)
+        known = get_live(resource, key)
+    return write(known)
+
+
+def _kind(obj: Mapping[str, Any]) -> tuple[str, str]:
+    return (obj.api_version, obj.kind) if isinstance(obj, Object) else (obj["apiVersion"], obj["kind"])
+
+
+def _key(manifest: Json) -> ObjectKey:
+    return ObjectKey(manifest["metadata"].get("namespace", ""), manifest["metadata"]["name"])

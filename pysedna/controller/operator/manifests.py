@@ -1,0 +1,143 @@
+"""What to apply for a child, whose child a stored object is, and whether it is up to date. Pure.
+
+Values cannot tell whether a child is up to date, because the server and its webhooks rewrite them (``0.5`` becomes
+``500m``). Two other facts can, and both are stored in the child, so they outlast a restart. A digest shows whether the
+manifest has changed since it was applied. The managedFields show whether somebody else has changed or removed one of
+its fields since, because the server then takes that field from our field manager.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+
+from informers import Object, ObjectKey
+from informers.key import as_key
+from pysedna.controller.util.ownership import owner_reference
+
+Json = dict[str, Any]
+
+CONTROLLER = "pysedna.io/controller"  # the label that the caches select
+OWNER = "pysedna.io/owner"  # an annotation, because a key does not fit into a label
+OWNER_UID = "pysedna.io/owner-uid"
+DIGEST = "pysedna.io/digest"
+
+
+def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool) -> Json:
+    """Return `child` with its name, namespace, owner and digest, and without the fields that the server sets."""
+    given = child.get("metadata") or {}
+    if given.get("generateName") and not given.get("name"):
+        raise ValueError(f"a child {child['kind']} needs a metadata.name: one with generateName cannot be found again")
+    annotations = {**(given.get("annotations") or {}), OWNER: str(owner.key), OWNER_UID: owner.uid}
+    metadata = {
+        "name": given.get("name") or owner.name,
+        "labels": {**(given.get("labels") or {}), CONTROLLER: controller},
+        "annotations": annotations,
+    }
+    if namespaced:
+        metadata["namespace"] = given.get("namespace") or owner.namespace
+        if not metadata["namespace"]:
+            raise ValueError(f"a child {child['kind']} needs a metadata.namespace: {owner.kind} {owner.key} has none")
+    if given.get("finalizers"):
+        metadata["finalizers"] = given["finalizers"]
+    if can_reference(owner, metadata.get("namespace", "")):
+        others = [other for other in given.get("ownerReferences") or () if other.get("uid") != owner.uid]
+        metadata["ownerReferences"] = [*others, owner_reference(owner)]
+    manifest = {name: value for name, value in child.items() if name != "status"} | {"metadata": metadata}
+    public = manifest
+    if _is_secret(manifest):
+        # The server does not store stringData, so it could neither notice an edit nor remove a key.
+        texts = manifest.pop("stringData", None) or {}
+        data = {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}
+        manifest["data"] = {**(manifest.get("data") or {}), **data}
+        public = {**manifest, "data": sorted(manifest["data"])}  # a digest of the values would let readers guess them
+    annotations[DIGEST] = hashlib.sha256(msgspec.json.encode(public, order="sorted")).hexdigest()[:32]
+    return manifest
+
+
+def can_reference(owner: Object, namespace: str) -> bool:
+    """Whether an object in `namespace`, which is "" at cluster scope, can have an owner reference to `owner`."""
+    return owner.namespace in ("", namespace)
+
+
+def owner_keys(child: Object) -> list[ObjectKey]:
+    """Return the key of the owner that `child` names, if any."""
+    try:
+        return [as_key(child.annotations[OWNER])]
+    except (KeyError, ValueError):
+        return []
+
+
+def owner_uids(child: Object) -> list[str]:
+    """Return the uid of the owner of `child`, if any. A controller reference overrides the annotation."""
+    uid = child.controller.uid if child.controller is not None else child.annotations.get(OWNER_UID)
+    return [uid] if uid else []
+
+
+def applied_fields(child: Object, controller: str) -> Mapping[str, Any] | None:
+    """Return the fields that `controller` has applied and still manages, as FieldsV1; None if there are none."""
+    for entry in child.metadata.get("managedFields") or ():
+        if (entry.get("manager"), entry.get("operation")) == (controller, "Apply") and not entry.get("subresource"):
+            return entry.get("fieldsV1") or None
+    return None
+
+
+def is_up_to_date(child: Object, manifest: Json, controller: str) -> bool:
+    """Whether applying `manifest` would leave `child` as it is. False if that is not certain."""
+    fields = applied_fields(child, controller)
+    if fields is None or child.annotations.get(DIGEST) != manifest["metadata"]["annotations"][DIGEST]:
+        return False
+    stored = child.to_dict() | {"apiVersion": manifest["apiVersion"], "kind": manifest["kind"]}
+    if _is_secret(manifest) and not manifest["data"].items() <= (stored.get("data") or {}).items():
+        return False
+    return _is_intact(manifest, fields, stored)
+
+
+def missing_marks(child: Object, manifest: Json) -> Json:
+    """Return a merge patch for the metadata of `child` that restores its label and owner; empty if it has them."""
+    wanted = manifest["metadata"]
+    patch: Json = {}
+    for field, name in (("labels", CONTROLLER), ("annotations", OWNER), ("annotations", OWNER_UID)):
+        if (child.metadata.get(field) or {}).get(name) != wanted[field][name]:
+            patch.setdefault(field, {})[name] = wanted[field][name]
+    if child.controller is None and "ownerReferences" in wanted:
+        ours = wanted["ownerReferences"][-1]
+        others = [other for other in child.metadata.get("ownerReferences") or () if other["uid"] != ours["uid"]]
+        patch["ownerReferences"] = [*others, ours]
+    return patch
+
+
+def _is_secret(manifest: Json) -> bool:
+    return (manifest["apiVersion"], manifest["kind"]) == ("v1", "Secret")
+
+
+def _is_intact(applied: Any, fields: Mapping[str, Any] | None, stored: Any) -> bool:
+    """Whether each part of `applied` is still among our `fields`, or else has the `stored` value."""
+    if fields is None:
+        return bool(applied == stored or (applied in (None, [], {}) and not stored))
+    if isinstance(applied, dict):
+        present = stored if isinstance(stored, dict) else {}
+        return all(_is_intact(value, fields.get(f"f:{name}"), present.get(name)) for name, value in applied.items())
+    if isinstance(applied, list) and fields:  # an atomic list has no fields of its own
+        members = [member for member in fields if member != "."]
+        return len(members) == len(applied) and all(
+            member.startswith("v:") or _is_item_intact(applied, member, fields[member], stored) for member in members
+        )
+    return True
+
+
+def _is_item_intact(applied: list[Json], member: str, fields: Mapping[str, Any], stored: list[Json] | None) -> bool:
+    """Like `_is_intact`, for the item of a list that `member` names, such as ``k:{"port":80,"protocol":"TCP"}``."""
+    key = msgspec.json.decode(member.removeprefix("k:"))
+
+    def find(items: list[Json]) -> Json | None:
+        # A manifest may omit a part of the key that has a default.
+        matches = [item for item in items if all(item.get(name, value) == value for name, value in key.items())]
+        return max(matches, key=lambda item: len(item.keys() & key.keys()), default=None)
+
+    item = find(applied)
+    return item is not None and _is_intact(item, fields, find(stored or []))

@@ -1,0 +1,225 @@
+"""Turns functions of (object, context) into the reconcile of a `Controller`: see `Manager.reconciler`."""
+
+from __future__ import annotations
+
+import inspect
+import re
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from informers import ConflictError, Event, InformersError, MalformedObjectError, Object, ObjectKey
+from informers.errors import describe_exception
+from informers.objects.models import Kind, from_object, kind_of, to_json
+from informers.objects.timestamps import rfc3339
+from informers.redaction import redact
+from pysedna.controller.arguments import expect
+from pysedna.controller.errors import ControllerError, TerminalError
+from pysedna.controller.events.recorder import EventRecorder
+from pysedna.controller.operator import manifests, status
+from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind, write_checked
+from pysedna.controller.operator.status import Failure, Json
+from pysedna.controller.reconcile.context import Context
+from pysedna.controller.reconcile.controller import Controller, ReconcileResult, reconcile_function
+from pysedna.controller.reconcile.predicates import api_group
+from pysedna.controller.reconcile.result import Result, Verdict, decide
+from pysedna.controller.reconcile.watches import Owns, Watch
+from pysedna.controller.util.ownership import remove_finalizer
+
+Function = Callable[[Any, Context], ReconcileResult]
+
+_NAME = re.compile(r"[a-z0-9]([\w.-]{0,61}[a-z0-9])?", re.ASCII | re.IGNORECASE)  # a label value
+_MESSAGE_LIMIT = 1024
+_STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
+_LOADING = Result(requeue_after=0.1)
+
+
+def default_name(kind: Kind, manager: str) -> str:
+    """Return the name of a reconciler. A custom kind has one controller, but many programs watch a built-in one."""
+    api_version, name = kind_of(kind)
+    suffix = api_group(api_version) if _is_custom(kind) else manager
+    return re.sub(r"[^a-z0-9.]+", "-", f"{name}.{suffix}".lower())[:63].strip(".-")
+
+
+class ObjectReconciler:
+    """A `Reconciler` that decodes the object, calls a function, and writes what follows from it.
+
+    `kind`, `owns` and `finalize` are kept as they were declared. Call `bind` before the first reconcile.
+    """
+
+    _controller: Controller
+
+    def __init__(
+        self,
+        name: str,
+        kind: Kind,
+        function: Function,
+        *,
+        finalize: Function | None,
+        owns: Sequence[Owns],
+        recorder: EventRecorder,
+    ) -> None:
+        if not _NAME.fullmatch(name):
+            raise ValueError(f"name must be a label value (at most 63 letters, digits, '-', '_' or '.'), not {name!r}")
+        if len({kind_of(child.kind) for child in owns}) < len(owns):
+            raise ValueError("owns must name each kind only once")
+        self.name, self.kind, self.owns = name, kind, owns
+        self.function: Function = reconcile_function(function, "reconcile", "object")
+        self.finalize: Function | None = finalize and reconcile_function(finalize, "finalize", "object")
+        self._recorder = recorder
+        self._reported = status.REPORTED_FIELDS if _is_custom(kind) and _has_status(kind) else frozenset()
+        self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
+        self._owned: dict[Kind, OwnedKind] = {}
+
+    def watches(self) -> list[Watch]:
+        """Return a watch for each of `owns`, which sees only the children of this reconciler."""
+        watches = []
+        for child in self.owns:
+            labels = f"{manifests.CONTROLLER}={self.name},{child.labels or ''}".rstrip(",")
+            options = child.keywords() | {"labels": labels, "managed_fields": True}
+            watches.append(Watch(child.kind, manifests.owner_keys, child.predicates, **options))
+        return watches
+
+    def bind(self, controller: Controller) -> None:
+        """Use the caches of `controller`: first that of `kind`, then those of `watches`."""
+        self._controller = controller
+        for child, cache in zip(self.owns, controller.caches[1:], strict=False):
+            cache.informer.add_index(BY_OWNER, manifests.owner_uids)
+            self._owned[kind_of(child.kind)] = OwnedKind(cache, child.update)
+
+    def is_news(self, event: Event) -> bool:
+        """Drop the event of our own write of a status. If its message has a time in it, say, that would never end."""
+        old, new = event.old, event.new
+        if old is None or (new is not None and self._replaced.get(old.key) != old.resource_version):
+            return True
+        self._replaced.pop(old.key, None)
+        return new is None or _without_status(old) != _without_status(new)
+
+    def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
+        """See `Reconciler`."""
+        obj = self._controller.caches[0].informer.lister.get(key)
+        if obj is None:
+            return None
+        children = context.child_set = ChildSet(obj, self.name, self._owned, context.client)
+        deleting = obj.deletion_timestamp is not None
+        if deleting and children.finalizer not in obj.finalizers:
+            return None
+        if deleting and children.is_loading():
+            return _LOADING
+        model = None
+        try:
+            if not deleting and self.finalize is not None:
+                self._decode(obj)  # `finalize` could not be called for an object that has never been valid
+                children.add_finalizer()
+            function, result = self.finalize if deleting else self.function, None
+            if function is not None:
+                model = self._decode(children.owner)
+                result = self._call(function, model, context)
+            if not deleting:
+                children.prune()
+            elif result is None or result.requeue_after is None:
+                children.delete_unreferenced()
+                self._release(children, context)
+                return None
+            self._write_status(children.owner, model, None, context)
+        except Exception as error:
+            self._report(children.owner, model, error, context)
+            raise
+        return result
+
+    def _decode(self, obj: Object) -> Any:
+        try:
+            return from_object(obj, self.kind) if isinstance(self.kind, type) else obj.to_dict()
+        except MalformedObjectError as error:
+            # Without the repr of the object: its version would change the message with each write.
+            raise UndecodableObject(str(error).replace(repr(obj), f"cannot decode {obj.key}")) from None
+
+    def _call(self, function: Function, model: object, context: Context) -> Result | None:
+        result: object = function(model, context)
+        if inspect.isawaitable(result):
+            result = self._controller.wait_for(result, context)
+        expect(isinstance(result, Result | None), "the return value", "a Result or None", type(result))
+        return result if isinstance(result, Result) else None
+
+    def _release(self, children: ChildSet, context: Context) -> None:
+        resource, obj = context.client.resource(kind_of(self.kind)), children.owner
+
+        def write(current: Object | None) -> None:
+            if current is not None and current.uid == obj.uid:
+                remove_finalizer(resource, current, children.finalizer)
+
+        write_checked(resource, obj.key, obj, write)
+
+    def _report(self, obj: Object, model: object, error: Exception, context: Context) -> None:
+        stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict")
+        if stale or decide(error).verdict is Verdict.ABANDONED:
+            return
+        failure = _failure(obj, error)
+        self._recorder.event(obj, "Warning", *failure)
+        for changes in (None,) if model is None else (model, None):  # the function's status may be what is wrong
+            try:
+                self._write_status(obj, changes, failure, context)
+                return
+            except (InformersError, TypeError) as refusal:
+                if changes is None and isinstance(error, TerminalError):
+                    raise  # otherwise there would be no further attempt
+                context.log.warning("cannot write the status: %s", refusal)
+
+    def _write_status(self, obj: Object, model: object, failure: Failure | None, context: Context) -> None:
+        wanted = stored = _status(obj)
+        if model is not None:
+            wanted = status.with_changes(stored, _status(self._decode(obj)), _status(model))
+        resource = context.client_for(_STATUS_SECONDS).resource(kind_of(self.kind))
+        if "status" not in resource.info().subresources:
+            if wanted != stored:
+                raise TerminalError(f"cannot write the status: {obj.kind} has no status subresource")
+            return
+        now = rfc3339(time.time())
+        wanted = status.with_report(wanted, stored, failure, fields=self._reported, generation=obj.generation, now=now)
+        if wanted == stored:
+            return
+
+        def write(current: Object | None) -> None:
+            if current is None or current.uid != obj.uid:
+                return
+            if _status(current) != stored:  # somebody else has written it: decide again
+                self._controller.enqueue(obj.key)
+                return
+            body, written = current.to_dict() | {"status": wanted}, current
+            self._replaced[obj.key] = current.resource_version
+            try:
+                written = resource.replace(body, subresource="status", field_manager=self.name)
+            finally:
+                if written.resource_version == current.resource_version:
+                    self._replaced.pop(obj.key, None)
+            self._reported -= wanted.keys() - _status(written).keys()  # the schema lacks them
+
+        write_checked(resource, obj.key, obj, write)
+
+
+class UndecodableObject(TerminalError):
+    """An object does not match the class of its kind."""
+
+
+def _failure(obj: Object, error: Exception) -> Failure:
+    reason = status.RECONCILE_FAILED if obj.deletion_timestamp is None else status.FINALIZE_FAILED
+    message = redact(str(error)) if isinstance(error, ControllerError) else describe_exception(error)
+    return Failure(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message[:_MESSAGE_LIMIT])
+
+
+def _is_custom(kind: Kind) -> bool:
+    group = api_group(kind_of(kind).api_version)
+    return "." in group and not group.endswith(".k8s.io")
+
+
+def _has_status(kind: Kind) -> bool:
+    return not isinstance(kind, type) or "status" in inspect.signature(kind).parameters
+
+
+def _status(model: object) -> Json:
+    return to_json(model).get("status") or {}
+
+
+def _without_status(obj: Object) -> Json:
+    data = obj.to_dict()
+    return data | {"status": None, "metadata": data["metadata"] | {"resourceVersion": None, "managedFields": None}}

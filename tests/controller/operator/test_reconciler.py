@@ -1,0 +1,319 @@
+"""`Manager.reconciler` and `Context.apply_children`, on both clusters."""
+
+import asyncio
+import itertools
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+import pytest
+
+from informers import Client, Object, ObjectKey, RequestTrace
+from pysedna.controller import Context, CustomResource, Manager, Owns, Result, Status, TemporaryError, crd
+from pysedna.testing import Cluster
+from tests.support.managers import RunningManager
+from tests.support.waiting import TIMEOUT, eventually
+from workqueue import ItemExponentialFailureRateLimiter
+
+Json = dict[str, Any]
+APP = ("operator.example.com/v1", "App")
+MAP, SECRET, SERVICE = ("v1", "ConfigMap"), ("v1", "Secret"), ("v1", "Service")
+DEPLOYMENT, ROLE = ("apps/v1", "Deployment"), ("rbac.authorization.k8s.io/v1", "ClusterRole")
+
+
+class AppSpec(msgspec.Struct):
+    size: int = 1
+
+
+class AppStatus(Status):
+    size: int = 0
+
+
+class App(CustomResource):
+    api_version = APP[0]
+    spec: AppSpec
+    status: AppStatus
+
+
+def child(kind: tuple[str, str], name: str = "", **fields: Any) -> Json:
+    return {"apiVersion": kind[0], "kind": kind[1], "metadata": {"name": name}, **fields}
+
+
+def workload(label: str = "a") -> Json:
+    container = {
+        "name": "main",
+        "image": "busybox",
+        "args": ["serve"],
+        "env": [],
+        "ports": [{"containerPort": 53}, {"containerPort": 53, "protocol": "UDP"}],
+        "resources": {"limits": {"cpu": "0.5"}},
+    }
+    template = {"metadata": {"labels": {"app": label}}, "spec": {"containers": [container], "hostNetwork": False}}
+    return child(DEPLOYMENT, spec={"paused": True, "selector": {"matchLabels": {"app": label}}, "template": template})
+
+
+def applying(children: Callable[[int], list[Json]]) -> Callable[[App, Context], None]:
+    """Return a reconcile that applies the children for the size of the app."""
+
+    def reconcile(app: App, context: Context) -> None:
+        app.status.size = len(context.apply_children(children(app.spec.size)))
+        app.status.set("Ready", True, reason="Applied")
+
+    return reconcile
+
+
+class World:
+    """A namespace with the app `a`, and an operator whose requests are counted."""
+
+    def __init__(self, cluster: Cluster, namespace: str) -> None:
+        self.namespace, self.resource = namespace, cluster.client.resource
+        self.traces: list[RequestTrace] = []
+        self.client = Client.from_kubeconfig(cluster.kubeconfig, on_request=self.traces.append)
+        self.running: RunningManager | None = None
+        self.create(APP, spec={})
+
+    def start(self, reconcile: Any, *owns: Any, kind: Any = App, **options: Any) -> None:
+        self.stop()
+        self.traces.clear()
+        self.manager = Manager(self.client, name="test", namespaces=[self.namespace], http=None)
+        self.controller = self.manager.reconciler(kind, reconcile, owns=owns, **options)
+        self.running = RunningManager(self.manager)
+
+    def stop(self) -> None:
+        assert self.running is None or self.running.stop() is None
+
+    def requests(self) -> list[str]:
+        return [f"{t.verb} {t.resource}" for t in self.traces if t.verb not in ("discover", "list", "watch")]
+
+    def create(self, kind: tuple[str, str], name: str = "a", metadata: Json | None = None, **fields: Any) -> Object:
+        metadata = {"name": name, "namespace": self.namespace, **(metadata or {})}
+        return self.resource(kind).create({"metadata": metadata, **fields})
+
+    def patch(self, kind: tuple[str, str], patch: Any, **options: Any) -> Object:
+        return self.resource(kind).patch(ObjectKey(self.namespace, "a"), patch, **options)
+
+    def get(self, kind: tuple[str, str], when: Callable[[Object], object] = bool, name: str = "a") -> Object:
+        key = ObjectKey(self.namespace, name)
+        found = self.resource(kind).wait_until(key, lambda obj: obj is not None and bool(when(obj)), TIMEOUT)
+        assert found is not None
+        return found
+
+    def names(self, kind: tuple[str, str]) -> set[str]:
+        return {obj.name for obj in self.resource(kind).list(namespace=self.namespace).items} - {"kube-root-ca.crt"}
+
+    def status(self, name: str = "a") -> Any:
+        """Wait for the status of the current generation."""
+        return self.get(APP, lambda app: app.get("status", {}).get("observedGeneration") == app.generation, name)[
+            "status"
+        ]
+
+    def resize(self, size: object) -> Any:
+        self.patch(APP, {"spec": {"size": size}})
+        return self.status()
+
+
+@pytest.fixture
+def world(cluster: Cluster, namespace: str) -> Iterator[World]:
+    definition = crd(App, APP[0])
+    fields = definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]
+    fields["spec"] = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}  # more than the class accepts
+    fields["status"]["properties"]["note"] = {"type": "string"}
+    cluster.install_crds([definition])
+    world = World(cluster, namespace)
+    with world.client:
+        yield world
+        world.stop()
+
+
+def test_two_children_and_a_status_take_three_requests_and_none_after_a_restart(world: World) -> None:
+    names = ["a", *(world.create(APP, f"app-{number}", spec={}).name for number in range(9))]
+    reconcile = applying(lambda size: [child(SECRET, stringData={"key": "value"}), workload()])
+    for expected in (3 * len(names), 0):
+        world.start(reconcile, SECRET, DEPLOYMENT)
+        assert [world.status(name)["size"] for name in names] == [2] * len(names)
+        eventually(lambda: world.controller.status().runs >= len(names) and not len(world.controller.queue))
+        world.stop()
+        assert len(world.requests()) == expected, world.requests()
+
+
+def test_edited_fields_are_repaired_and_those_of_others_are_kept(world: World) -> None:
+    service = child(SERVICE, spec={"clusterIP": "None", "selector": {"app": "a"}})
+    world.start(applying(lambda size: [workload(), service]), DEPLOYMENT, SERVICE)
+    world.status()
+    spec = world.patch(DEPLOYMENT, {"spec": {"replicas": 7}})["spec"]
+    for op, path in [("replace", "image"), ("add", "args/-"), ("remove", "resources/limits"), ("remove", "ports/1")]:
+        world.patch(
+            DEPLOYMENT, [{"op": op, "path": f"/spec/template/spec/containers/0/{path}", "value": "x"}], type="json"
+        )
+        world.get(DEPLOYMENT, lambda found: found["spec"] == spec)
+    world.patch(SERVICE, {"spec": {"selector": {"further": "label"}}})
+    world.get(SERVICE, lambda found: found["spec"]["selector"] == {"app": "a"})
+
+
+def test_a_secret_follows_its_values_and_keys_without_revealing_them(world: World) -> None:
+    data = {1: {"a": "1", "b": "1"}, 2: {"a": "2", "b": "1"}, 3: {"a": "2"}}
+    world.start(applying(lambda size: [child(SECRET, stringData=data[size])]), SECRET)
+    first = world.get(SECRET)
+    world.resize(2)
+    assert (world.get(SECRET)["data"]["a"], world.get(SECRET).annotations) == ("Mg==", first.annotations)
+    world.resize(3)
+    assert world.get(SECRET)["data"] == {"a": "Mg=="}
+
+
+def test_only_children_are_cached_and_they_get_lost_marks_back(world: World) -> None:
+    passwords = map(str, itertools.count())
+    world.create(SECRET, "unrelated")
+    reconcile = applying(lambda size: [child(SECRET, stringData={"key": next(passwords)}), child(MAP, data={"a": "b"})])
+    world.start(reconcile, Owns(SECRET, update=False), MAP)
+    for kind, field in itertools.product((SECRET, MAP), ("labels", "annotations", "ownerReferences")):
+        before = world.get(kind)
+        world.patch(kind, {"metadata": {field: None}})
+        after = world.get(kind, lambda found: found.labels and found.annotations and found.controller)
+        assert (after.uid, after["data"]) == (before.uid, before["data"])
+    assert [secret.name for secret in eventually(world.controller.caches[1].informer.lister.list)] == ["a"]
+
+
+def test_an_object_of_another_is_refused_and_nothing_is_deleted_until_all_has_succeeded(world: World) -> None:
+    foreign = world.create(MAP, "taken")
+    children = {1: [child(MAP, "old")], 2: [child(MAP, "taken"), child(MAP, "new"), child(SECRET)], 3: []}
+    world.start(applying(children.__getitem__), MAP, SECRET)
+    world.status()
+    assert "already exists and does not belong to App" in world.resize(2)["conditions"][0]["message"]
+    assert (world.names(MAP), world.names(SECRET)) == ({"old", "taken", "new"}, set())
+    old = world.get(MAP, name="old")
+    world.create(MAP, "copy", {"labels": old.labels, "annotations": old.annotations})
+    eventually(lambda: world.controller.caches[1].informer.lister.get(f"{world.namespace}/copy"))
+    world.resize(3)
+    assert world.names(MAP) == {"taken", "copy"}
+    assert world.get(MAP, name="taken") == foreign
+
+
+def test_children_stay_after_an_exception_a_caught_failure_or_no_call(world: World) -> None:
+    def reconcile(app: App, context: Context) -> None:
+        if app.spec.size == 1:
+            context.apply_children([child(MAP, "first")])
+            context.apply_children([child(MAP, "second")])
+        elif app.spec.size == 2:
+            context.apply_children([])
+            raise TemporaryError("not yet")
+        elif app.spec.size == 3:
+            with suppress(ValueError):
+                context.apply_children([child(SECRET)])
+
+    world.start(reconcile, MAP)
+    for size in (1, 2, 3, 4):
+        world.resize(size)
+        assert world.names(MAP) == {"first", "second"}
+
+
+def test_a_change_of_an_immutable_field_says_what_to_do(world: World) -> None:
+    world.start(applying(lambda size: [workload(str(size))]), DEPLOYMENT)
+    old = world.get(DEPLOYMENT)
+    message = world.resize(2)["conditions"][0]["message"]
+    assert "delete it so that it is created again" in message
+    assert "spec.selector" in message
+    world.resource(DEPLOYMENT).delete(old.key)
+    world.get(APP, lambda app: app["status"]["conditions"][0]["status"] == "True")
+
+
+def test_children_without_an_owner_reference_are_removed_by_the_finalizer(world: World) -> None:
+    name = world.namespace
+    children = [child(ROLE, name), child(MAP, metadata={"name": name, "namespace": "default"})]
+    world.start(applying(lambda size: children), ROLE, Owns(MAP, namespaces=["default"]))
+
+    def found() -> list[Object]:
+        lists = [world.resource(kind).list(field_selector=f"metadata.name={name}") for kind in (ROLE, MAP)]
+        return [obj for page in lists for obj in page.items]
+
+    world.status()
+    assert [obj.owner_references for obj in found()] == [(), ()]
+    world.stop()
+    world.resource(APP).delete(f"{name}/a")
+    world.start(applying(lambda size: children), ROLE, Owns(MAP, namespaces=["default"]))
+    eventually(lambda: not world.names(APP))
+    assert not found()
+
+
+def test_an_object_stays_until_its_async_finalize_is_done(world: World) -> None:
+    async def reconcile(app: App, context: Context) -> None:
+        assert app.metadata.finalizers == ["pysedna.io/app.operator.example.com"]
+        app.status.size = len((await context.apply_children_async([child(MAP)]))[MAP, "a"].owner_references)
+
+    async def finalize(app: App, context: Context) -> Result | None:
+        if app.spec.size == 1:
+            raise TemporaryError("busy")
+        return Result(requeue_after=3600) if app.spec.size == 2 else None
+
+    world.start(reconcile, MAP, finalize=finalize)
+    assert world.status()["size"] == 1
+    world.resource(APP).delete(f"{world.namespace}/a")
+    assert world.status()["conditions"][0]["reason"] == "FinalizeFailed"
+    assert not world.resize(2)["conditions"]
+    world.patch(APP, {"spec": {"size": 3}})
+    eventually(lambda: not world.names(APP))
+
+
+def test_an_exception_is_reported_without_secrets_and_waits_for_its_backoff(world: World) -> None:
+    calls = []
+    world.create(SECRET, stringData={"key": "hunter2-hunter2"})
+
+    def reconcile(app: App, context: Context) -> None:
+        calls.append(app.name)
+        context.get(SECRET, f"{app.namespace}/a")
+        raise RuntimeError(f"attempt {len(calls)} at https://me:password@db/")
+
+    world.start(reconcile, rate_limiter=ItemExponentialFailureRateLimiter(3600, 3600))
+    (condition,) = world.status()["conditions"]
+    message = "RuntimeError: attempt 1 at https://[redacted]@db/"
+    assert (condition["status"], condition["reason"], condition["message"]) == ("False", "ReconcileFailed", message)
+    (event,) = eventually(lambda: world.resource("v1", "Event").list(namespace=world.namespace).items)
+    assert (event["type"], event["message"]) == ("Warning", message)
+    world.status(world.create(APP, "b", spec={}).name)
+    assert calls == ["a", "b"]
+
+
+def test_an_object_that_cannot_be_decoded_says_so_until_it_is_corrected(world: World) -> None:
+    world.start(lambda app, context: None)
+    (condition,) = world.resize("large")["conditions"]
+    assert (condition["reason"], "spec.size" in condition["message"]) == ("DecodeFailed", True)
+    world.start(lambda app, context: None)
+    eventually(lambda: world.controller.status().runs)
+    assert world.status()["conditions"] == [condition]
+    assert not world.resize(2)["conditions"]
+
+
+def test_a_timeout_is_reported(world: World) -> None:
+    world.start(lambda app, context: asyncio.Event().wait(), timeout=0.01)
+    assert "timeout" in world.status()["conditions"][0]["message"]
+
+
+def test_the_status_keeps_unknown_fields_and_survives_a_concurrent_edit(world: World) -> None:
+    world.patch(APP, {"status": {"note": "kept"}}, subresource="status")
+    done = threading.Event()
+
+    def reconcile(app: App, context: Context) -> None:
+        if not done.is_set():
+            done.set()
+            app.status.size = 42
+            world.patch(APP, {"metadata": {"labels": {"edited": "meanwhile"}}})
+
+    world.start(reconcile)
+    assert (world.status()["note"], world.status()["size"]) == ("kept", 42)
+
+
+def test_a_pair_gets_dicts(world: World) -> None:
+    world.start(lambda app, context: app.update(status={"size": 5}), kind=APP)
+    assert world.status()["size"] == 5
+
+
+def test_the_status_of_a_built_in_kind_is_left_to_its_controller(world: World) -> None:
+    def reconcile(deployment: Json, context: Context) -> None:
+        raise TemporaryError("no")
+
+    world.create(DEPLOYMENT, spec=workload()["spec"])
+    world.start(reconcile, kind=DEPLOYMENT)
+    eventually(lambda: world.controller.status().runs)
+    assert world.manager.recent_events()
+    assert not [request for request in world.requests() if "deployment" in request.lower()]
