@@ -13,7 +13,7 @@ from leaderelection.core import FencingToken, Record, Version
 from leaderelection.elector import LeaderElector
 from leaderelection.errors import (
     AlreadyRunning,
-    ConfigError,
+    ElectionConfigError,
     ElectionError,
     FailureReason,
     LockConflict,
@@ -25,7 +25,7 @@ from leaderelection.errors import (
     WorkerStuck,
 )
 from leaderelection.fencing import FENCING_ANNOTATION, fenced_update
-from leaderelection.leadership import ElectionEvent, EventType, Leadership
+from leaderelection.leadership import ElectionEvent, ElectionEventType, Leadership
 from leaderelection.lock import Changes, LeaseLock, Lock, MemoryLock, WatchableLock
 from workqueue.clock import Clock
 
@@ -35,10 +35,10 @@ __all__ = [
     "Changes",
     "Clock",
     "Config",
-    "ConfigError",
+    "ElectionConfigError",
     "ElectionError",
     "ElectionEvent",
-    "EventType",
+    "ElectionEventType",
     "FENCING_ANNOTATION",
     "FailureReason",
     "FencingToken",

@@ -16,7 +16,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from leaderelection.errors import ConfigError
+from leaderelection.errors import ElectionConfigError
 
 __all__ = ["Config"]
 
@@ -53,34 +53,36 @@ class Config:
     def validate(self) -> None:
         """Check the durations, as client-go's `NewLeaderElector` does with its own.
 
-        :raises ConfigError: a rule is broken; the message names it and the values
+        :raises ElectionConfigError: a rule is broken; the message names it and the values
         """
         for name in ("lease_duration", "renew_deadline", "retry_period"):
             value = getattr(self, name)
             if not isinstance(value, int | float) or not 0 < value < math.inf:
-                raise ConfigError(f"{name} must be above 0 and finite, not {value!r}")
+                raise ElectionConfigError(f"{name} must be above 0 and finite, not {value!r}")
         if not 0 <= self.jitter < math.inf:
-            raise ConfigError(f"jitter must be at least 0 and finite, not {self.jitter!r}")
+            raise ElectionConfigError(f"jitter must be at least 0 and finite, not {self.jitter!r}")
         if self.lease_duration != self.stored_duration:
-            raise ConfigError(
+            raise ElectionConfigError(
                 f"lease_duration must be whole seconds: {self.lease_duration} would be stored as {self.stored_duration}"
                 ", so others could take over before this leader has stopped"
             )
         if self.lease_duration > _MAX_LEASE_DURATION:
-            raise ConfigError(f"lease_duration must be at most {_MAX_LEASE_DURATION}, not {self.lease_duration}")
+            raise ElectionConfigError(
+                f"lease_duration must be at most {_MAX_LEASE_DURATION}, not {self.lease_duration}"
+            )
         if not self.renew_deadline < self.lease_duration:
-            raise ConfigError(
+            raise ElectionConfigError(
                 f"renew_deadline must be below lease_duration: {self.renew_deadline} is not below {self.lease_duration}"
                 ", so two leaders could act at the same time"
             )
         if not self.retry_period < self.renew_deadline:
-            raise ConfigError(
+            raise ElectionConfigError(
                 f"retry_period must be below renew_deadline: {self.retry_period} is not below {self.renew_deadline}, "
                 "so the lease could not be renewed in time"
             )
         timeout = self.attempt_timeout
         if not 0 < timeout <= self.renew_deadline - self.retry_period:
-            raise ConfigError(
+            raise ElectionConfigError(
                 f"request_timeout must be above 0 and at most renew_deadline - retry_period: {timeout!r} is not within "
                 f"{self.renew_deadline} - {self.retry_period}, so a renewal could not be answered in time"
             )

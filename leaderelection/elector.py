@@ -23,7 +23,7 @@ from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Write
 from leaderelection.errors import (
     AlreadyRunning,
-    ConfigError,
+    ElectionConfigError,
     LockConflict,
     LockError,
     NotLeading,
@@ -31,7 +31,7 @@ from leaderelection.errors import (
     WorkerFailed,
     WorkerStuck,
 )
-from leaderelection.leadership import ElectionEvent, EventType, Leadership
+from leaderelection.leadership import ElectionEvent, ElectionEventType, Leadership
 from leaderelection.lock import Lock
 from leaderelection.metrics import MetricsProvider
 from leaderelection.release_watcher import ReleaseWatcher
@@ -84,7 +84,7 @@ class LeaderElector:
     :param clock: measures the deadlines; by default a `BootClock`
     :param rng: source of the candidates' jitter
     :param metrics: exports the state of the election; None disables that
-    :raises ConfigError: if `config`, `identity` or `worker_timeout` is invalid, see `Config.validate`
+    :raises ElectionConfigError: if `config`, `identity` or `worker_timeout` is invalid, see `Config.validate`
     """
 
     def __init__(
@@ -107,9 +107,9 @@ class LeaderElector:
     ) -> None:
         config.validate()
         if not isinstance(identity, str) or not identity:
-            raise ConfigError(f"identity must be a non-empty str, not {identity!r}")
+            raise ElectionConfigError(f"identity must be a non-empty str, not {identity!r}")
         if worker_timeout is not None and not worker_timeout >= 0:
-            raise ConfigError(f"worker_timeout must be at least 0 or None, not {worker_timeout!r}")
+            raise ElectionConfigError(f"worker_timeout must be at least 0 or None, not {worker_timeout!r}")
         self.identity = identity
         self.config = config
         self.name = name or str(lock)
@@ -274,14 +274,16 @@ class LeaderElector:
         worker = threading.Thread(target=self._work, args=(leadership,), name=f"leader {self.name}", daemon=True)
         renewer = threading.Thread(target=self._renew, name=f"renewer {self.name}", daemon=True)
         try:
-            self._report.event(EventType.STARTED_LEADING, leadership.number, f"{self.identity} became leader")
+            self._report.event(ElectionEventType.STARTED_LEADING, leadership.number, f"{self.identity} became leader")
             renewer.start()
             self._start(worker)
             stuck = not self._supervise(leadership, stop)
             if not stuck:
                 worker.join()
                 self._report.call(self._on_stopped_leading)
-                self._report.event(EventType.STOPPED_LEADING, leadership.number, f"{self.identity} stopped leading")
+                self._report.event(
+                    ElectionEventType.STOPPED_LEADING, leadership.number, f"{self.identity} stopped leading"
+                )
         except BaseException:  # interrupted: the threads must still end
             leadership.stop.set()
             if worker.ident is not None:
@@ -459,7 +461,7 @@ class LeaderElector:
                 continue
             with self._core_locked() as core:
                 core.released(stored, self._clock.now())
-            self._report.event(EventType.RELEASED, stored.transitions, f"{self.identity} released the lease")
+            self._report.event(ElectionEventType.RELEASED, stored.transitions, f"{self.identity} released the lease")
             return
         _log.warning("%s: the lease was not released and will expire", self.name)
 

@@ -1,7 +1,7 @@
 """Exceptions of leader election.
 
 ElectionError
-├── ConfigError          invalid or unsafe settings (also ValueError)
+├── ElectionConfigError          invalid or unsafe settings (also ValueError)
 ├── AlreadyRunning       `run` was called while the elector is running
 ├── NotLeading           this process may not act now (`Leadership.guard`)
 │   └── Superseded       a later leader has written the object (`fenced_update`)
@@ -18,7 +18,7 @@ from enum import StrEnum
 
 __all__ = [
     "AlreadyRunning",
-    "ConfigError",
+    "ElectionConfigError",
     "ElectionError",
     "FailureReason",
     "LockConflict",
@@ -35,7 +35,7 @@ class ElectionError(Exception):
     """Base class of the exceptions of this package."""
 
 
-class ConfigError(ElectionError, ValueError):
+class ElectionConfigError(ElectionError, ValueError):
     """The configuration is invalid. The message names the rule and the values that break it."""
 
 

@@ -11,10 +11,10 @@ from leaderelection.errors import FailureReason, NotLeading
 from workqueue.clock import Clock
 from workqueue.fork import after_fork
 
-__all__ = ["ElectionEvent", "EventType", "Leadership"]
+__all__ = ["ElectionEvent", "ElectionEventType", "Leadership"]
 
 
-class EventType(StrEnum):
+class ElectionEventType(StrEnum):
     """The types of `ElectionEvent`."""
 
     STARTED_LEADING = "StartedLeading"
@@ -35,7 +35,7 @@ class ElectionEvent:
     `reason` is set for ATTEMPT_FAILED.
     """
 
-    type: EventType
+    type: ElectionEventType
     identity: str
     term: int
     message: str

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from leaderelection.errors import FailureReason, LockConflict, LockError
-from leaderelection.leadership import ElectionEvent, EventType
+from leaderelection.leadership import ElectionEvent, ElectionEventType
 from leaderelection.metrics import ElectorMetrics, MetricsProvider
 
 __all__ = ["Reporter"]
@@ -47,7 +47,7 @@ class Reporter:
         if self._metrics is not None:
             self.call(partial(report, self._metrics))
 
-    def event(self, type_: EventType, term: int, message: str, reason: FailureReason | None = None) -> None:
+    def event(self, type_: ElectionEventType, term: int, message: str, reason: FailureReason | None = None) -> None:
         """Report an event."""
         if self._on_event is not None:
             self.call(partial(self._on_event, ElectionEvent(type_, self._identity, term, message, reason)))
@@ -57,12 +57,12 @@ class Reporter:
         _log.info("%s: %s is the leader of term %s", self._name, holder, term)
         if self._on_new_leader is not None:
             self.call(partial(self._on_new_leader, holder))
-        self.event(EventType.NEW_LEADER, term, f"{holder} became leader")
+        self.event(ElectionEventType.NEW_LEADER, term, f"{holder} became leader")
 
     def lost(self, term: int, why: str) -> None:
         """Report that this process lost the lease."""
         _log.warning("%s: %s lost the lease of term %s: %s", self._name, self._identity, term, why)
-        self.event(EventType.LOST, term, why)
+        self.event(ElectionEventType.LOST, term, why)
 
     def attempt_failed(self, error: Exception) -> None:
         """Report a failed attempt to acquire or renew the lease."""
@@ -72,7 +72,7 @@ class Reporter:
             _log.warning("%s: could not acquire or renew the lease: %s", self._name, describe(error))
         reason = error.reason if isinstance(error, LockError) else FailureReason.OTHER
         self.measure(lambda metrics: metrics.attempt_failed(reason))
-        self.event(EventType.ATTEMPT_FAILED, -1, describe(error), reason)
+        self.event(ElectionEventType.ATTEMPT_FAILED, -1, describe(error), reason)
 
 
 def describe(error: Exception) -> str:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from workqueue.clock import Clock, MonotonicClock
 from workqueue.core import Statistics
-from workqueue.errors import NotProcessing, ShutDown, Timeout, UnhashableItem, UnknownItem, WorkQueueError
+from workqueue.errors import GetTimeout, NotProcessing, ShutDown, UnhashableItem, UnknownItem, WorkQueueError
 from workqueue.parallelize import parallelize
 from workqueue.queue import WorkQueue
 from workqueue.rate_limiters import (
@@ -41,7 +41,7 @@ __all__ = [
     "RateLimiter",
     "ShutDown",
     "Statistics",
-    "Timeout",
+    "GetTimeout",
     "UnhashableItem",
     "UnknownItem",
     "UsageAware",

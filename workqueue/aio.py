@@ -17,7 +17,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import TypeVar
 
 from workqueue.core import Entry
-from workqueue.errors import ShutDown, Timeout
+from workqueue.errors import GetTimeout, ShutDown
 from workqueue.shell import QueueShell, checked_limit, deadline
 
 __all__ = ["AsyncWorkQueue"]
@@ -88,7 +88,7 @@ class AsyncWorkQueue(QueueShell[T]):
         :param timeout: seconds; None waits without limit, 0 or less does not wait
         :raises ShutDown: the queue was shut down and no item is ready, even if one is pending: the worker that calls
             `done` for it is expected to get it
-        :raises Timeout: no item became ready in time
+        :raises GetTimeout: no item became ready in time
         """
         self._acquire()
         try:
@@ -146,7 +146,7 @@ class AsyncWorkQueue(QueueShell[T]):
                     if until is None:
                         until = deadline(now, timeout)
                     if now >= until:
-                        raise Timeout(f"no item became ready in work queue {self.name!r} within {timeout} seconds")
+                        raise GetTimeout(f"no item became ready in work queue {self.name!r} within {timeout} seconds")
                     self._enter(me)
                     wake_at = min(me.due, until)
                 await self._clock.wait_async(me.event, None if wake_at == math.inf else wake_at - now)

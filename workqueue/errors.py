@@ -2,7 +2,7 @@
 
 WorkQueueError
 ├── ShutDown         the queue was shut down and has no ready items left (get, get_batch)
-├── Timeout          no item became ready in time (also the builtin TimeoutError)
+├── GetTimeout          no item became ready in time (also the builtin TimeoutError)
 ├── NotProcessing    `done` was called for an item that is not being processed (also ValueError)
 ├── UnhashableItem   the item is not hashable (also TypeError)
 └── UnknownItem      the item is neither queued nor being processed (also KeyError)
@@ -10,7 +10,7 @@ WorkQueueError
 
 from __future__ import annotations
 
-__all__ = ["NotProcessing", "ShutDown", "Timeout", "UnhashableItem", "UnknownItem", "WorkQueueError"]
+__all__ = ["NotProcessing", "ShutDown", "GetTimeout", "UnhashableItem", "UnknownItem", "WorkQueueError"]
 
 
 class WorkQueueError(Exception):
@@ -21,7 +21,7 @@ class ShutDown(WorkQueueError):
     """The queue was shut down and has no ready items left."""
 
 
-class Timeout(WorkQueueError, TimeoutError):
+class GetTimeout(WorkQueueError, TimeoutError):
     """No item became ready in time."""
 
 

@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import TypeVar
 
 from workqueue.core import Entry
-from workqueue.errors import ShutDown, Timeout
+from workqueue.errors import GetTimeout, ShutDown
 from workqueue.shell import QueueShell, checked_limit, deadline
 
 __all__ = ["WorkQueue"]
@@ -58,7 +58,7 @@ class WorkQueue(QueueShell[T]):
         :param timeout: seconds; None waits without limit, 0 or less does not wait
         :raises ShutDown: the queue was shut down and no item is ready, even if one is pending: the worker that calls
             `done` for it is expected to get it
-        :raises Timeout: no item became ready in time
+        :raises GetTimeout: no item became ready in time
         """
         self._acquire()
         try:
@@ -111,7 +111,7 @@ class WorkQueue(QueueShell[T]):
                 if self._core.shutting_down:
                     raise ShutDown(f"work queue {self.name!r} is shut down")
                 if now >= until:
-                    raise Timeout(f"no item became ready in work queue {self.name!r} within {timeout} seconds")
+                    raise GetTimeout(f"no item became ready in work queue {self.name!r} within {timeout} seconds")
                 self._sleep(now, until)
                 now = self._now()
                 # Also after a time-out: a notification may have arrived at the same moment and must not be lost.

@@ -15,7 +15,7 @@ from typing import cast
 
 from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Version, Write
-from leaderelection.errors import ConfigError
+from leaderelection.errors import ElectionConfigError
 from leaderelection.sim.run import Entry
 from leaderelection.sim.timeline import Timeline
 
@@ -35,7 +35,7 @@ class SimConfig(Config):
         for name in ("lease_duration", "renew_deadline", "retry_period"):
             value = getattr(self, name)
             if type(value) is not int or value < 1:
-                raise ConfigError(f"{name} must be an integer of at least 1, not {value!r}")
+                raise ElectionConfigError(f"{name} must be an integer of at least 1, not {value!r}")
 
 
 class _Store:

@@ -241,7 +241,7 @@ def command(
     if leader_elect:
         try:
             config.validate()
-        except leaderelection.ConfigError as error:
+        except leaderelection.ElectionConfigError as error:
             raise click.UsageError(_with_options(str(error))) from error
     given = {
         "local_controller_server": local_controller_server or None,

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from leaderelection import Config, ConfigError, LeaderElector, MemoryLock
+from leaderelection import Config, ElectionConfigError, LeaderElector, MemoryLock
 
 
 def test_the_defaults_are_those_of_client_go_and_valid() -> None:
@@ -40,15 +40,15 @@ def test_the_defaults_are_those_of_client_go_and_valid() -> None:
     ],
 )
 def test_validate_names_the_rule_and_the_numbers(config: Config, message: str) -> None:
-    with pytest.raises(ConfigError) as caught:
+    with pytest.raises(ElectionConfigError) as caught:
         config.validate()
     assert message in str(caught.value)
 
 
 def test_the_elector_refuses_what_validate_refuses_and_an_empty_identity() -> None:
-    with pytest.raises(ConfigError, match="renew_deadline"):
+    with pytest.raises(ElectionConfigError, match="renew_deadline"):
         LeaderElector(MemoryLock(), "a", Config(15, 20, 2), on_started_leading=lambda leadership: None)
-    with pytest.raises(ConfigError, match="identity"):
+    with pytest.raises(ElectionConfigError, match="identity"):
         LeaderElector(MemoryLock(), "", on_started_leading=lambda leadership: None)
 
 
@@ -112,7 +112,7 @@ def test_whatever_is_valid_is_safe_with_perfect_clocks(
     config = Config(lease, deadline, retry, timeout)
     try:
         config.validate()
-    except ConfigError:
+    except ElectionConfigError:
         return
     assert config.safe()
     assert config.max_overlap() == 0

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from leaderelection import Config, ConfigError, LeaderElector, LockError, MemoryLock, Record, Version
+from leaderelection import Config, ElectionConfigError, LeaderElector, LockError, MemoryLock, Record, Version
 from leaderelection.core import ElectorCore, _token
 from tests.leaderelection.arena import Arena
 
@@ -172,13 +172,13 @@ def test_an_elector_that_was_ended_by_a_callback_that_exits_does_not_lead(lock: 
 
 @pytest.mark.parametrize("timeout", [math.nan, -1])
 def test_a_worker_timeout_that_is_no_time_is_refused(lock: MemoryLock, timeout: float) -> None:
-    with pytest.raises(ConfigError, match="worker_timeout"):
+    with pytest.raises(ElectionConfigError, match="worker_timeout"):
         LeaderElector(lock, "a", on_started_leading=lambda _: None, worker_timeout=timeout)
 
 
 @pytest.mark.parametrize("identity", ["", None, 5])
 def test_an_identity_is_a_text(lock: MemoryLock, identity: Any) -> None:
-    with pytest.raises(ConfigError, match="identity"):
+    with pytest.raises(ElectionConfigError, match="identity"):
         LeaderElector(lock, identity, on_started_leading=lambda _: None)
 
 

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from tests.workqueue.background import settle, start
-from workqueue import AsyncWorkQueue, NotProcessing, ShutDown, Timeout, WorkQueue
+from workqueue import AsyncWorkQueue, GetTimeout, NotProcessing, ShutDown, WorkQueue
 from workqueue.testing import FakeClock
 
 
@@ -67,7 +67,7 @@ def test_the_blocking_queue_does_without_asyncio() -> None:
 def test_get_polls_with_a_timeout_of_zero() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[str] = AsyncWorkQueue("q")
-        with pytest.raises(Timeout, match="'q'"):
+        with pytest.raises(GetTimeout, match="'q'"):
             await queue.get(timeout=0)
         with pytest.raises(TimeoutError):
             await queue.get_batch(3, timeout=-1)
@@ -99,7 +99,7 @@ def test_get_times_out_on_the_clock_of_the_queue() -> None:
         await settle()
         assert not task.done()
         clock.advance(0.1)
-        with pytest.raises(Timeout, match="'q' within 5 seconds"):
+        with pytest.raises(GetTimeout, match="'q' within 5 seconds"):
             await task
         assert clock.sleepers() == 0
 
@@ -296,7 +296,7 @@ def test_processing_is_get_and_done_however_the_block_ends() -> None:
         await started.wait()
         await cancelled(task)
         assert queue.statistics().processing == 0
-        with pytest.raises(Timeout):
+        with pytest.raises(GetTimeout):
             async with queue.processing(timeout=0):
                 pytest.fail("there was nothing to process")
 

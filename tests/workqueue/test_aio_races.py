@@ -12,7 +12,7 @@ from collections import Counter
 import pytest
 
 from tests.workqueue.background import Background, settle, start
-from workqueue import AsyncWorkQueue, ShutDown, Timeout
+from workqueue import AsyncWorkQueue, GetTimeout, ShutDown
 from workqueue.testing import FakeClock
 
 LONG = 120.0
@@ -130,7 +130,7 @@ def test_whatever_is_cancelled_when_each_item_is_handed_to_one_task(seed: int) -
         for task in tasks:
             task.cancel()
         outcomes = await asyncio.gather(*tasks, return_exceptions=True)
-        assert {type(outcome) for outcome in outcomes} <= {type(None), asyncio.CancelledError, Timeout}
+        assert {type(outcome) for outcome in outcomes} <= {type(None), asyncio.CancelledError, GetTimeout}
         assert queue.statistics().processing == len(got)
         left = await queue.get_batch(200, timeout=0) if len(queue) else []
         assert sorted(got + left) == list(range(200))

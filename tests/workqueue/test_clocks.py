@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from tests.workqueue.background import Background
-from workqueue import AsyncWorkQueue, Clock, MonotonicClock, Timeout, WorkQueue
+from workqueue import AsyncWorkQueue, Clock, GetTimeout, MonotonicClock, WorkQueue
 from workqueue.clock import Deadline
 from workqueue.testing import FakeClock
 
@@ -186,7 +186,7 @@ def test_the_fake_clock_may_move_on_while_a_task_that_is_due_has_not_run(turns: 
         for _ in range(turns):
             await asyncio.sleep(0)
         clock.advance(1)
-        with pytest.raises(Timeout):
+        with pytest.raises(GetTimeout):
             await task
 
     failures: list[dict[str, Any]] = []

@@ -12,11 +12,11 @@ import pytest
 from tests.support.waiting import eventually
 from tests.workqueue.background import Background
 from workqueue import (
+    GetTimeout,
     ItemExponentialFailureRateLimiter,
     MonotonicClock,
     NotProcessing,
     ShutDown,
-    Timeout,
     UnknownItem,
     WorkQueue,
     WorkQueueError,
@@ -29,7 +29,7 @@ LONG = 20.0
 
 def test_get_polls_with_a_timeout_of_zero() -> None:
     queue: WorkQueue[str] = WorkQueue("q")
-    with pytest.raises(Timeout, match="'q'"):
+    with pytest.raises(GetTimeout, match="'q'"):
         queue.get(timeout=0)
     with pytest.raises(TimeoutError):
         queue.get(timeout=-1)
@@ -49,7 +49,7 @@ def test_get_times_out_on_the_clock_of_the_queue(clock: FakeClock, background: B
     result = background.start(lambda: queue.get(timeout=5))
     clock.wait_for_sleepers(1)
     clock.advance(5)
-    with pytest.raises(Timeout):
+    with pytest.raises(GetTimeout):
         result()
 
 
@@ -136,7 +136,7 @@ def test_get_batch_gives_the_order_of_get_up_to_its_limit() -> None:
     with pytest.raises(TypeError):
         queue.get_batch(1.5)  # type: ignore[arg-type]
     assert queue.get_batch(3) == ["low"]
-    with pytest.raises(Timeout):
+    with pytest.raises(GetTimeout):
         queue.get_batch(3, timeout=0)
 
 
@@ -175,7 +175,7 @@ def test_processing_is_get_and_done_however_the_block_ends() -> None:
     with pytest.raises(RuntimeError), queue.processing(timeout=0):
         raise RuntimeError
     assert queue.statistics().processing == 0
-    with pytest.raises(Timeout), queue.processing(timeout=0):
+    with pytest.raises(GetTimeout), queue.processing(timeout=0):
         pytest.fail("there was nothing to process")
 
 

@@ -12,7 +12,7 @@ from hypothesis.stateful import run_state_machine_as_test
 from workqueue.core import QueueState
 from workqueue.errors import NotProcessing, UnknownItem
 from workqueue.testing import WorkQueueAdapter
-from workqueue.testing.adapter import Capabilities, QueueAdapter
+from workqueue.testing.adapter import QueueAdapter, QueueCapabilities
 from workqueue.testing.async_adapter import AsyncWorkQueueAdapter
 from workqueue.testing.machine import queue_machine
 
@@ -71,7 +71,7 @@ EXAMPLES = pytest.mark.parametrize("examples", [20, pytest.param(300, marks=pyte
 
 @EXAMPLES
 def test_the_core_keeps_the_rules(examples: int) -> None:
-    can = Capabilities(rate_limits=False, blocking=False, drain=False)
+    can = QueueCapabilities(rate_limits=False, blocking=False, drain=False)
     machine = queue_machine(StateAdapter, capabilities=can, max_priority_age=MAX_AGE)
     run_state_machine_as_test(machine, settings=settings(max_examples=examples, stateful_step_count=60))
 

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from tests.workqueue.background import Background
-from workqueue import ItemExponentialFailureRateLimiter, ShutDown, Timeout, WorkQueue
+from workqueue import GetTimeout, ItemExponentialFailureRateLimiter, ShutDown, WorkQueue
 from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.testing import FakeClock
 
@@ -183,13 +183,13 @@ def test_adds_in_process_collapse_to_one_run_that_another_worker_gets_after_done
     queue.get()
     queue.add("foo")
     queue.add("foo")
-    with pytest.raises(Timeout):
+    with pytest.raises(GetTimeout):
         queue.get(timeout=0)
     other = background.start(queue.get)
     queue.done("foo")
     assert other() == "foo"
     queue.done("foo")
-    with pytest.raises(Timeout):
+    with pytest.raises(GetTimeout):
         queue.get(timeout=0)
 
 
@@ -425,7 +425,7 @@ def test_retries_of_two_items_do_not_affect_each_other(
     clock.advance(0.006)
     assert measured.get(timeout=0) == "foo"
     clock.advance(0.633)
-    with pytest.raises(Timeout):
+    with pytest.raises(GetTimeout):
         measured.get(timeout=0)
     clock.advance(0.001)
     assert measured.get(timeout=0) == "bar"
@@ -458,7 +458,7 @@ def test_many_producers_and_consumers_find_the_highest_priority_and_no_item_twic
                     in_hand.add(item)
                     if queue.priority(item) != highest.pop(item):
                         troubles.append(f"{item} has another priority than the highest that was given")
-            except Timeout:
+            except GetTimeout:
                 if stopped.wait(0.0005):
                     left = queue.statistics()
                     if not left.waiting and not left.ready:  # one that was waiting may have become ready by now

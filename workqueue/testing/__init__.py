@@ -7,7 +7,7 @@ import it separately, since it needs hypothesis.
 
 from __future__ import annotations
 
-from workqueue.testing.adapter import Call, Capabilities, QueueAdapter
+from workqueue.testing.adapter import Call, QueueAdapter, QueueCapabilities
 from workqueue.testing.adapters import WorkQueueAdapter
 from workqueue.testing.clock import FakeClock
 from workqueue.testing.log_checker import LogRefused, LogSummary, check_log
@@ -16,7 +16,7 @@ from workqueue.testing.work_log import WorkLog
 
 __all__ = [
     "Call",
-    "Capabilities",
+    "QueueCapabilities",
     "FakeClock",
     "LogRefused",
     "LogSummary",

@@ -1,4 +1,4 @@
-"""`QueueAdapter`, through which the test tools use a queue, and `Capabilities`, which describes what it supports.
+"""`QueueAdapter`, through which the test tools use a queue, and `QueueCapabilities`, which describes what it supports.
 
 Adapters return plain values instead of raising, since every queue has its own exceptions. `workqueue.testing.adapters`
 has the adapters for the queues of this package.
@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
-__all__ = ["Call", "Capabilities", "QueueAdapter", "check_adapter"]
+__all__ = ["Call", "QueueCapabilities", "QueueAdapter", "check_adapter"]
 
 T_co = TypeVar("T_co", covariant=True)
 
@@ -30,7 +30,7 @@ class Call(Protocol[T_co]):
 
 
 @dataclass(frozen=True, slots=True)
-class Capabilities:
+class QueueCapabilities:
     """The features that a queue supports. The others are neither called nor expected."""
 
     order: bool = True
@@ -56,7 +56,7 @@ class Capabilities:
 class QueueAdapter(ABC):
     """Creates a new queue for one example and calls it. Items are small ints.
 
-    `add`, `get`, `done` and `shut_down` are required, the others if `Capabilities` includes them. All are called from
+    `add`, `get`, `done` and `shut_down` are required, the others if `QueueCapabilities` includes them. All are called from
     the test's thread and must return at once.
 
     The rules are those of `WorkQueue`. In short: items with the highest priority come first, and items with the same
@@ -182,7 +182,7 @@ _NEEDED_BY = {
 }
 
 
-def check_adapter(adapter: QueueAdapter, capabilities: Capabilities, *, timed: bool) -> None:
+def check_adapter(adapter: QueueAdapter, capabilities: QueueCapabilities, *, timed: bool) -> None:
     """Raise TypeError if the adapter lacks a method that a capability needs, or `advance` if the queue is `timed`."""
     needed = [(name, what) for what, names in _NEEDED_BY.items() if getattr(capabilities, what) for name in names]
     if timed:

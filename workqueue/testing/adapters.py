@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from typing import Any
 
-from workqueue.errors import NotProcessing, ShutDown, Timeout, UnknownItem
+from workqueue.errors import GetTimeout, NotProcessing, ShutDown, UnknownItem
 from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.queue import WorkQueue
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter
@@ -122,7 +122,7 @@ class WorkQueueAdapter(CommonAdapter):
     def _get(self, limit: int, timeout: float | None) -> list[int] | None:
         try:
             return [self.queue.get(timeout)] if limit == 1 else self.queue.get_batch(limit, timeout)
-        except Timeout:
+        except GetTimeout:
             return []
         except ShutDown:
             return None

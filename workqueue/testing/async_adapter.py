@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Generic, TypeVar
 
 from workqueue.aio import AsyncWorkQueue
-from workqueue.errors import ShutDown, Timeout
+from workqueue.errors import GetTimeout, ShutDown
 from workqueue.testing.adapters import CommonAdapter
 from workqueue.testing.clock import FakeClock
 
@@ -63,7 +63,7 @@ class AsyncWorkQueueAdapter(CommonAdapter):
     async def _get(self, limit: int, timeout: float | None) -> list[int] | None:
         try:
             return [await self.queue.get(timeout)] if limit == 1 else await self.queue.get_batch(limit, timeout)
-        except Timeout:
+        except GetTimeout:
             return []
         except ShutDown:
             return None

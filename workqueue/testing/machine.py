@@ -16,7 +16,7 @@ from functools import cache
 from typing import Any, ClassVar
 
 from workqueue.core import AGEING_INTERVAL
-from workqueue.testing.adapter import Call, Capabilities, QueueAdapter, check_adapter
+from workqueue.testing.adapter import Call, QueueAdapter, QueueCapabilities, check_adapter
 from workqueue.testing.model import QueueModel, exponential
 from workqueue.testing.waiting import wait_until_finished
 
@@ -35,7 +35,7 @@ WAITING_GETS = 3
 def queue_machine(
     make_adapter: Callable[[], QueueAdapter],
     *,
-    capabilities: Capabilities | None = None,
+    capabilities: QueueCapabilities | None = None,
     max_priority_age: float | None = None,
     retry_delay: Callable[[int], float] = exponential,
     patience: float = 10.0,
@@ -59,7 +59,7 @@ def queue_machine(
     :param patience: real seconds to wait for a call that has to end
     :raises TypeError: on the first example, if the adapter lacks a method that the capabilities need
     """
-    given = Capabilities() if capabilities is None else capabilities
+    given = QueueCapabilities() if capabilities is None else capabilities
     ages = max_priority_age if given.priorities and given.order else None
     settings = _Settings(make_adapter, given, ages, retry_delay, patience)
 
@@ -76,7 +76,7 @@ class RuleBroken(AssertionError):
 @dataclass(frozen=True, slots=True)
 class _Settings:
     make_adapter: Callable[[], QueueAdapter]
-    capabilities: Capabilities
+    capabilities: QueueCapabilities
     max_priority_age: float | None
     retry_delay: Callable[[int], float]
     patience: float

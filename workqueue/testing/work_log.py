@@ -77,7 +77,7 @@ class WorkLog:
 
         :param limiter: computes the delays; give the queue the wrapper instead
         """
-        return _Noting(limiter, self.delays)
+        return _RecordingRateLimiter(limiter, self.delays)
 
     def writer(self, queue: WorkQueue[int]) -> Writer:
         """Return a writer for one thread.
@@ -94,7 +94,7 @@ class WorkLog:
         return AsyncWriter(self, queue)
 
 
-class _Noting(Generic[T]):
+class _RecordingRateLimiter(Generic[T]):
     def __init__(self, limiter: RateLimiter[T], delays: threading.local) -> None:
         self._limiter = limiter
         self._delays = delays

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from informers import ConnectionRefused, ObjectKey
-from leaderelection import FENCING_ANNOTATION, Config, ConfigError, fenced_update
+from leaderelection import FENCING_ANNOTATION, Config, ElectionConfigError, fenced_update
 from pysedna.controller import Context, EventRecorder, LeaderElection, LeadershipLost, Manager, NotLeading
 from pysedna.controller.manager.election import Campaign, new_identity
 from pysedna.testing import Cluster, FakeClient
@@ -328,7 +328,7 @@ def test_health_and_metrics_tell_of_the_election(make: Callable[..., tuple[Manag
 def test_an_unsafe_configuration_is_refused_when_the_manager_is_made(
     make: Callable[..., tuple[Manager, Signs]],
 ) -> None:
-    with pytest.raises(ConfigError):
+    with pytest.raises(ElectionConfigError):
         make("first", Config(lease_duration=1, renew_deadline=2, retry_period=0.1))
 
 

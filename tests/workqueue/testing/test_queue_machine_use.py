@@ -12,7 +12,7 @@ from hypothesis import Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
 from tests.workqueue.testing.faults import HandedOutTwice, LastComesFirst, find
-from workqueue.testing import Capabilities, QueueAdapter, QueueModel
+from workqueue.testing import QueueAdapter, QueueCapabilities, QueueModel
 from workqueue.testing.machine import RuleBroken, queue_machine
 from workqueue.testing.model_adapter import ModelAdapter
 
@@ -28,7 +28,9 @@ def test_a_failure_tells_a_short_story() -> None:
         def numbers(self) -> Mapping[str, float]:
             return {}
 
-    can = Capabilities(priorities=False, delays=False, rate_limits=False, cancel=False, blocking=False, drain=False)
+    can = QueueCapabilities(
+        priorities=False, delays=False, rate_limits=False, cancel=False, blocking=False, drain=False
+    )
     machine = queue_machine(lambda: Silent(HandedOutTwice, None), capabilities=can)
     how = settings(stateful_step_count=20, phases=[Phase.generate, Phase.shrink])
     with pytest.raises(RuleBroken) as failure:
@@ -79,7 +81,7 @@ def without(*methods: str) -> type[ModelAdapter]:
 
 @pytest.mark.parametrize("capability", NEEDS)
 def test_what_is_switched_off_is_never_called(capability: str) -> None:
-    can = replace(Capabilities(), **{capability: False})
+    can = replace(QueueCapabilities(), **{capability: False})
     smaller = without(*NEEDS[capability])
     find(queue_machine(smaller, capabilities=can, max_priority_age=MAX_AGE, patience=0.0), 12)
 
@@ -92,7 +94,7 @@ def test_a_method_that_is_missing_is_named_at_once(method: str) -> None:
 
 def test_a_queue_without_time_needs_no_advance() -> None:
     timeless = without("advance", "add_after", "add_rate_limited", "forget", "num_requeues")
-    can = Capabilities(delays=False, rate_limits=False)
+    can = QueueCapabilities(delays=False, rate_limits=False)
     find(queue_machine(lambda: timeless(max_priority_age=None), capabilities=can, patience=0.0), 10)
     with pytest.raises(TypeError, match="no advance"):
         find(queue_machine(timeless, capabilities=can, max_priority_age=MAX_AGE, patience=0.0), 1)
@@ -123,7 +125,7 @@ class Trusting(ModelAdapter):
 def test_a_smaller_queue_passes_only_with_its_capability_off(
     make: Callable[[], QueueAdapter], off: dict[str, bool], max_age: float | None
 ) -> None:
-    can = replace(Capabilities(), **off)
+    can = replace(QueueCapabilities(), **off)
     find(queue_machine(make, capabilities=can, max_priority_age=max_age, patience=0.0), 15)
     with pytest.raises(AssertionError):
         find(queue_machine(make, max_priority_age=max_age, patience=0.0), 300)
