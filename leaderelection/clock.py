@@ -1,6 +1,6 @@
 """`BootClock`: keeps running while the machine is suspended, so a leader that wakes up notices that its lease expired.
 
-The time-out of a wait does not include the time for which the machine is suspended. So wait in short steps
+The timeout of a wait does not include the time for which the machine is suspended. So wait in short steps
 (`WAKE_INTERVAL`), and read the clock after each.
 """
 
@@ -14,7 +14,7 @@ from workqueue.clock import MonotonicClock
 __all__ = ["WAKE_INTERVAL", "BootClock"]
 
 WAKE_INTERVAL = 0.25
-"""The longest time-out, in seconds, to use for one wait on this clock before reading it again."""
+"""The longest timeout, in seconds, to use for one wait on this clock before reading it again."""
 
 
 def _now() -> float:

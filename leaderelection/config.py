@@ -34,13 +34,13 @@ class Config:
     retry_period: float = 2.0
     """The time from the start of one attempt to acquire or renew to the next."""
     request_timeout: float | None = None
-    """The time-out of one request. None: (renew_deadline - retry_period) / 2, so that a second attempt fits."""
+    """The timeout of one request. None: (renew_deadline - retry_period) / 2, so that a second attempt fits."""
     jitter: float = 1.2
     """Candidates wait up to this many more retry periods, chosen at random, so that they do not all try at once."""
 
     @property
     def attempt_timeout(self) -> float:
-        """The time-out of one request: `request_timeout`, or its default."""
+        """The timeout of one request: `request_timeout`, or its default."""
         if self.request_timeout is not None:
             return self.request_timeout
         return (self.renew_deadline - self.retry_period) / 2

@@ -4,9 +4,9 @@ An *attempt* is a few requests to the lock. The caller sends them and reports wh
 
     core.campaign()                            become a candidate; call it again after each term
     write = core.begin(now, wall)              the renewal to write at once, or None: read first
-    write = core.saw(record, now, wall)        after a read: the write to send now, or None
-    core.sent(write, now)                      just before a write is sent
-    core.acknowledged(record, now)             after it succeeded; a failed write needs no report
+    write = core.on_read(record, now, wall)        after a read: the write to send now, or None
+    core.on_write(write, now)                      just before a write is sent
+    core.on_write_response(record, now)             after it succeeded; a failed write needs no report
 
 Why it is safe:
 
@@ -181,7 +181,7 @@ class ElectorCore:
             return None
         return self._renewal(self.term, self.term.record, wall)
 
-    def saw(self, record: Record | None, now: float, wall: int) -> Write | None:
+    def on_read(self, record: Record | None, now: float, wall: int) -> Write | None:
         """Process the result of a read (None: there is no lock). Returns what to write now, if anything.
 
         `now` is the time after the read.
@@ -200,14 +200,14 @@ class ElectorCore:
         # If this process held the lock when it wrote the record, no other one has led since.
         return self._acquisition(record, wall) if self._written_as_holder(record) or self._free(record, now) else None
 
-    def sent(self, write: Write, now: float) -> None:
+    def on_write(self, write: Write, now: float) -> None:
         """Record that a write is about to be sent. Its deadline will count from `now`."""
         assert write.record.renew_time is not None
         self._writes[write.record.renew_time] = (write, now)
         while len(self._writes) > _REMEMBERED_WRITES:
             self._writes.popitem(last=False)
 
-    def acknowledged(self, record: Record, now: float) -> None:
+    def on_write_response(self, record: Record, now: float) -> None:
         """Process the response to a write: the record as stored."""
         self.expire(now)
         self._observe(record, now)
@@ -222,7 +222,7 @@ class ElectorCore:
         empty = replace(record, holder="", lease_duration=1, renew_time=self._stamp(wall), version=_NO_VERSION)
         return Write(empty, record.version, acquires=False)
 
-    def released(self, record: Record, now: float) -> None:
+    def on_release_response(self, record: Record, now: float) -> None:
         """Process the response to a release. Earlier writes can no longer succeed, since their version was replaced."""
         self._observe(record, now)
         self._writes.clear()

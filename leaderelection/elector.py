@@ -122,7 +122,7 @@ class LeaderElector:
         self._clock: Clock = BootClock() if clock is None else clock
         self._rng = random.Random() if rng is None else rng
         self._report = Reporter(self.name, identity, on_event=on_event, on_new_leader=on_new_leader, metrics=metrics)
-        self._watcher = ReleaseWatcher(lock, self.name, self._lock_changed)
+        self._watcher = ReleaseWatcher(lock, self.name, self._on_lock_change)
         self._core = ElectorCore(identity, config)
         self._changed = threading.Condition()  # guards the core and everything below
         self._running = False
@@ -256,7 +256,7 @@ class LeaderElector:
                     return
                 self._clock.wait(self._changed, min(at - now, WAKE_INTERVAL))
 
-    def _lock_changed(self, released: bool) -> None:
+    def _on_lock_change(self, released: bool) -> None:
         """Make the next attempt soon if the lock was released, or as planned if another candidate was faster."""
         with self._changed:
             delay = _RELEASE_SPREAD * self._rng.random() if released else math.inf
@@ -372,7 +372,7 @@ class LeaderElector:
             self._attempting = False
             self._changed.notify_all()
         if renewer.ident is not None:
-            renewer.join()  # a pending request ends with its time-out
+            renewer.join()  # a pending request ends with its timeout
 
     # -- requests to the lock ----------------------------------------------------------------------------------------
 
@@ -394,10 +394,10 @@ class LeaderElector:
             if leading:
                 self._report.measure(lambda metrics: metrics.slow_path())
             found = self._lock.get(self._timeout())
-            record = None if found is None else self._checked(found)
+            record = None if found is None else self._require_record(found)
             self._last_error = ""
             with self._core_locked() as core:
-                write = core.saw(record, self._clock.now(), _wall())
+                write = core.on_read(record, self._clock.now(), _wall())
             if write is not None:
                 self._write(write)
         except Exception as error:  # noqa: BLE001 - any exception of a lock is a failed attempt, which is repeated
@@ -411,14 +411,14 @@ class LeaderElector:
     def _write(self, write: Write) -> None:
         timeout = self._timeout()
         with self._changed:
-            self._core.sent(write, self._clock.now())
+            self._core.on_write(write, self._clock.now())
         if write.replaces is None:
-            stored = self._checked(self._lock.create(write.record, timeout))
+            stored = self._require_record(self._lock.create(write.record, timeout))
         else:
-            stored = self._checked(self._lock.update(write.record, write.replaces, timeout))
+            stored = self._require_record(self._lock.update(write.record, write.replaces, timeout))
         self._last_error = ""
         with self._core_locked() as core:
-            core.acknowledged(stored, self._clock.now())
+            core.on_write_response(stored, self._clock.now())
             leads = core.term is not None
         if write.replaces is None and not leads:
             _log.info(
@@ -427,14 +427,14 @@ class LeaderElector:
                 stored.lease_duration,
             )
 
-    def _checked(self, answer: object) -> Record:
+    def _require_record(self, answer: object) -> Record:
         """Return `answer` if it is a record; raises `LockError` otherwise."""
         if not isinstance(answer, Record):
             raise LockError(f"{self.name}: expected a Record from the lock, got {answer!r:.80}")
         return answer
 
     def _timeout(self) -> float:
-        """Return the time-out of the next request, which ends at the deadline of the term at the latest."""
+        """Return the timeout of the next request, which ends at the deadline of the term at the latest."""
         with self._changed:
             term = self._core.term
             left = math.inf if term is None else term.deadline - self._clock.now()
@@ -451,16 +451,16 @@ class LeaderElector:
                 break
             try:
                 found = self._lock.get(left)
-                write = self._core.release(None if found is None else self._checked(found), _wall())
+                write = self._core.release(None if found is None else self._require_record(found), _wall())
                 if write is None or write.replaces is None:
                     return
                 left = max(until - self._clock.now(), 0.001)
-                stored = self._checked(self._lock.update(write.record, write.replaces, left))
+                stored = self._require_record(self._lock.update(write.record, write.replaces, left))
             except Exception as error:  # noqa: BLE001 - it is tried again, and the lease expires otherwise
                 _log.warning("%s: could not release the lease: %s", self.name, describe(error))
                 continue
             with self._core_locked() as core:
-                core.released(stored, self._clock.now())
+                core.on_release_response(stored, self._clock.now())
             self._report.event(ElectionEventType.RELEASED, stored.transitions, f"{self.identity} released the lease")
             return
         _log.warning("%s: the lease was not released and will expire", self.name)
@@ -490,7 +490,7 @@ class LeaderElector:
                 self._leadership = Leadership(term, self._clock)
                 self._set_leading(True)
             else:
-                leadership.renewed(term)
+                leadership.on_renewal(term)
         elif leadership is not None and not leadership.over:
             loss = self._core.loss
             if loss and self._clock.now() >= leadership.deadline:

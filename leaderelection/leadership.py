@@ -96,7 +96,7 @@ class Leadership:
 
     # The rest is called by the elector.
 
-    def renewed(self, term: Term) -> None:
+    def on_renewal(self, term: Term) -> None:
         """Update deadline and token after an acknowledged renewal.
 
         :param term: the number, deadline and fencing token, as of the last acknowledged write

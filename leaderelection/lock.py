@@ -121,7 +121,7 @@ class LeaseLock(WatchableLock):
     It writes only the fields of the election and keeps labels, annotations and all other fields of the Lease. If a
     request fails, it raises a `LockError`, whose cause is the client's error.
 
-    :param client: its requests may be repeated within the time-out if the API server asks for that
+    :param client: its requests may be repeated within the timeout if the API server asks for that
     :param key: namespace and name of the Lease
     :raises ValueError: `key` lacks a namespace or a name
     """

@@ -59,7 +59,7 @@ class Tracker(Backend, Protocol):
     def containers(self) -> Sequence[Container]:
         """The running containers."""
 
-    def killed(self, pids: Iterable[int]) -> None:
+    def on_kills(self, pids: Iterable[int]) -> None:
         """React to the end of these processes."""
 
 
@@ -184,18 +184,18 @@ class Agent:
 
     def _sync(self) -> None:
         pods: Collection[Pod] = ()
-        with self._noting(PODS):
+        with self._record_failure(PODS):
             pods = self._pods.pods()
             self._count = len(pods)
             self._reports.update(pods)
         if not self._problems[PODS]:
             for name, backend in self._backends.items():
-                with self._noting(name), self._lock:
+                with self._record_failure(name), self._lock:
                     backend.sync(pods)
         self._synced_at = self._clock.now()
 
     @contextmanager
-    def _noting(self, name: str) -> Iterator[None]:
+    def _record_failure(self, name: str) -> Iterator[None]:
         """Let no failure in the block keep the other parts from working.
 
         Logs a problem when it appears, changes or ends, not each time.
@@ -230,8 +230,8 @@ class Agent:
         try:
             with self._lock:
                 containers = self._tracker.containers
-                self._tracker.killed(pids)  # first: the next kill may follow in milliseconds
+                self._tracker.on_kills(pids)  # first: the next kill may follow in milliseconds
         finally:
             if not source.local_ids:
                 containers = [replace(container, processes={}) for container in containers]
-            self._reports.killed(source.complete(kills), containers)
+            self._reports.on_kills(source.complete(kills), containers)

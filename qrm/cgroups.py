@@ -101,7 +101,9 @@ def processes(cgroup: str) -> list[int]:
 
 def _children(cgroup: str) -> list[str]:
     try:
-        if os.stat(cgroup).st_nlink == 2:  # no folder in it, as for nearly all containers; listing the files takes long
+        if (
+            os.stat(cgroup).st_nlink == 2
+        ):  # no directory in it, as for nearly all containers; listing the files takes long
             return []
         with os.scandir(cgroup) as entries:
             return [entry.path for entry in entries if entry.is_dir(follow_symlinks=False)]

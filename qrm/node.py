@@ -48,9 +48,9 @@ class NodeConfig:
     """One of `BACKENDS`; "" for the one that works on this machine."""
     map_path: str = DEFAULT_PATH
     """Where the BPF map of priorities is pinned."""
-    plugin_folder: Path | None = None
-    """The folder in which Katalyst's manager looks for plugins; None if the memory plugin is not wanted."""
-    state_folder: Path = Path("/var/lib/katalyst/qrm_advisor")
+    plugin_dir: Path | None = None
+    """The directory in which Katalyst's manager looks for plugins; None if the memory plugin is not wanted."""
+    state_dir: Path = Path("/var/lib/katalyst/qrm_advisor")
     """Where the memory plugin keeps its state."""
 
 
@@ -78,7 +78,7 @@ class Node:
             backends["plugin-state"] = _PluginState(self._plugin)
         self._maps: MapInitializer | None = None
         tracker: Tracker | None = None
-        for name in _chosen(config, capabilities):
+        for name in _choose_backends(config, capabilities):
             if name == MAP:
                 self._maps = MapInitializer(MapConfig(path=config.map_path))
                 backends[name] = Syncer(self._maps, cgroups)
@@ -143,7 +143,7 @@ class _PluginState:
         """Do nothing: `Node.stop` stops the plugin."""
 
 
-def _chosen(config: NodeConfig, capabilities: Capabilities) -> tuple[str, ...]:
+def _choose_backends(config: NodeConfig, capabilities: Capabilities) -> tuple[str, ...]:
     if not config.enabled:
         return ()
     if config.backend:
@@ -167,15 +167,15 @@ def _registration(plugin: MemoryPlugin) -> str:
 
 
 def _create_plugin(config: NodeConfig, cgroups: CgroupIds, remove: Callable[[str], None]) -> MemoryPlugin | None:
-    if config.plugin_folder is None:
+    if config.plugin_dir is None:
         return None
     from qrm.plugin import MemoryPlugin
 
     handlers = HandlerRegistry()
     handlers.register(Phase.REMOVE_POD, PRIORITY_KEY, lambda context, request, pods: remove(request.pod_uid))
     return MemoryPlugin(
-        config.plugin_folder,
-        config.state_folder / _STATE,
+        config.plugin_dir,
+        config.state_dir / _STATE,
         handlers=handlers,
         is_running=lambda uid: bool(cgroups.of_pod(uid).of_pod),
     )

@@ -35,10 +35,10 @@ class Pod:
         """
         metadata, status = pod["metadata"], pod.get("status") or {}
         running = {
-            each["name"]: each["containerID"].rpartition("://")[2]
+            container["name"]: container["containerID"].rpartition("://")[2]
             for key in _STATUSES
-            for each in status.get(key) or ()
-            if each.get("containerID") and "running" in (each.get("state") or {})
+            for container in status.get(key) or ()
+            if container.get("containerID") and "running" in (container.get("state") or {})
         }
         return cls(
             namespace=metadata.get("namespace", ""),

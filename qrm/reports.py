@@ -74,13 +74,13 @@ class Reports:
             if problem and problem != known.get(pod.uid):
                 self._warn(pod, "InvalidOOMPriority", f"{problem}; using {priority}")
 
-    def killed(self, kills: Iterable[Kill], containers: Iterable[Container]) -> None:
+    def on_kills(self, kills: Iterable[Kill], containers: Iterable[Container]) -> None:
         """Report kills. `containers` are those that were running before the first of them."""
         running, ended = list(containers), set[Container]()
         for kill in kills:
             victim = judge(kill, running).victim
             # A container that lost a process just before was not running any more. But several may belong to one.
-            verdict = judge(kill, [each for each in running if each == victim or each not in ended])
+            verdict = judge(kill, [container for container in running if container == victim or container not in ended])
             if verdict.victim is None:
                 _log.info("%s", verdict.text)
                 continue

@@ -18,7 +18,7 @@ from typing import TypeVar
 
 from workqueue.core import Entry
 from workqueue.errors import GetTimeout, ShutDown
-from workqueue.shell import QueueShell, checked_limit, deadline
+from workqueue.shell import QueueShell, deadline, validate_limit
 
 __all__ = ["AsyncWorkQueue"]
 
@@ -107,7 +107,7 @@ class AsyncWorkQueue(QueueShell[T]):
         :param limit: the largest number of items to return, at least 1
         :param timeout: seconds to wait for an item; None waits without limit
         """
-        limit = checked_limit(limit)
+        limit = validate_limit(limit)
         entries = await self._wait(limit, timeout)
         if self._metrics is not None:
             for entry in entries:

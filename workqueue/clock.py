@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     import asyncio
 
-__all__ = ["Clock", "Deadline", "MonotonicClock", "checked_timeout"]
+__all__ = ["Clock", "Deadline", "MonotonicClock", "validate_timeout"]
 
 
 class Clock(Protocol):
@@ -29,7 +29,7 @@ class Clock(Protocol):
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
         """Wait on `condition`, which the caller holds, until it is notified (True) or `timeout` seconds pass (False).
 
-        None waits without limit; NaN raises ValueError. The time-out counts from the caller's last call of `now()`, if
+        None waits without limit; NaN raises ValueError. The timeout counts from the caller's last call of `now()`, if
         it made one just before. Like any wait on a condition it may return early, so call it in a loop that checks the
         condition.
 
@@ -45,7 +45,7 @@ class Clock(Protocol):
         """
 
 
-def checked_timeout(timeout: float) -> float:
+def validate_timeout(timeout: float) -> float:
     """Return `timeout`. Raises ValueError for NaN, which would never expire and make a waiting loop spin."""
     if math.isnan(timeout):
         raise ValueError("timeout must not be NaN")
@@ -61,7 +61,7 @@ class MonotonicClock(Clock):
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
         if timeout is None:
             return condition.wait()
-        return condition.wait(min(max(checked_timeout(timeout), 0.0), threading.TIMEOUT_MAX))
+        return condition.wait(min(max(validate_timeout(timeout), 0.0), threading.TIMEOUT_MAX))
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
         import asyncio  # here, because most users never need asyncio, which is slow to import
@@ -69,7 +69,7 @@ class MonotonicClock(Clock):
         if timeout is None:
             return await event.wait()
         try:
-            async with asyncio.timeout(checked_timeout(timeout)):
+            async with asyncio.timeout(validate_timeout(timeout)):
                 return await event.wait()
         except TimeoutError:
             return event.is_set()
@@ -83,7 +83,7 @@ class Deadline:
 
     def __init__(self, timeout: float | None, clock: Clock | None = None) -> None:
         self._now = time.monotonic if clock is None else clock.now
-        self._at = None if timeout is None else self._now() + checked_timeout(timeout)
+        self._at = None if timeout is None else self._now() + validate_timeout(timeout)
 
     def left(self) -> float | None:
         """Return the seconds until the deadline, at least 0, or None if there is no limit."""

@@ -452,7 +452,7 @@ class QueueState(Generic[T]):
         """Return the total and the live entries of each internal data structure, for tests and debugging."""
         return {
             "waiting": (len(self._heap), len(self._waiting)),
-            "priority": (sum(len(one) for one in self._classes.values()) or len(self._ready), len(self._ready)),
+            "priority": (sum(len(entries) for entries in self._classes.values()) or len(self._ready), len(self._ready)),
         }
 
     def _drop_wait(self, wait: _Wait[T]) -> None:

@@ -112,11 +112,11 @@ class PrometheusMetricsProvider:
         with self._lock:
             for name, source in self._sources.items():
                 total_adds, total_retries, snapshots = source.read()
-                depth.add_metric([name], sum(one.ready + one.pending for one in snapshots))
+                depth.add_metric([name], sum(snapshot.ready + snapshot.pending for snapshot in snapshots))
                 adds.add_metric([name], total_adds)
                 retries.add_metric([name], total_retries)
-                unfinished.add_metric([name], sum(one.unfinished_seconds for one in snapshots))
-                longest.add_metric([name], max((one.longest_processing for one in snapshots), default=0.0))
+                unfinished.add_metric([name], sum(snapshot.unfinished_seconds for snapshot in snapshots))
+                longest.add_metric([name], max((snapshot.longest_processing for snapshot in snapshots), default=0.0))
         yield from (depth, adds, retries, unfinished, longest)
         yield from self._queue_duration.collect()
         yield from self._work_duration.collect()

@@ -14,7 +14,7 @@ from typing import TypeVar
 
 from workqueue.core import Entry
 from workqueue.errors import GetTimeout, ShutDown
-from workqueue.shell import QueueShell, checked_limit, deadline
+from workqueue.shell import QueueShell, deadline, validate_limit
 
 __all__ = ["WorkQueue"]
 
@@ -76,7 +76,7 @@ class WorkQueue(QueueShell[T]):
         :param limit: the largest number of items to return, at least 1
         :param timeout: seconds to wait for an item; None waits without limit
         """
-        limit = checked_limit(limit)
+        limit = validate_limit(limit)
         with self._lock:
             now = self._now()
             entries = self._core.take_batch(limit, now)
@@ -114,7 +114,7 @@ class WorkQueue(QueueShell[T]):
                     raise GetTimeout(f"no item became ready in work queue {self.name!r} within {timeout} seconds")
                 self._sleep(now, until)
                 now = self._now()
-                # Also after a time-out: a notification may have arrived at the same moment and must not be lost.
+                # Also after a timeout: a notification may have arrived at the same moment and must not be lost.
                 entry = self._core.take(now)
                 if entry is not None:
                     return entry

@@ -15,12 +15,12 @@ from collections.abc import Hashable
 from operator import index
 from typing import Generic, TypeVar
 
-from workqueue.clock import Clock, MonotonicClock, checked_timeout
+from workqueue.clock import Clock, MonotonicClock, validate_timeout
 from workqueue.core import Entry, QueueState, Statistics, require_hashable
 from workqueue.metrics import MetricsProvider, QueueMetrics
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter, RateLimiter, UsageAware
 
-__all__ = ["QueueShell", "checked_limit", "deadline"]
+__all__ = ["QueueShell", "validate_limit", "deadline"]
 
 _log = logging.getLogger(__name__)
 
@@ -242,10 +242,10 @@ class QueueShell(ABC, Generic[T]):
 
 def deadline(now: float, timeout: float | None) -> float:
     """Return when a wait that starts at `now` times out. Raises ValueError if `timeout` is NaN."""
-    return math.inf if timeout is None else now + checked_timeout(timeout)
+    return math.inf if timeout is None else now + validate_timeout(timeout)
 
 
-def checked_limit(limit: int) -> int:
+def validate_limit(limit: int) -> int:
     """Return `limit` as an int. Raises ValueError if it is below 1, TypeError if it is not an integer."""
     limit = index(limit)
     if limit < 1:

@@ -24,9 +24,9 @@ def page(shown: Mapping[str, object]) -> str:
     :param shown: a run that was recorded, if it has a `log`, otherwise the settings that the user can change
     """
     shared = {"EFFECTS": EFFECTS, "REASONS": REASONS, "STATES": STATES, "STYLE": STYLE, "shown": shown}
-    folder = files(__package__)
-    return Template((folder / "page.html").read_text("utf-8")).substitute(
+    directory = files(__package__)
+    return Template((directory / "page.html").read_text("utf-8")).substitute(
         shared=json.dumps(shared).replace("<", "\\u003c"),
-        rules=(folder / "rules.js").read_text("utf-8"),
-        page=(folder / "page.js").read_text("utf-8"),
+        rules=(directory / "rules.js").read_text("utf-8"),
+        page=(directory / "page.js").read_text("utf-8"),
     )

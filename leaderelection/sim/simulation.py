@@ -317,7 +317,7 @@ class Simulation:
         record = self._store.read(self.now - max(candidate.delay, self._snapshot_reads), candidate.stale)
         if record.version != candidate.seen:
             candidate.seen, candidate.seen_at = record.version, self.now
-        write = candidate.core.saw(record, candidate.clock(self.now), self.now)
+        write = candidate.core.on_read(record, candidate.clock(self.now), self.now)
         if write is None or not may_write:
             return
         if write.acquires:
@@ -327,7 +327,7 @@ class Simulation:
         self._send(candidate, write)
 
     def _send(self, candidate: _Candidate, write: Write, *, retry: bool = False) -> None:
-        candidate.core.sent(write, candidate.clock(self.now))
+        candidate.core.on_write(write, candidate.clock(self.now))
         stored = self._store.write(write, self.now, cas=self._cas)
         if stored is None:
             self.conflicts += 1
@@ -344,7 +344,7 @@ class Simulation:
             return
         candidate.reply = None
         if reply.record is not None:
-            candidate.core.acknowledged(reply.record, candidate.clock(self.now))
+            candidate.core.on_write_response(reply.record, candidate.clock(self.now))
         elif reply.retry:
             self._read(candidate, may_write=True)
 

@@ -29,6 +29,6 @@ class AdmissionMetrics:
             for result in _RESULTS:
                 self._seconds.labels(path, result)
 
-    def reviewed(self, path: str, result: str, seconds: float) -> None:
+    def observe(self, path: str, result: str, seconds: float) -> None:
         """Count one review."""
         self._seconds.labels(path, result).observe(seconds)

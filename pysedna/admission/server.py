@@ -140,9 +140,9 @@ class AdmissionServer:
             result, answer = self._review(path, handler, body)
         except ValueError as error:
             _log.warning("%s: %s", path, error)
-            self._metrics.reviewed(path, "invalid", time.monotonic() - start)
+            self._metrics.observe(path, "invalid", time.monotonic() - start)
             return 400, "text/plain; charset=utf-8", f"{error}\n".encode()
-        self._metrics.reviewed(path, result, time.monotonic() - start)
+        self._metrics.observe(path, result, time.monotonic() - start)
         return 200, "application/json", answer
 
     def _review(self, path: str, handler: Handler, body: bytes) -> tuple[str, bytes]:

@@ -46,9 +46,9 @@ class ControllerFile:
         """Return the CustomResourceDefinitions in the variables of the file, also those in lists."""
         found: dict[str, dict[str, Any]] = {}
         for value in vars(self._module).values():
-            for one in value if isinstance(value, list | tuple) else (value,):
-                if isinstance(one, dict) and one.get("kind") == "CustomResourceDefinition":
-                    found[one["metadata"]["name"]] = one
+            for candidate in value if isinstance(value, list | tuple) else (value,):
+                if isinstance(candidate, dict) and candidate.get("kind") == "CustomResourceDefinition":
+                    found[candidate["metadata"]["name"]] = candidate
         return list(found.values())
 
     @contextmanager

@@ -11,7 +11,7 @@ from pysedna.cli.common import Failure, require_linux
 @click.command("install-kube")
 @click.option("--channel", default="conda-forge", metavar="NAME|URL", help="The conda channel, or a mirror of it.")
 def command(channel: str) -> None:
-    """Install a real control plane and kubectl into the cache, and print their folder.
+    """Install a real control plane and kubectl into the cache, and print their directory.
 
     Downloads etcd, kube-apiserver, kube-controller-manager and kubectl (110 MB), unless they are already there.
 
@@ -33,7 +33,7 @@ def command(channel: str) -> None:
 
     try:
         with contextlib.ExitStack() as stack:
-            folder = install_binaries(channel=channel, progress=show_progress)
+            directory = install_binaries(channel=channel, progress=show_progress)
     except ControlPlaneError as error:
         raise Failure(str(error)) from error
-    click.echo(folder)
+    click.echo(directory)

@@ -1,4 +1,4 @@
-"""`pysedna new`: writes a small project with a controller, from the files in the folder `project`."""
+"""`pysedna new`: writes a small project with a controller, from the files in the directory `project`."""
 
 from pathlib import Path
 
@@ -21,12 +21,12 @@ def _name(context: click.Context, option: click.Parameter, value: str) -> str:
 @click.command("new")
 @click.argument("name", callback=_name)
 def command(name: str) -> None:
-    """Write a project with a controller, its tests and its manifests into the new folder NAME."""
-    folder = Path(name)
-    if folder.exists():
+    """Write a project with a controller, its tests and its manifests into the new directory NAME."""
+    directory = Path(name)
+    if directory.exists():
         raise Failure(f"{name} already exists")
     for source in (*TEMPLATE.glob("[!_.]*.*"), TEMPLATE / "Dockerfile", *TEMPLATE.glob("manifests/*.yaml")):
-        target = folder / source.relative_to(TEMPLATE)
+        target = directory / source.relative_to(TEMPLATE)
         target.parent.mkdir(parents=True, exist_ok=True)
         target.write_text(source.read_text().replace("PROJECT", name))
     click.echo(f"created {name}; next: cd {name}; pysedna run --local --reload controller.py")

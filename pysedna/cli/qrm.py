@@ -76,15 +76,15 @@ def _pod_options(command: F) -> F:
 )
 @click.option(
     "--qrm-socket-dirs",
-    "plugin_folder",
-    metavar="FOLDER",
-    help="Serve Katalyst's memory plugin in this folder. Default: no memory plugin.",
+    "plugin_dir",
+    metavar="DIRECTORY",
+    help="Serve Katalyst's memory plugin in this directory. Default: no memory plugin.",
 )
 @click.option(
     "--qrm-state-dir",
-    "state_folder",
+    "state_dir",
     default="/var/lib/katalyst/qrm_advisor",
-    metavar="FOLDER",
+    metavar="DIRECTORY",
     help="Where the memory plugin keeps its state.",
 )
 @click.option(
@@ -106,8 +106,8 @@ def command(
     enable_oom_priority: bool,
     backend: str | None,
     map_path: str,
-    plugin_folder: str | None,
-    state_folder: str,
+    plugin_dir: str | None,
+    state_dir: str,
     http: str,
     log_level: str,
 ) -> None:
@@ -136,8 +136,8 @@ def command(
         enabled=enable_oom_priority,
         backend=backend or "",
         map_path=map_path,
-        plugin_folder=Path(plugin_folder) if plugin_folder else None,
-        state_folder=Path(state_folder),
+        plugin_dir=Path(plugin_dir) if plugin_dir else None,
+        state_dir=Path(state_dir),
     )
     registry = CollectorRegistry()
     with ExitStack() as stack, one_line_errors():
@@ -191,9 +191,9 @@ def explain(
     """
     from qrm.cgroups import CgroupFinder
     from qrm.node import cgroup_hierarchies
-    from qrm.oom.estimate import estimated
+    from qrm.oom.estimate import estimate_containers
     from qrm.oom.explain import explain as explanation
-    from qrm.oom.running import machine_memory, measured, running
+    from qrm.oom.running import machine_memory, measure_memory, running_containers
     from qrm.pod_sources import FilePods
     from qrm.pods import Pod
 
@@ -208,15 +208,15 @@ def explain(
                 if not pods:
                     raise Failure(f"there are no pods on node {node}; choose another one with --node-name")
         known = [Pod.from_object(pod) for pod in pods]
-        found = running(known, CgroupFinder(cgroup_hierarchies().memory))
+        found = running_containers(known, CgroupFinder(cgroup_hierarchies().memory))
         if not found and not pods_file and any(pod.containers for pod in known):
             raise Failure(f"the pods of node {node} do not run on this machine; run this on the node, or use --pods")
         total = memory << 30 if memory else machine_memory()
         here = {container.uid for container in found}
-        containers = [measured(container) for container in found]
+        containers = [measure_memory(container) for container in found]
         if pods_file:
             elsewhere = [pod for pod in pods if pod["metadata"]["uid"] not in here and not _has_ended(pod)]
-            containers += [container for pod in elsewhere for container in estimated(pod, total)]
+            containers += [container for pod in elsewhere for container in estimate_containers(pod, total)]
         click.echo(explanation(containers, total))
 
 

@@ -36,7 +36,7 @@ _ESTABLISH_SECONDS = 60.0
 @click.option("--local", is_flag=True, help="Start a local cluster for the controllers. Implies --install-crds.")
 @control_plane_option
 @click.option("--install-crds", is_flag=True, help="Install the CRDs that the file defines.")
-@click.option("--reload", is_flag=True, help="Restart when a Python file in the folder of FILE changes.")
+@click.option("--reload", is_flag=True, help="Restart when a Python file in the directory of FILE changes.")
 @click.option(
     "--http",
     default="127.0.0.1:0",
@@ -131,8 +131,8 @@ def _start_fork_server() -> None:
     forkserver.ensure_running()
 
 
-def _restart_on_change(arguments: Sequence[str], folder: Path) -> None:
-    """Run this command until SIGTERM or Ctrl-C, and restart it when a Python file in the folder changes."""
+def _restart_on_change(arguments: Sequence[str], directory: Path) -> None:
+    """Run this command until SIGTERM or Ctrl-C, and restart it when a Python file in the directory changes."""
     from multiprocessing import get_context
 
     from informers.extras import needs_extra
@@ -144,7 +144,7 @@ def _restart_on_change(arguments: Sequence[str], folder: Path) -> None:
     logging.getLogger("watchfiles").setLevel(logging.WARNING)  # it counts the changes that are reported below
     stop = threading.Event()
     with on_signals(lambda name: stop.set()):
-        changes = watch(folder, watch_filter=PythonFilter(), stop_event=stop, raise_interrupt=False)
+        changes = watch(directory, watch_filter=PythonFilter(), stop_event=stop, raise_interrupt=False)
         while not stop.is_set():
             process = get_context("forkserver").Process(target=_run_forked, args=(arguments,))
             process.start()
@@ -152,7 +152,7 @@ def _restart_on_change(arguments: Sequence[str], folder: Path) -> None:
             process.terminate()
             process.join()
             for path in sorted({path for _, path in changed}):
-                click.echo(f"{Path(path).relative_to(folder)} has changed, restarting", err=True)
+                click.echo(f"{Path(path).relative_to(directory)} has changed, restarting", err=True)
 
 
 def _run_forked(arguments: Sequence[str]) -> None:

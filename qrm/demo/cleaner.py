@@ -10,18 +10,18 @@ _ATTEMPTS = 500
 
 
 def main() -> None:
-    """Wait for the end of the standard input, then kill the processes and remove the folders."""
+    """Wait for the end of the standard input, then kill the processes and remove the directories."""
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)
     sys.stdin.read()
     root = sys.argv[1]
     for _ in range(_ATTEMPTS):  # a cgroup is busy until the kernel has freed its last process
-        for folder, _, _ in os.walk(root, topdown=False):
-            with contextlib.suppress(OSError), open(f"{folder}/cgroup.procs") as file:
+        for directory, _, _ in os.walk(root, topdown=False):
+            with contextlib.suppress(OSError), open(f"{directory}/cgroup.procs") as file:
                 for pid in file:
                     os.kill(int(pid), signal.SIGKILL)
             with contextlib.suppress(OSError):
-                os.rmdir(folder)
+                os.rmdir(directory)
         if not os.path.exists(root):
             return
         time.sleep(0.01)

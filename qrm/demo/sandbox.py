@@ -132,7 +132,7 @@ def _create(root: Path, limit: int) -> None:
 
 
 def _python(script: str, *arguments: str, cgroup: str | None = None) -> subprocess.Popen[bytes]:
-    """Start a script of this folder, in a session of its own so that Ctrl-C does not reach it."""
+    """Start a script of this directory, in a session of its own so that Ctrl-C does not reach it."""
     command = [sys.executable, "-I", "-S", str(Path(__file__).with_name(script)), *arguments]
     if cgroup:  # it enters the cgroup first, so that all its memory counts
         command = ["/bin/sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', cgroup, *command]

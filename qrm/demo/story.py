@@ -102,7 +102,7 @@ def _play(day: _Day, console: Console, seconds: float) -> None:
         while _SHOP not in killed and box.used(_SHOP) < _SHOP_NEEDS:
             view(_rows(day, box, killed), note)
             for name in box.wait(_FRAME):
-                adjuster.killed([box.pid(name)])
+                adjuster.on_kills([box.pid(name)])
                 killed.append(name)
                 note = f"Memory ran out: Linux killed the {name}, {day.reason}."
             if time.monotonic() > end:

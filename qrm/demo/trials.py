@@ -39,7 +39,7 @@ class Trial:
         """Whether each victim had the lowest priority of those that were left."""
         left = set(range(len(self.priorities)))
         for victim in self.killed:
-            if self.priorities[victim] != min(self.priorities[each] for each in left):
+            if self.priorities[victim] != min(self.priorities[name] for name in left):
                 return False
             left.remove(victim)
         return True
@@ -58,9 +58,9 @@ def trial(seed: int, *, native: bool = False) -> Trial:
     names = [f"program-{number}" for number in range(4)]
     killed: list[int] = []
     with Sandbox(_LIMIT * MIB) as box:
-        pods = [box.start(*each) for each in zip(names, sizes, priorities, strict=True)]
+        pods = [box.start(*spec) for spec in zip(names, sizes, priorities, strict=True)]
         adjuster = ScoreAdjuster(box.root)
-        with _preferred():
+        with _high_priority():
             if not native:
                 adjuster.sync(pods)
             box.grow(names[grower], 2 * _LIMIT, 2 * _LIMIT / _GROWTH)
@@ -68,13 +68,13 @@ def trial(seed: int, *, native: bool = False) -> Trial:
                 victims = box.wait(timeout=60)
                 if not victims:
                     raise QrmError(f"trial {seed}: {names[grower]} was not killed within a minute")
-                adjuster.killed(map(box.pid, victims))
+                adjuster.on_kills(map(box.pid, victims))
                 killed += map(names.index, victims)
     return Trial(tuple(priorities), tuple(sizes), grower, tuple(killed))
 
 
 @contextlib.contextmanager
-def _preferred() -> Iterator[None]:
+def _high_priority() -> Iterator[None]:
     """Run with the priority that the agent should have, so that a busy machine does not delay it."""
     usual = os.getpriority(os.PRIO_PROCESS, 0)
     with contextlib.suppress(PermissionError):

@@ -80,7 +80,7 @@ def _picture(title: str, limit: int, rows: Sequence[Row], note: str) -> Renderab
             table.add_row(Text(row.name, "dim strike"), *priority, "", Text(f"killed {row.killed}", "bold red"))
             continue
         table.add_row(Text(row.name, f"bold {color}"), *priority, f"{row.used} MiB", Text(_bar(row.used), color))
-        end = min(sum(each.used for each in rows[: rows.index(row) + 1] if not each.killed), limit)
+        end = min(sum(above.used for above in rows[: rows.index(row) + 1] if not above.killed), limit)
         together.append("█" * (end // _CELL - len(together)), color)
     used = min(sum(row.used for row in rows if not row.killed), limit)
     together.append("░" * (limit // _CELL - len(together)), "dim")

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from qrm.pods import Pod
 from qrm.qos import IGNORED, priority_of
 
-__all__ = ["Diff", "desired", "diff"]
+__all__ = ["Diff", "desired_entries", "diff"]
 
 
-def desired(pods: Iterable[Pod], resolver: Callable[[str], int | None]) -> dict[int, int]:
+def desired_entries(pods: Iterable[Pod], resolver: Callable[[str], int | None]) -> dict[int, int]:
     """Return the entries that the map should have, as {cgroup ID: priority}. Ignored pods have none.
 
     :param resolver: returns the cgroup ID of a container, or None if it has no cgroup

@@ -11,10 +11,10 @@ from qrm.oom.order import Container
 from qrm.pods import Pod
 from qrm.qos import priority_of
 
-__all__ = ["estimated"]
+__all__ = ["estimate_containers"]
 
 
-def estimated(pod: Mapping[str, Any], capacity: int) -> list[Container]:
+def estimate_containers(pod: Mapping[str, Any], capacity: int) -> list[Container]:
     """Return the containers of an API object. They count as using the memory that they request.
 
     :param capacity: the memory of the pod's node, in bytes

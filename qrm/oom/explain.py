@@ -58,7 +58,9 @@ def explain(containers: Iterable[Container], total: int) -> Explanation:
         return points(container.used, container.native, total)
 
     everyone = sorted(containers, key=native_points, reverse=True)
-    ordered = sorted((each for each in everyone if each.takes_part), key=lambda each: each.priority)
+    ordered = sorted(
+        (container for container in everyone if container.takes_part), key=lambda container: container.priority
+    )
     places = []
     for place, container in enumerate(ordered):
         if place and ordered[place - 1].priority == container.priority:
@@ -69,11 +71,13 @@ def explain(containers: Iterable[Container], total: int) -> Explanation:
             reason = "higher priority" if place else "lowest priority"
         places.append(Place(container, reason))
     apart = [
-        Place(each, "never killed" if each.native == EXEMPT else "ignored, so the kernel's own rules apply")
-        for each in everyone
-        if not each.takes_part
+        Place(container, "never killed" if container.native == EXEMPT else "ignored, so the kernel's own rules apply")
+        for container in everyone
+        if not container.takes_part
     ]
-    return Explanation(tuple(places), tuple(apart), next((each for each in everyone if each.native != EXEMPT), None))
+    return Explanation(
+        tuple(places), tuple(apart), next((container for container in everyone if container.native != EXEMPT), None)
+    )
 
 
 def _table(places: Iterable[Place]) -> list[str]:

@@ -20,11 +20,11 @@ __all__ = [
     "NATIVE",
     "is_init",
     "machine_memory",
-    "measured",
+    "measure_memory",
     "namespace_ids",
-    "running",
+    "running_containers",
     "score_adjs",
-    "started",
+    "start_time",
     "stored_native",
 ]
 
@@ -35,7 +35,7 @@ It lasts as long as the container, so it survives a restart of the agent.
 """
 
 
-def running(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Collection[int] = ()) -> list[Container]:
+def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Collection[int] = ()) -> list[Container]:
     """Return the containers of `pods` that have processes, apart from the processes in `dying`.
 
     :raises QrmError: this process sees no processes of other containers
@@ -84,7 +84,7 @@ def _native(scores: Mapping[int, int]) -> int:
     """
     if len(set(scores.values())) < 2:
         return next(iter(scores.values()), EXEMPT)
-    return scores[min(scores, key=lambda pid: (started(pid) or math.inf, pid))]
+    return scores[min(scores, key=lambda pid: (start_time(pid) or math.inf, pid))]
 
 
 def score_adjs(pids: Iterable[int]) -> dict[int, int]:
@@ -105,7 +105,7 @@ def stored_native(cgroup: str) -> int | None:
     return value if EXEMPT < value <= HIGHEST else None
 
 
-def started(pid: int) -> int:
+def start_time(pid: int) -> int:
     """Return when a process started, which tells it from a later one with the same ID; 0 if it has ended."""
     fields = _proc(pid, "stat").rpartition(")")[2].split()
     return int(fields[19]) if fields else 0
@@ -119,7 +119,7 @@ def is_init(pid: int, others: Iterable[int]) -> bool:
     inside = namespace_ids(pid)
     if len(inside) < 2 or inside[-1] != "1":
         return False
-    return all(len(ids) >= len(inside) for each in others if (ids := namespace_ids(each)))
+    return all(len(ids) >= len(inside) for other in others if (ids := namespace_ids(other)))
 
 
 def namespace_ids(pid: int) -> list[str]:
@@ -127,7 +127,7 @@ def namespace_ids(pid: int) -> list[str]:
     return _proc(pid, "status").partition("\nNSpid:")[2].partition("\n")[0].split()
 
 
-def measured(container: Container) -> Container:
+def measure_memory(container: Container) -> Container:
     """Return the container with the memory that its largest process uses now."""
     return replace(container, used=max(map(_used, container.processes), default=0))
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Mapping
 from qrm.cgroups import CgroupFinder, check_found, processes
 from qrm.errors import QrmError
 from qrm.oom.order import Container, adjustments
-from qrm.oom.running import NATIVE, is_init, running, score_adjs, started, stored_native
+from qrm.oom.running import NATIVE, is_init, running_containers, score_adjs, start_time, stored_native
 from qrm.pods import Pod
 
 __all__ = ["ScoreAdjuster"]
@@ -50,8 +50,8 @@ class ScoreAdjuster:
         if not pods:
             return
         refused, self.refused = self.refused, set()
-        self._dying = {pid: start for pid, start in self._dying.items() if started(pid) == start}
-        found = tuple(running(pods, self._finder, dying=self._dying))
+        self._dying = {pid: start for pid, start in self._dying.items() if start_time(pid) == start}
+        found = tuple(running_containers(pods, self._finder, dying=self._dying))
         if not found:
             containers = [container for pod in pods for container in pod.containers.values()]
             check_found(containers, self._finder.find(containers))
@@ -68,7 +68,7 @@ class ScoreAdjuster:
                 min(self.refused),
             )
 
-    def killed(self, pids: Iterable[int]) -> None:
+    def on_kills(self, pids: Iterable[int]) -> None:
         """Raise the next priority if the kernel has killed the last processes of the lowest one.
 
         :param pids: the processes that the kernel killed since the last call
@@ -99,7 +99,7 @@ class ScoreAdjuster:
         before = self._values
         self.containers = tuple(container for container in self.containers if container not in gone)
         self._values = adjustments(self.containers)
-        return [each for each in self.containers if self._values.get(each) != before.get(each)]
+        return [container for container in self.containers if self._values.get(container) != before.get(container)]
 
     def _has_ended(self, container: Container, victims: Collection[int]) -> bool:
         left = score_adjs(processes(self._path(container)))
@@ -108,7 +108,7 @@ class ScoreAdjuster:
         return left.keys() <= self._dying.keys()
 
     def _remember_dying(self, pids: Iterable[int]) -> None:
-        self._dying |= {pid: start for pid in pids if (start := started(pid))}
+        self._dying |= {pid: start for pid in pids if (start := start_time(pid))}
 
     def _path(self, container: Container) -> str:
         return self._finder.root + container.cgroup
@@ -116,7 +116,9 @@ class ScoreAdjuster:
     def _apply(self, containers: Iterable[Container], *, just_read: Collection[Container] = ()) -> None:
         """Write the values that differ, the next victims first. A failure does not keep the others from theirs."""
         problems: list[Exception] = []
-        for container in sorted(containers, key=lambda each: self._values.get(each, each.native), reverse=True):
+        for container in sorted(
+            containers, key=lambda container: self._values.get(container, container.native), reverse=True
+        ):
             path, value = self._path(container), self._values.get(container)
             if value is None and stored_native(path) is None:
                 continue  # it was never changed, and its processes may have chosen other values

@@ -9,7 +9,7 @@ from typing import Protocol
 from qrm.cgroups import check_found
 from qrm.errors import BpfError
 from qrm.oom.cgroup_ids import PodCgroups
-from qrm.oom.desired import desired, diff
+from qrm.oom.desired import desired_entries, diff
 from qrm.pods import Pod
 
 __all__ = ["Cgroups", "Maps", "PriorityMap", "Syncer"]
@@ -80,7 +80,7 @@ class Syncer:
         found = self._cgroups.find(containers)
         check_found(containers, found)
         self._pods, self._ids = pods, found
-        wanted = desired(pods, found.get)
+        wanted = desired_entries(pods, found.get)
         change = diff(dict(priorities.items()), wanted, missed=self._missed, capacity=priorities.max_entries)
         for key in change.remove:
             priorities.delete(key)

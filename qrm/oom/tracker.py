@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 
 from qrm.cgroups import CgroupFinder, check_found
 from qrm.oom.order import Container
-from qrm.oom.running import running
+from qrm.oom.running import running_containers
 from qrm.pods import Pod
 
 __all__ = ["ContainerTracker"]
@@ -29,19 +29,19 @@ class ContainerTracker:
         """
         if not pods:
             return
-        self.containers = tuple(running(pods, self._finder))
+        self.containers = tuple(running_containers(pods, self._finder))
         if not self.containers:
             containers = [container for pod in pods for container in pod.containers.values()]
             check_found(containers, self._finder.find(containers))
 
-    def killed(self, pids: Iterable[int]) -> None:
+    def on_kills(self, pids: Iterable[int]) -> None:
         """Forget the containers that have no other processes."""
         gone = set(pids)
-        self.containers = tuple(each for each in self.containers if not gone.issuperset(each.processes))
+        self.containers = tuple(container for container in self.containers if not gone.issuperset(container.processes))
 
     def remove(self, uid: str) -> None:
         """Forget the containers of a pod."""
-        self.containers = tuple(each for each in self.containers if each.uid != uid)
+        self.containers = tuple(container for container in self.containers if container.uid != uid)
 
     def close(self) -> None:
         """There is nothing to undo."""

@@ -41,11 +41,15 @@ def judge(kill: Kill, containers: Iterable[Container]) -> Verdict:
         command = f"{kill.command} (process {kill.pid})" if kill.command else f"process {kill.pid}"
         return Verdict(f"the kernel killed {command}, which belongs to no pod")
     text = f"the kernel killed {victim.name} (priority {victim.priority})"
-    candidates = [each for each in containers if kill.limit and _is_below(each.cgroup, kill.limit)]
-    of_pod = kill.limit == victim.cgroup.rpartition("/")[0] and all(each.uid == victim.uid for each in candidates)
+    candidates = [container for container in containers if kill.limit and _is_below(container.cgroup, kill.limit)]
+    of_pod = kill.limit == victim.cgroup.rpartition("/")[0] and all(
+        container.uid == victim.uid for container in candidates
+    )
     if of_pod or (kill.limit and _is_below(kill.limit, victim.cgroup)):
         return Verdict(f"{text}: it reached its own memory limit", victim, own_limit=True)
-    less_important = [each for each in candidates if each.takes_part and each.priority < victim.priority]
+    less_important = [
+        container for container in candidates if container.takes_part and container.priority < victim.priority
+    ]
     if not less_important or victim.priority == IGNORED:
         return Verdict(text, victim)
     spared = min(less_important, key=lambda container: container.priority)
@@ -57,9 +61,11 @@ def _victim(kill: Kill, containers: Collection[Container]) -> Container | None:
 
     The process ID counts least, because another container may have reused it since the containers were read.
     """
-    by_cgroup_id = (each for each in containers if kill.cgroup_id is not None and kill.cgroup_id == each.cgroup_id)
-    by_cgroup = (each for each in containers if kill.cgroup and _is_below(kill.cgroup, each.cgroup))
-    by_process = (each for each in containers if kill.pid in each.processes)
+    by_cgroup_id = (
+        container for container in containers if kill.cgroup_id is not None and kill.cgroup_id == container.cgroup_id
+    )
+    by_cgroup = (container for container in containers if kill.cgroup and _is_below(kill.cgroup, container.cgroup))
+    by_process = (container for container in containers if kill.pid in container.processes)
     return next(chain(by_cgroup_id, by_cgroup, by_process), None)
 
 

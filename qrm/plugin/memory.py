@@ -85,13 +85,13 @@ class NodeMemory:
             Placement.NOT_EXCLUSIVE: self._usage.exclusive,
             Placement.ANY: (),
         }[allocation.placement]
-        every = tuple(each.id for each in self.numa)
+        every = tuple(node.id for node in self.numa)
         return tuple(id for id in every if id not in avoid) or every
 
     def sizes(self, allocation: Allocation) -> dict[int, int]:
         """Return the bytes that a bound container has on each of its NUMA nodes; exclusive containers have all."""
         if allocation.exclusive:
-            return {each.id: each.allocatable for each in self.numa if each.id in allocation.nodes}
+            return {node.id: node.allocatable for node in self.numa if node.id in allocation.nodes}
         return dict.fromkeys(allocation.nodes, allocation.size)
 
     def size(self, allocation: Allocation) -> int:
@@ -107,7 +107,7 @@ class NodeMemory:
         """
         current = self._current(request)
         if current is not None and current.nodes:
-            nodes = self._grown(request, current).nodes
+            nodes = self._grow(request, current).nodes
             return [] if request.sidecar else [Hint(nodes, preferred=True)]
         usage = self._others(request)
         if request.placement is Placement.OPEN and (current is None or current.size < request.size):
@@ -139,16 +139,18 @@ class NodeMemory:
         if current is not None and self.size(current) >= request.size:
             return self
         if current is not None and current.nodes:
-            return self._with(request, self._grown(request, current))
+            return self._with(request, self._grow(request, current))
         nodes: tuple[int, ...] = ()
         if request.placement is Placement.OPEN:
             self._others(request).check_open(request)
         elif request.placement is Placement.BOUND and request.sidecar:
-            nodes = next((each.nodes for each in self.pods.get(request.uid, {}).values() if each.nodes), ())
+            nodes = next(
+                (allocation.nodes for allocation in self.pods.get(request.uid, {}).values() if allocation.nodes), ()
+            )
             if not nodes:
                 return self
         elif request.placement is Placement.BOUND:
-            nodes = self._checked(request, hint)
+            nodes = self._validate_hint(request, hint)
         allocation = Allocation(
             namespace=request.namespace,
             pod=request.pod,
@@ -166,14 +168,14 @@ class NodeMemory:
             return self
         return replace(self, pods={key: containers for key, containers in self.pods.items() if key != uid})
 
-    def existing(self) -> NodeMemory:
+    def drop_missing_nodes(self) -> NodeMemory:
         """Return the memory without containers that are bound to NUMA nodes that no longer exist.
 
         The resource manager notices that they are missing, and requests their memory again.
         """
-        ids = {each.id for each in self.numa}
+        ids = {node.id for node in self.numa}
         pods = {
-            uid: {name: each for name, each in containers.items() if ids.issuperset(each.nodes)}
+            uid: {name: allocation for name, allocation in containers.items() if ids.issuperset(allocation.nodes)}
             for uid, containers in self.pods.items()
         }
         return replace(self, pods={uid: containers for uid, containers in pods.items() if containers})
@@ -196,9 +198,9 @@ class NodeMemory:
 
     def _others(self, request: Request) -> _Usage:
         current = self._current(request)
-        return _Usage(self, (each for each in self._allocations() if each is not current))
+        return _Usage(self, (allocation for allocation in self._allocations() if allocation is not current))
 
-    def _grown(self, request: Request, current: Allocation) -> Allocation:
+    def _grow(self, request: Request, current: Allocation) -> Allocation:
         """Return the allocation of a bound container that may request more now. Its memory cannot move."""
         if self.size(current) >= request.size:
             return current
@@ -207,12 +209,12 @@ class NodeMemory:
             raise NotEnoughMemory(f"{request} needs {_mib(request.size)} on NUMA nodes {list(current.nodes)}: {why}")
         return replace(current, size=request.size)
 
-    def _checked(self, request: Request, hint: Collection[int]) -> tuple[int, ...]:
+    def _validate_hint(self, request: Request, hint: Collection[int]) -> tuple[int, ...]:
         """Return the NUMA nodes of the hint if the container fits there."""
         nodes = tuple(sorted(set(hint)))
         if not nodes:
             raise InvalidRequest(f"{request} is to be bound to NUMA nodes, but the request has no topology hint")
-        if unknown := set(nodes) - {each.id for each in self.numa}:
+        if unknown := set(nodes) - {node.id for node in self.numa}:
             raise InvalidRequest(f"{request}: NUMA node {min(unknown)} in the topology hint does not exist")
         if len(nodes) > 1 and not request.exclusive:
             raise InvalidRequest(
@@ -225,7 +227,7 @@ class NodeMemory:
     def _fewest_nodes(self, request: Request) -> int:
         """Return how many NUMA nodes the request would need if the largest ones were unused."""
         left = request.size
-        for count, size in enumerate(sorted((each.allocatable for each in self.numa), reverse=True), start=1):
+        for count, size in enumerate(sorted((node.allocatable for node in self.numa), reverse=True), start=1):
             left -= size
             if left <= 0:
                 return count
@@ -234,13 +236,13 @@ class NodeMemory:
     def _sets(self, fewest: int, most: int) -> Iterator[tuple[int, ...]]:
         """Yield the sets of NUMA nodes, smallest first. Sets that one socket could hold do not span several."""
         sockets: dict[int, list[int]] = {}
-        for each in self.numa:
-            sockets.setdefault(each.socket, []).append(each.id)
+        for node in self.numa:
+            sockets.setdefault(node.socket, []).append(node.id)
         per_socket = max(map(len, sockets.values()))
         sets = (
             combinations(ids, count)
             for count in range(fewest, most + 1)
-            for ids in (sockets.values() if count <= per_socket else [[each.id for each in self.numa]])
+            for ids in (sockets.values() if count <= per_socket else [[node.id for node in self.numa]])
         )
         return islice(chain.from_iterable(sets), _MOST_SETS)
 
@@ -249,17 +251,17 @@ class _Usage:
     """What some containers use: all of them, or all but the one whose request is examined."""
 
     def __init__(self, memory: NodeMemory, allocations: Iterator[Allocation]) -> None:
-        self.numa = {each.id: each for each in memory.numa}
+        self.numa = {node.id: node for node in memory.numa}
         self.bound: dict[int, int] = {}
         self.exclusive: set[int] = set()
         self.open: list[int] = []
-        for each in allocations:
-            if each.placement is Placement.OPEN:
-                self.open.append(each.size)
-            for id, size in memory.sizes(each).items():
+        for allocation in allocations:
+            if allocation.placement is Placement.OPEN:
+                self.open.append(allocation.size)
+            for id, size in memory.sizes(allocation).items():
                 self.bound[id] = self.bound.get(id, 0) + size
-            if each.exclusive:
-                self.exclusive.update(each.nodes)
+            if allocation.exclusive:
+                self.exclusive.update(allocation.nodes)
 
     def free(self, id: int) -> int:
         """Return the bytes of a NUMA node that are not set aside for bound containers."""

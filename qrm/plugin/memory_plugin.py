@@ -42,7 +42,7 @@ class MemoryPlugin:
     It works without a resource manager, too, and is registered as soon as there is one. Each change is in the state
     file before the manager gets its answer. All methods may be called from any thread.
 
-    :param folder: the manager's folder for the sockets of plugins
+    :param directory: the manager's directory for the sockets of plugins
     :param state: the path of the state file; only one process may use it
     :param topology: the node's memory, by default what /sys says
     :param handlers: functions to call with the manager's requests
@@ -51,7 +51,7 @@ class MemoryPlugin:
 
     def __init__(
         self,
-        folder: Path,
+        directory: Path,
         state: Path,
         *,
         topology: tuple[NumaNode, ...] | None = None,
@@ -66,7 +66,7 @@ class MemoryPlugin:
         self._damage = ""
         self._missing: dict[str, float] = {}  # pods with memory that do not exist, and since when
         service = service_handler(pb.DESCRIPTOR.services_by_name["ResourcePlugin"], self, before=self._run_handlers)
-        self._server = PluginServer(folder / SOCKET, RESOURCE, [service], _OPTIONS)
+        self._server = PluginServer(directory / SOCKET, RESOURCE, [service], _OPTIONS)
 
     def start(self) -> None:
         """Load the state and serve the plugin.
@@ -75,7 +75,7 @@ class MemoryPlugin:
         :raises OSError: the state file cannot be read
         """
         pods, self._damage = self._file.open()
-        self._memory = replace(self._memory, pods=pods).existing()
+        self._memory = replace(self._memory, pods=pods).drop_missing_nodes()
         self._server.start()
 
     def stop(self) -> None:

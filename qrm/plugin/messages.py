@@ -44,7 +44,7 @@ def memory_request(message: pb.ResourceRequest) -> Request | None:
         raise InvalidRequest(f"resource_requests: expected a number of bytes for {resource}, got {quantity}")
     placement, exclusive = placement_of(message.annotations)
     sidecar = message.container_type == pb.SIDECAR
-    together = _aggregated(message.annotations.get(AGGREGATED_KEY, "{}"))
+    together = _parse_memory(message.annotations.get(AGGREGATED_KEY, "{}"))
     if sidecar and (placement is Placement.BOUND or together):
         quantity = 0
     return Request(
@@ -60,7 +60,7 @@ def memory_request(message: pb.ResourceRequest) -> Request | None:
     )
 
 
-def _aggregated(text: str) -> int:
+def _parse_memory(text: str) -> int:
     """Return the bytes of memory in a JSON object of quantities, such as `{"cpu": "2", "memory": "4Gi"}`."""
     with suppress(ValueError, RecursionError):
         quantities = json.loads(text)
@@ -112,10 +112,10 @@ def allocatable(memory: NodeMemory) -> pb.AllocatableTopologyAwareResource:
     """Return the memory of the node, whether it is in use or not."""
     return pb.AllocatableTopologyAwareResource(
         is_scalar_resource=True,
-        aggregated_allocatable_quantity=sum(each.allocatable for each in memory.numa),
-        topology_aware_allocatable_quantity_list=_quantities((each.id, each.allocatable) for each in memory.numa),
-        aggregated_capacity_quantity=sum(each.capacity for each in memory.numa),
-        topology_aware_capacity_quantity_list=_quantities((each.id, each.capacity) for each in memory.numa),
+        aggregated_allocatable_quantity=sum(node.allocatable for node in memory.numa),
+        topology_aware_allocatable_quantity_list=_quantities((node.id, node.allocatable) for node in memory.numa),
+        aggregated_capacity_quantity=sum(node.capacity for node in memory.numa),
+        topology_aware_capacity_quantity_list=_quantities((node.id, node.capacity) for node in memory.numa),
     )
 
 
@@ -131,4 +131,4 @@ def cpuset(ids: Iterable[int]) -> str:
             ranges[-1][1:] = [id]
         else:
             ranges.append([id])
-    return ",".join("-".join(map(str, each)) for each in ranges)
+    return ",".join("-".join(map(str, bounds)) for bounds in ranges)

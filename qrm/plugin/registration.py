@@ -1,8 +1,8 @@
 """`Registration`: decides when the plugin creates its socket, and when it asks the resource manager to register it.
 
-A manager registers a plugin in one of two ways. It finds the socket in the folder that it watches, or, if it has its
-own socket in that folder, it waits for the plugin's request. Both forget the plugin when they restart, and may empty
-their folder. This is the pure part of `qrm.plugin.server`; all times are monotonic seconds.
+A manager registers a plugin in one of two ways. It finds the socket in the directory that it watches, or, if it has its
+own socket in that directory, it waits for the plugin's request. Both forget the plugin when they restart, and may empty
+their directory. This is the pure part of `qrm.plugin.server`; all times are monotonic seconds.
 """
 
 from __future__ import annotations
@@ -68,35 +68,35 @@ class Registration:
             return Step.SERVE
         if manager != self._manager:
             self._manager, self._refused = manager, False
-            self._lost("" if manager else "the resource manager has removed its socket")
+            self._on_loss("" if manager else "the resource manager has removed its socket")
             return Step.REGISTER if manager else Step.WAIT
         if self._refused and due:
             return Step.REGISTER if manager else Step.SERVE
         return Step.WAIT
 
-    def serving(self) -> None:
+    def before_listen(self) -> None:
         """Note that the plugin is about to create its socket, where the manager will find it."""
         self._socket = self._manager = self.registered_at = None
         self._refused = False
 
-    def served(self, socket: FileId | None) -> None:
+    def on_listen(self, socket: FileId | None) -> None:
         """Note that the plugin serves this socket."""
         self._socket = socket
 
-    def confirmed(self, now: float) -> None:
+    def on_confirmation(self, now: float) -> None:
         """Note that the manager registered the plugin."""
         self.registered_at = now
         self.last_error = ""
         self._refused = False
         self._retries = 0
 
-    def failed(self, now: float, error: str) -> None:
+    def on_failure(self, now: float, error: str) -> None:
         """Note that the plugin could not create its socket, or that the manager did not register it."""
-        self._lost(error[:_LONGEST_ERROR])
+        self._on_loss(error[:_LONGEST_ERROR])
         self._refused = True
         self._retry_at = now + exponential_delay(FIRST_DELAY, self._retries, LONGEST_DELAY)
         self._retries += 1
 
-    def _lost(self, why: str) -> None:
+    def _on_loss(self, why: str) -> None:
         self.registered_at = None
         self.last_error = why

@@ -52,10 +52,10 @@ class PluginStatus:
 class PluginServer:
     """Serves `handlers` on a socket, in the background.
 
-    If the manager's folder or its socket is replaced, or if it does not register the plugin, the plugin's socket is
-    created again. If the folder has a `kubelet.sock`, the plugin asks there to be registered.
+    If the manager's directory or its socket is replaced, or if it does not register the plugin, the plugin's socket is
+    created again. If the directory has a `kubelet.sock`, the plugin asks there to be registered.
 
-    :param socket: the path of the plugin's socket, in the manager's folder
+    :param socket: the path of the plugin's socket, in the manager's directory
     :param resource: the name of the resource that the plugin allocates
     """
 
@@ -97,7 +97,7 @@ class PluginServer:
             self._thread = None
         self._close()
 
-    # -- calls of a manager that watches the folder ------------------------------------------------------------------
+    # -- calls of a manager that watches the directory ------------------------------------------------------------------
 
     def get_info(self, request: watcher.InfoRequest, context: grpc.ServicerContext) -> watcher.PluginInfo:
         """Describe the plugin."""
@@ -107,16 +107,16 @@ class PluginServer:
         self, request: watcher.RegistrationStatus, context: grpc.ServicerContext
     ) -> watcher.RegistrationStatusResponse:
         """Note whether the manager registered the plugin."""
-        self._note("" if request.plugin_registered else request.error or "it gave no reason")
+        self._record_result("" if request.plugin_registered else request.error or "it gave no reason")
         return watcher.RegistrationStatusResponse()
 
-    def _note(self, refusal: str) -> None:
+    def _record_result(self, refusal: str) -> None:
         with self._lock:
             if refusal:
-                self._registration.failed(time.monotonic(), f"the resource manager refused the plugin: {refusal}")
+                self._registration.on_failure(time.monotonic(), f"the resource manager refused the plugin: {refusal}")
                 _log.warning("%s: %s", self.socket, self._registration.last_error)
             else:
-                self._registration.confirmed(time.monotonic())
+                self._registration.on_confirmation(time.monotonic())
                 _log.info("%s: the resource manager registered the plugin", self.socket)
 
     # -- the thread --------------------------------------------------------------------------------------------------
@@ -134,22 +134,22 @@ class PluginServer:
             except Exception as error:  # noqa: BLE001 - the thread must continue
                 _log.exception("%s: cannot register the plugin", self.socket)
                 with self._lock:
-                    self._registration.failed(time.monotonic(), f"{type(error).__name__}: {error}")
+                    self._registration.on_failure(time.monotonic(), f"{type(error).__name__}: {error}")
 
     def _serve(self) -> None:
         """Create the socket and serve it."""
         self._close()
         with self._lock:
-            self._registration.serving()
+            self._registration.before_listen()
         try:
             server = self._listen()
         except (OSError, RuntimeError, QrmError) as error:
             _log.error("cannot serve the plugin at %s: %s", self.socket, error)
             with self._lock:
-                self._registration.failed(time.monotonic(), f"cannot serve the plugin at {self.socket}: {error}")
+                self._registration.on_failure(time.monotonic(), f"cannot serve the plugin at {self.socket}: {error}")
             return
         with self._lock:
-            self._registration.served(FileId.of(self.socket))
+            self._registration.on_listen(FileId.of(self.socket))
         server.start()
 
     def _listen(self) -> grpc.Server:
@@ -183,4 +183,4 @@ class PluginServer:
                 if self._stopping.wait(0.05):
                     return  # closing the channel cancels the call
             error = call.exception()
-        self._note("" if error is None else str(error.details() or error.code()))
+        self._record_result("" if error is None else str(error.details() or error.code()))

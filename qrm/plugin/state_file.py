@@ -82,11 +82,11 @@ class StateFile:
             file.flush()
             os.fsync(file.fileno())
         unfinished.replace(self.path)
-        folder = os.open(self.path.parent, os.O_RDONLY)
+        directory = os.open(self.path.parent, os.O_RDONLY)
         try:
-            os.fsync(folder)
+            os.fsync(directory)
         finally:
-            os.close(folder)
+            os.close(directory)
 
     def close(self) -> None:
         """Let other processes use the file. Safe to call more than once."""

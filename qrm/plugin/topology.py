@@ -32,10 +32,10 @@ def read_topology(sys: Path = Path("/sys"), *, reserved: int = 0) -> tuple[NumaN
     :param reserved: bytes that containers must leave to the system, taken from all nodes in equal parts
     """
     found = {}
-    for folder in (sys / "devices/system/node").glob("node[0-9]*"):
-        total = re.search(r"MemTotal:\s+(\d+) kB", (folder / "meminfo").read_text())
+    for directory in (sys / "devices/system/node").glob("node[0-9]*"):
+        total = re.search(r"MemTotal:\s+(\d+) kB", (directory / "meminfo").read_text())
         if total and int(total[1]):
-            found[int(folder.name.removeprefix("node"))] = _socket(sys, folder), int(total[1]) * 1024
+            found[int(directory.name.removeprefix("node"))] = _socket(sys, directory), int(total[1]) * 1024
     if not found:
         found[0] = 0, os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     share = -(-reserved // len(found))
@@ -44,9 +44,9 @@ def read_topology(sys: Path = Path("/sys"), *, reserved: int = 0) -> tuple[NumaN
     )
 
 
-def _socket(sys: Path, folder: Path) -> int:
+def _socket(sys: Path, directory: Path) -> int:
     """Return the socket of a node's first CPU."""
-    cpu = re.match(r"\d+", (folder / "cpulist").read_text())
+    cpu = re.match(r"\d+", (directory / "cpulist").read_text())
     if cpu is None:
         return -1
     return int((sys / f"devices/system/cpu/cpu{cpu[0]}/topology/physical_package_id").read_text())

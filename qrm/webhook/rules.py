@@ -42,7 +42,7 @@ class Rules:
         :param old: `request.oldObject`; None for a new pod
         :param namespace: that of the request, since a new pod may not name its own
         """
-        if pod is None or _asks(pod) == _asks(old):
+        if pod is None or _priority_annotations(pod) == _priority_annotations(old):
             return Decision()
         metadata, annotations = pod["metadata"], _annotations(pod)
         name = f"pod {namespace[:63]}/{metadata.get('name') or metadata.get('generateName', '')[:252] + '*':.253}"
@@ -67,7 +67,7 @@ def _annotations(pod: Mapping[str, Any] | None) -> Mapping[str, str]:
     return (pod["metadata"].get("annotations") if pod is not None else None) or {}
 
 
-def _asks(pod: Mapping[str, Any] | None) -> tuple[str | None, str | None]:
+def _priority_annotations(pod: Mapping[str, Any] | None) -> tuple[str | None, str | None]:
     """The annotations that the priority depends on."""
     annotations = _annotations(pod)
     return annotations.get(LEVEL_KEY), annotations.get(ENHANCEMENT_KEY)

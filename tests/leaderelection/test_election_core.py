@@ -34,11 +34,11 @@ RELEASED = foreign(holder="", lease_duration=1)
 
 def lead(candidate: ElectorCore, now: float = 0, *, record: Record = RELEASED, version: int = 10) -> Record:
     """Acquire the released `record` at `now`; the request takes no time."""
-    write = candidate.saw(record, now, WALL)
+    write = candidate.on_read(record, now, WALL)
     assert write is not None
-    candidate.sent(write, now)
+    candidate.on_write(write, now)
     result = stored(write, version)
-    candidate.acknowledged(result, now)
+    candidate.on_write_response(result, now)
     assert candidate.leads(now)
     return result
 
@@ -49,11 +49,11 @@ def lead(candidate: ElectorCore, now: float = 0, *, record: Record = RELEASED, v
 def test_a_candidate_leads_once_its_write_is_acknowledged() -> None:
     me = core()
     assert me.begin(0, WALL) is None
-    write = me.saw(RELEASED, 0, WALL)
+    write = me.on_read(RELEASED, 0, WALL)
     assert write == Write(Record("me", 15, WALL, WALL, 1), RELEASED.version, acquires=True)
     assert not me.leads(0)
-    me.sent(write, 1)
-    me.acknowledged(stored(write, 7), 3)
+    me.on_write(write, 1)
+    me.on_write_response(stored(write, 7), 3)
     assert me.leads(3)
     assert me.term is not None
     assert me.term.token == FencingToken(7, 1, "u1")
@@ -62,7 +62,7 @@ def test_a_candidate_leads_once_its_write_is_acknowledged() -> None:
 
 def test_a_released_lock_is_taken_at_once_with_the_next_term() -> None:
     me = core()
-    write = me.saw(foreign(holder="", transitions=4, lease_duration=1), 0, WALL)
+    write = me.on_read(foreign(holder="", transitions=4, lease_duration=1), 0, WALL)
     assert write is not None
     assert write.record.transitions == 5
     assert write.replaces == Version("u1", "1")
@@ -72,9 +72,9 @@ def test_a_released_lock_is_taken_at_once_with_the_next_term() -> None:
 def test_a_standby_waits_as_long_as_the_holder_has_written(written: int) -> None:
     me = core()
     record = foreign(lease_duration=written)
-    assert me.saw(record, 100, WALL) is None
-    assert me.saw(record, 100 + written - 0.001, WALL) is None
-    write = me.saw(record, 100 + written, WALL)
+    assert me.on_read(record, 100, WALL) is None
+    assert me.on_read(record, 100 + written - 0.001, WALL) is None
+    write = me.on_read(record, 100 + written, WALL)
     assert write is not None
     assert write.record.lease_duration == 15
 
@@ -82,44 +82,44 @@ def test_a_standby_waits_as_long_as_the_holder_has_written(written: int) -> None
 def test_a_holder_that_wrote_no_duration_gets_our_own() -> None:
     me = core()
     record = foreign(lease_duration=None, acquire_time=None, renew_time=None)
-    assert me.saw(record, 0, WALL) is None
-    assert me.saw(record, 14.9, WALL) is None
-    assert me.saw(record, 15, WALL) is not None
+    assert me.on_read(record, 0, WALL) is None
+    assert me.on_read(record, 14.9, WALL) is None
+    assert me.on_read(record, 15, WALL) is not None
 
 
 @pytest.mark.parametrize("change", [{"version": Version("u1", "2")}, {"version": Version("u2", "1")}])
 def test_any_change_of_uid_or_version_begins_the_wait_anew(change: dict[str, object]) -> None:
     me = core()
     record = foreign()
-    assert me.saw(record, 0, WALL) is None
+    assert me.on_read(record, 0, WALL) is None
     changed = replace(record, **change)  # type: ignore[arg-type]
-    assert me.saw(changed, 14, WALL) is None
-    assert me.saw(changed, 28.9, WALL) is None
-    assert me.saw(changed, 29, WALL) is not None
+    assert me.on_read(changed, 14, WALL) is None
+    assert me.on_read(changed, 28.9, WALL) is None
+    assert me.on_read(changed, 29, WALL) is not None
 
 
 def test_the_times_in_the_record_are_never_judged() -> None:
     for renew_time in (None, 0, 1, WALL - 10**12, WALL + 10**12):
         me = core()
         record = foreign(renew_time=renew_time, acquire_time=renew_time)
-        assert me.saw(record, 0, WALL) is None
-        assert me.saw(record, 14.9, WALL + 10**13) is None
-        assert me.saw(record, 15, WALL - 10**13) is not None
+        assert me.on_read(record, 0, WALL) is None
+        assert me.on_read(record, 14.9, WALL + 10**13) is None
+        assert me.on_read(record, 15, WALL - 10**13) is not None
 
 
 def test_identities_are_compared_exactly() -> None:
     me = core("node-1")
     record = foreign(holder="node-10")
-    assert me.saw(record, 0, WALL) is None
-    assert me.saw(record, 14, WALL) is None
+    assert me.on_read(record, 0, WALL) is None
+    assert me.on_read(record, 14, WALL) is None
 
 
 def test_a_record_with_our_identity_that_we_did_not_write_is_somebody_else() -> None:
     me = core()
     record = foreign(holder="me")
-    assert me.saw(record, 0, WALL) is None
-    assert me.saw(record, 14.9, WALL) is None
-    write = me.saw(record, 15, WALL)
+    assert me.on_read(record, 0, WALL) is None
+    assert me.on_read(record, 14.9, WALL) is None
+    write = me.on_read(record, 15, WALL)
     assert write is not None
     assert write.record.transitions == 1
 
@@ -128,7 +128,7 @@ def test_a_takeover_keeps_what_else_the_lock_holds() -> None:
     me = core()
     origin = object()
     record = foreign(holder="", origin=origin)
-    write = me.saw(record, 0, WALL)
+    write = me.on_read(record, 0, WALL)
     assert write is not None
     assert write.record.origin is origin
 
@@ -136,10 +136,10 @@ def test_a_takeover_keeps_what_else_the_lock_holds() -> None:
 def test_without_a_campaign_nothing_is_acquired() -> None:
     me = ElectorCore("me", CONFIG)
     assert me.begin(0, WALL) is None
-    assert me.saw(None, 0, WALL) is None
+    assert me.on_read(None, 0, WALL) is None
     me.campaign()
     me.resign()
-    assert me.saw(None, 0, WALL) is None
+    assert me.on_read(None, 0, WALL) is None
 
 
 # -- a lock that does not exist
@@ -147,12 +147,12 @@ def test_without_a_campaign_nothing_is_acquired() -> None:
 
 def create(candidate: ElectorCore, now: float, *, uid: str = "u2") -> Record:
     """Create the missing lock at `now`; the request takes no time."""
-    write = candidate.saw(None, now, WALL)
+    write = candidate.on_read(None, now, WALL)
     assert write is not None
     assert (write.replaces, write.acquires) == (None, False)
-    candidate.sent(write, now)
+    candidate.on_write(write, now)
     result = stored(write, 20, uid)
-    candidate.acknowledged(result, now)
+    candidate.on_write_response(result, now)
     return result
 
 
@@ -162,8 +162,8 @@ def test_the_creator_of_a_missing_lock_leads_only_after_one_lease_duration() -> 
     assert (record.holder, record.lease_duration) == ("me", 15)  # so that other candidates wait as well
     assert me.holder == ""
     assert not me.leads(5)
-    assert me.saw(record, 19.9, WALL) is None
-    write = me.saw(record, 20, WALL)
+    assert me.on_read(record, 19.9, WALL) is None
+    write = me.on_read(record, 20, WALL)
     assert write is not None
     assert (write.replaces, write.acquires, write.record.transitions) == (record.version, True, 1)
 
@@ -171,11 +171,11 @@ def test_the_creator_of_a_missing_lock_leads_only_after_one_lease_duration() -> 
 @pytest.mark.parametrize(("holder", "written", "wait"), [("other", 60, 60), ("other", 2, 15), ("", 1, 15)])
 def test_a_lock_created_after_a_deletion_keeps_the_longer_lease_duration(holder: str, written: int, wait: int) -> None:
     me = core()
-    me.saw(foreign(holder=holder, lease_duration=written, transitions=3), 0, WALL)
+    me.on_read(foreign(holder=holder, lease_duration=written, transitions=3), 0, WALL)
     record = create(me, 1)
     assert (record.lease_duration, record.transitions) == (wait, 3)
-    assert me.saw(record, 0.9 + wait, WALL) is None
-    write = me.saw(record, 1 + wait, WALL)
+    assert me.on_read(record, 0.9 + wait, WALL) is None
+    write = me.on_read(record, 1 + wait, WALL)
     assert write is not None
     assert write.record.transitions == 4
 
@@ -184,19 +184,19 @@ def test_a_second_deletion_restarts_the_wait() -> None:
     me = core()
     create(me, 0, uid="u2")
     record = create(me, 14, uid="u3")
-    assert me.saw(record, 28.9, WALL) is None
-    assert me.saw(record, 29, WALL) is not None
+    assert me.on_read(record, 28.9, WALL) is None
+    assert me.on_read(record, 29, WALL) is not None
 
 
 def test_a_candidate_that_was_cut_off_does_not_count_from_an_earlier_deletion() -> None:
     me = core()
-    me.saw(foreign(), 0, WALL)
-    lost = me.saw(None, 1, WALL)
+    me.on_read(foreign(), 0, WALL)
+    lost = me.on_read(None, 1, WALL)
     assert lost is not None
-    me.sent(lost, 1)  # never arrives; meanwhile another leader comes, and the lock is deleted again
+    me.on_write(lost, 1)  # never arrives; meanwhile another leader comes, and the lock is deleted again
     record = create(me, 30)
     assert not me.leads(30)
-    assert me.saw(record, 44.9, WALL) is None
+    assert me.on_read(record, 44.9, WALL) is None
 
 
 def test_a_lock_that_was_only_created_is_not_released() -> None:
@@ -211,10 +211,10 @@ def test_a_candidate_that_starts_after_the_lock_was_deleted_does_not_lead_beside
     lead(old, 0)
     record = create(new, 0.5)
     for now in (1, 5, 9.9, 10, 15.4):  # the old leader is cut off, so it leads until its deadline
-        assert new.saw(record, now, WALL) is None
+        assert new.on_read(record, now, WALL) is None
         assert old.leads(now) == (now < 10)
         assert not new.leads(now)
-    assert new.saw(record, 15.5, WALL) is not None
+    assert new.on_read(record, 15.5, WALL) is not None
 
 
 def test_a_leader_whose_lock_was_deleted_makes_it_anew_in_the_same_term() -> None:
@@ -222,11 +222,11 @@ def test_a_leader_whose_lock_was_deleted_makes_it_anew_in_the_same_term() -> Non
     lead(me)
     write = me.begin(2, WALL)
     assert write is not None  # refused, since it is gone
-    write = me.saw(None, 2, WALL + 5)
+    write = me.on_read(None, 2, WALL + 5)
     assert write is not None
     assert (write.replaces, write.record.transitions, write.record.holder) == (None, 1, "me")
-    me.sent(write, 2)
-    me.acknowledged(stored(write, 20, uid="u2"), 2)
+    me.on_write(write, 2)
+    me.on_write_response(stored(write, 20, uid="u2"), 2)
     assert me.term is not None
     assert me.term.token == FencingToken(20, 1, "u2")
     assert me.term.deadline == 12
@@ -240,17 +240,17 @@ def test_a_leader_whose_lock_was_deleted_makes_it_anew_in_the_same_term() -> Non
 
 def test_the_deadline_counts_from_when_the_write_was_sent() -> None:
     me = core()
-    write = me.saw(RELEASED, 0, WALL)
+    write = me.on_read(RELEASED, 0, WALL)
     assert write is not None
-    me.sent(write, 1)
-    me.acknowledged(stored(write, 1), 4)
+    me.on_write(write, 1)
+    me.on_write_response(stored(write, 1), 4)
     assert me.term is not None
     assert me.term.deadline == 11
     renewal = me.begin(6, WALL)
     assert renewal is not None
-    me.sent(renewal, 6)
+    me.on_write(renewal, 6)
     assert me.term.deadline == 11  # not before it is acknowledged
-    me.acknowledged(stored(renewal, 2), 10.5)
+    me.on_write_response(stored(renewal, 2), 10.5)
     assert me.term.deadline == 16
     assert me.leads(15.999)
     assert not me.leads(16)
@@ -258,12 +258,12 @@ def test_the_deadline_counts_from_when_the_write_was_sent() -> None:
 
 def test_an_acquisition_that_is_acknowledged_too_late_gives_no_term() -> None:
     me = core()
-    write = me.saw(RELEASED, 0, WALL)
+    write = me.on_read(RELEASED, 0, WALL)
     assert write is not None
-    me.sent(write, 0)
-    me.acknowledged(stored(write, 1), 10)
+    me.on_write(write, 0)
+    me.on_write_response(stored(write, 1), 10)
     assert not me.leads(10)
-    again = me.saw(stored(write, 1), 10, WALL)
+    again = me.on_read(stored(write, 1), 10, WALL)
     assert again is not None  # but nobody else has it, so it is taken with the next term
     assert again.record.transitions == 2
 
@@ -284,8 +284,8 @@ def test_two_writes_never_have_one_renew_time_even_if_the_wall_clock_stands_or_s
         assert write is not None
         assert write.record.renew_time not in seen
         seen.add(write.record.renew_time)
-        me.sent(write, 1)
-        me.acknowledged(stored(write, version), 1)
+        me.on_write(write, 1)
+        me.on_write_response(stored(write, version), 1)
 
 
 def test_once_the_deadline_has_passed_the_term_is_over_even_if_the_answer_still_comes() -> None:
@@ -293,12 +293,12 @@ def test_once_the_deadline_has_passed_the_term_is_over_even_if_the_answer_still_
     lead(me)
     renewal = me.begin(5, WALL)
     assert renewal is not None
-    me.sent(renewal, 5)
-    me.acknowledged(stored(renewal, 11), 12)  # would have moved it to 15
+    me.on_write(renewal, 5)
+    me.on_write_response(stored(renewal, 11), 12)  # would have moved it to 15
     assert not me.leads(12)
     assert "10 s" in me.loss
     assert me.begin(12, WALL) is None
-    assert me.saw(stored(renewal, 11), 12, WALL) is None  # the campaign is over with the term
+    assert me.on_read(stored(renewal, 11), 12, WALL) is None  # the campaign is over with the term
 
 
 def test_after_a_loss_our_own_record_can_be_taken_anew_with_the_next_term() -> None:
@@ -307,7 +307,7 @@ def test_after_a_loss_our_own_record_can_be_taken_anew_with_the_next_term() -> N
     assert me.expire(10)
     assert not me.expire(10)
     me.campaign()
-    write = me.saw(record, 11, WALL)
+    write = me.on_read(record, 11, WALL)
     assert write is not None
     assert (write.record.transitions, write.replaces) == (2, record.version)
 
@@ -323,20 +323,20 @@ def test_after_a_loss_our_own_record_can_be_taken_anew_with_the_next_term() -> N
 def test_whoever_sees_another_holder_stops_at_once(seen: Record, why: str) -> None:
     me = core()
     lead(me)
-    assert me.saw(seen, 1, WALL) is None
+    assert me.on_read(seen, 1, WALL) is None
     assert not me.leads(1)
     assert why in me.loss
-    assert me.saw(seen, 1, WALL) is None
+    assert me.on_read(seen, 1, WALL) is None
 
 
 def test_a_term_that_has_ended_does_not_begin_again_from_its_own_record() -> None:
     me = core()
     record = lead(me)
-    me.saw(foreign(9), 1, WALL)  # a read that was behind: we cannot know that
-    assert me.saw(record, 2, WALL) is None
+    me.on_read(foreign(9), 1, WALL)  # a read that was behind: we cannot know that
+    assert me.on_read(record, 2, WALL) is None
     assert not me.leads(2)
     me.campaign()
-    write = me.saw(record, 3, WALL)
+    write = me.on_read(record, 3, WALL)
     assert not me.leads(3)
     assert write is not None
     assert write.record.transitions == 2
@@ -344,18 +344,18 @@ def test_a_term_that_has_ended_does_not_begin_again_from_its_own_record() -> Non
 
 def test_an_acquisition_of_a_campaign_that_was_given_up_gives_no_term() -> None:
     me = core()
-    write = me.saw(RELEASED, 0, WALL)
+    write = me.on_read(RELEASED, 0, WALL)
     assert write is not None
-    me.sent(write, 0)
+    me.on_write(write, 0)
     me.resign()
-    me.acknowledged(stored(write, 1), 1)
+    me.on_write_response(stored(write, 1), 1)
     assert not me.leads(1)
 
 
 def test_a_foreign_change_of_our_term_ends_it() -> None:
     me = core()
     record = lead(me)
-    assert me.saw(replace(record, transitions=7, version=Version("u1", "11")), 1, WALL) is None
+    assert me.on_read(replace(record, transitions=7, version=Version("u1", "11")), 1, WALL) is None
     assert not me.leads(1)
 
 
@@ -363,7 +363,7 @@ def test_a_change_of_something_else_in_the_lock_is_only_read_and_renewed() -> No
     me = core()
     record = lead(me)
     labelled = replace(record, version=Version("u1", "11"), origin="labelled")
-    write = me.saw(labelled, 1, WALL)
+    write = me.on_read(labelled, 1, WALL)
     assert write is not None
     assert (write.replaces, write.record.origin) == (Version("u1", "11"), "labelled")
     assert me.leads(9.9)
@@ -378,11 +378,11 @@ def test_a_renewal_whose_answer_was_lost_counts_from_its_sending_once_it_is_seen
     lead(me)
     lost = me.begin(2, WALL)
     assert lost is not None
-    me.sent(lost, 2)
+    me.on_write(lost, 2)
     refused = me.begin(5, WALL)
     assert refused is not None
-    me.sent(refused, 5)  # refused, since the first one was done
-    write = me.saw(stored(lost, 11), 6, WALL)
+    me.on_write(refused, 5)  # refused, since the first one was done
+    write = me.on_read(stored(lost, 11), 6, WALL)
     assert me.term is not None
     assert me.term.deadline == 12  # not 15 and not 16
     assert write is not None
@@ -391,10 +391,10 @@ def test_a_renewal_whose_answer_was_lost_counts_from_its_sending_once_it_is_seen
 
 def test_an_acquisition_whose_answer_was_lost_is_recognised() -> None:
     me = core()
-    write = me.saw(foreign(holder="", transitions=2), 0, WALL)
+    write = me.on_read(foreign(holder="", transitions=2), 0, WALL)
     assert write is not None
-    me.sent(write, 0)
-    assert me.saw(stored(write, 2), 4, WALL) is None
+    me.on_write(write, 0)
+    assert me.on_read(stored(write, 2), 4, WALL) is None
     assert me.term is not None
     assert (me.term.number, me.term.deadline) == (3, 10)
     assert me.term.token == FencingToken(2, 3, "u1")
@@ -405,9 +405,9 @@ def test_a_read_that_is_behind_ends_nothing_and_moves_nothing_back() -> None:
     first = lead(me)
     renewal = me.begin(2, WALL)
     assert renewal is not None
-    me.sent(renewal, 2)
-    me.acknowledged(stored(renewal, 11), 2)
-    write = me.saw(first, 3, WALL)
+    me.on_write(renewal, 2)
+    me.on_write_response(stored(renewal, 11), 2)
+    write = me.on_read(first, 3, WALL)
     assert me.term is not None
     assert me.term.deadline == 12
     assert write is not None
@@ -420,7 +420,7 @@ def test_what_is_remembered_of_writes_is_bounded() -> None:
     for step in range(100):
         write = me.begin(1, WALL + step)
         assert write is not None
-        me.sent(write, 1)
+        me.on_write(write, 1)
     assert len(me._writes) <= 16
     assert record.renew_time not in me._writes
 
@@ -438,7 +438,7 @@ def test_release_empties_the_holder_and_keeps_the_term() -> None:
     assert write.record.renew_time == WALL + 9
     assert write.replaces == record.version
     assert me.may_hold()
-    me.released(stored(write, 12), 1)
+    me.on_release_response(stored(write, 12), 1)
     assert not me.may_hold()
     assert me.holder == ""
 
@@ -462,10 +462,10 @@ def test_release_touches_nothing_that_is_not_our_holder_and_term(seen: Record | 
 
 def test_release_recognises_an_acquisition_whose_answer_was_lost() -> None:
     me = core()
-    write = me.saw(RELEASED, 0, WALL)
+    write = me.on_read(RELEASED, 0, WALL)
     assert write is not None
     assert not me.may_hold()
-    me.sent(write, 0)
+    me.on_write(write, 0)
     me.resign()
     assert me.may_hold()
     assert me.release(stored(write, 1), WALL) is not None

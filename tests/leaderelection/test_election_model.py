@@ -138,7 +138,7 @@ class Election(RuleBasedStateMachine):
     def send(self, one: Process, request: Write | str) -> None:
         one.request = request
         if isinstance(request, Write):
-            one.core.sent(request, self.now(one))
+            one.core.on_write(request, self.now(one))
 
     @rule(which=PROCESSES, behind=st.integers(0, 6))
     def apply(self, which: int, behind: int) -> None:
@@ -164,9 +164,9 @@ class Election(RuleBasedStateMachine):
             if not done:
                 self.send(one, "get")
             elif record is not None:
-                one.core.acknowledged(record, self.now(one))
+                one.core.on_write_response(record, self.now(one))
         else:
-            write = one.core.saw(record, self.now(one), 0)
+            write = one.core.on_read(record, self.now(one), 0)
             if record is not None and record.holder != one.name:
                 assert not one.core.leads(self.now(one)), "whoever sees another holder stops at once"
             if write is not None:
@@ -205,7 +205,7 @@ class Election(RuleBasedStateMachine):
         if write is not None:
             stored = self.store.put(one.name, write)
             assert stored is not None
-            one.core.released(stored, self.now(one))
+            one.core.on_release_response(stored, self.now(one))
 
     @rule(which=PROCESSES)
     def restart(self, which: int) -> None:

@@ -20,10 +20,10 @@ THROTTLED = LockError("slow down", reason=FailureReason.THROTTLED, retry_after=3
 def leader(now: float) -> ElectorCore:
     core = ElectorCore("a", Config(15, 10, 2))
     core.campaign()
-    write = core.saw(Record(version=Version("u", "1")), now, 1)
+    write = core.on_read(Record(version=Version("u", "1")), now, 1)
     assert write is not None
-    core.sent(write, now)
-    core.acknowledged(write.record, now)
+    core.on_write(write, now)
+    core.on_write_response(write.record, now)
     assert core.term is not None
     return core
 

@@ -23,13 +23,13 @@ def term(resource_version: int, *, number: int = 1, uid: str = "u") -> Leadershi
     """The leadership that began with this version of the Lease. Its guard never raises."""
     core = ElectorCore("me", Config())
     core.campaign()
-    write = core.saw(Record(transitions=number - 1, version=Version(uid, "1")), 0, 1)
+    write = core.on_read(Record(transitions=number - 1, version=Version(uid, "1")), 0, 1)
     assert write is not None
-    core.sent(write, 0)
+    core.on_write(write, 0)
     stored = Record(
         "me", 15, write.record.acquire_time, write.record.renew_time, number, Version(uid, str(resource_version))
     )
-    core.acknowledged(stored, 0)
+    core.on_write_response(stored, 0)
     assert core.term is not None
     return Leadership(core.term, FakeClock())
 

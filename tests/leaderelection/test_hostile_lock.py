@@ -110,14 +110,14 @@ def test_what_cannot_be_a_record_is_refused_when_it_is_made(members: dict[str, A
 def test_a_leader_whose_write_is_answered_with_another_holder_stops_at_once() -> None:
     me = ElectorCore("me", Config())
     me.campaign()
-    write = me.saw(Record(version=Version("u", "0")), 0, WALL)
+    write = me.on_read(Record(version=Version("u", "0")), 0, WALL)
     assert write is not None
-    me.sent(write, 0)
-    me.acknowledged(replace(write.record, version=Version("u", "1")), 0)
+    me.on_write(write, 0)
+    me.on_write_response(replace(write.record, version=Version("u", "1")), 0)
     renewal = me.begin(1, WALL)
     assert renewal is not None
-    me.sent(renewal, 1)
-    me.acknowledged(replace(renewal.record, holder="other", version=Version("u", "2")), 1)
+    me.on_write(renewal, 1)
+    me.on_write_response(replace(renewal.record, holder="other", version=Version("u", "2")), 1)
     assert not me.leads(1)
     assert me.loss == "'other' holds the lock"
 
@@ -127,8 +127,8 @@ def test_a_standby_sees_a_renewal_also_under_a_version_that_stands_still() -> No
     me.campaign()
     for now in range(0, 60, 2):
         seen = Record("other", 15, 1, 1 + now, 0, Version("", ""))
-        assert me.saw(seen, now, WALL) is None
-    assert me.saw(seen, 58 + 15, WALL) is not None
+        assert me.on_read(seen, now, WALL) is None
+    assert me.on_read(seen, 58 + 15, WALL) is not None
 
 
 @pytest.mark.parametrize("version", ["9" * 5000, "abc", "", "-5", "²"])

@@ -146,11 +146,11 @@ class Candidate:
         write = self.core.release(self.world.lease, self.world.wall())
         stored = None if write is None else self.world.write(write)
         if stored is not None:
-            self.core.released(stored, self.now())
+            self.core.on_release_response(stored, self.now())
 
     def _read(self) -> None:
         def handle(record: Record | None) -> None:
-            write = self.core.saw(record, self.now(), self.world.wall())
+            write = self.core.on_read(record, self.now(), self.world.wall())
             if write is not None:
                 self._write(write, otherwise=lambda: None)
 
@@ -161,9 +161,9 @@ class Candidate:
             if stored is None:
                 otherwise()
             else:
-                self.core.acknowledged(stored, self.now())
+                self.core.on_write_response(stored, self.now())
 
-        self.core.sent(write, self.now())
+        self.core.on_write(write, self.now())
         self._request(lambda: self.world.write(write), handle)
 
     def _request(self, apply: Callable[[], Record | None], handle: Callable[[Record | None], None]) -> None:

@@ -67,7 +67,7 @@ class Recording:
     def sync(self, pods: Collection[Pod]) -> None:
         self._note("sync", pods)
 
-    def killed(self, pids: Iterable[int]) -> None:
+    def on_kills(self, pids: Iterable[int]) -> None:
         self._note("killed", list(pids))
 
     def remove(self, uid: str) -> None:

@@ -67,7 +67,7 @@ def test_the_backend_is_the_chosen_one_or_the_one_that_works(
 def test_a_pod_is_removed_from_the_backends_before_the_resource_manager_gets_its_answer(
     pods: FilePods, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    made = Node(NodeConfig(enabled=False, plugin_folder=folder, state_folder=folder), pods, no_record)
+    made = Node(NodeConfig(enabled=False, plugin_dir=folder, state_dir=folder), pods, no_record)
     removed: list[str] = []
     monkeypatch.setattr(made.agent, "remove", removed.append)
     made.start()
@@ -87,7 +87,7 @@ def test_memory_of_pods_that_the_resource_manager_forgot_is_freed(
     monkeypatch.setattr("qrm.agent.SYNC_SECONDS", 0.02)
     monkeypatch.setattr("qrm.plugin.memory_plugin.MISSING_FOR", 0)
     monkeypatch.setattr(pods, "pods", lambda: [Pod("shop", "web", "there")])
-    made = Node(NodeConfig(enabled=False, plugin_folder=folder, state_folder=folder), pods, no_record)
+    made = Node(NodeConfig(enabled=False, plugin_dir=folder, state_dir=folder), pods, no_record)
     made.start()
     try:
         with grpc.insecure_channel(f"unix:{folder / SOCKET}") as channel:

@@ -62,7 +62,7 @@ def test_a_kill_is_counted_with_the_limit_and_whether_it_was_in_order(
     reports: Reports, events: list[Event], limit: str, kind: KillKind
 ) -> None:
     reports.update([pod("web"), pod("batch")])
-    reports.killed([Kill(7, limit=limit)], [container("web", 50, 7), container("batch", 10, 8)])
+    reports.on_kills([Kill(7, limit=limit)], [container("web", 50, 7), container("batch", 10, 8)])
     assert reports.kills == {kind: 1}
     assert ("although shop/batch (priority 10) was running" in events[0][2]) is not kind.in_order
     if kind.limit == "node":
@@ -73,7 +73,7 @@ def test_several_kills_at_once_are_in_order_if_the_least_important_pod_came_firs
     reports.update([pod("web"), pod("batch")])
     batch = Container("shop/batch", 10, 0, uid="batch", cgroup="/kubepods/podbatch/main", processes={8: 0, 9: 0})
     kills = [Kill(pid, limit="/") for pid in (8, 9, 7)]
-    reports.killed(kills, [container("web", 50, 7), batch])
+    reports.on_kills(kills, [container("web", 50, 7), batch])
     assert reports.kills == {
         KillKind("shop", "batch", 10, "node", True): 2,
         KillKind("shop", "web", 50, "node", True): 1,
@@ -82,7 +82,7 @@ def test_several_kills_at_once_are_in_order_if_the_least_important_pod_came_firs
 
 def test_kills_are_counted_as_long_as_the_pod_is_on_the_node(reports: Reports) -> None:
     reports.update([pod("web")])
-    reports.killed([Kill(7)], [container("web", 50, 7)])
+    reports.on_kills([Kill(7)], [container("web", 50, 7)])
     reports.update([pod("web")])
     assert sum(reports.kills.values()) == 1
     reports.update([pod("other")])
@@ -91,5 +91,5 @@ def test_kills_are_counted_as_long_as_the_pod_is_on_the_node(reports: Reports) -
 
 def test_a_killed_process_outside_of_all_pods_is_no_event(reports: Reports, events: list[Event]) -> None:
     reports.update([pod("web")])
-    reports.killed([Kill(99, "sshd")], [container("web", 50, 7)])
+    reports.on_kills([Kill(99, "sshd")], [container("web", 50, 7)])
     assert events == []

@@ -153,7 +153,7 @@ async def play_among_tasks_and_threads(log: WorkLog, queue: AsyncWorkQueue[int],
 @pytest.mark.slow
 def test_no_item_is_lost_doubled_or_early_among_threads() -> None:
     log = WorkLog()
-    queue: WorkQueue[int] = WorkQueue(rate_limiter=log.noting(limiter()), max_priority_age=0.05)
+    queue: WorkQueue[int] = WorkQueue(rate_limiter=log.wrap_limiter(limiter()), max_priority_age=0.05)
     play_among_threads(log, queue, ITEMS)
     check_the_load_was_one(check_log(log.events(), queue.statistics()))
 
@@ -161,7 +161,7 @@ def test_no_item_is_lost_doubled_or_early_among_threads() -> None:
 @pytest.mark.slow
 def test_no_item_is_lost_doubled_or_early_among_tasks_and_threads() -> None:
     log = WorkLog()
-    queue: AsyncWorkQueue[int] = AsyncWorkQueue(rate_limiter=log.noting(limiter()), max_priority_age=0.05)
+    queue: AsyncWorkQueue[int] = AsyncWorkQueue(rate_limiter=log.wrap_limiter(limiter()), max_priority_age=0.05)
     asyncio.run(play_among_tasks_and_threads(log, queue, ITEMS))
     check_the_load_was_one(check_log(log.events(), queue.statistics()))
 
@@ -197,7 +197,7 @@ class Forgetful(WorkQueue[int]):
 )
 def test_a_queue_with_a_fault_does_not_pass(fault: type[WorkQueue[int]], message: str) -> None:
     log = WorkLog()
-    queue = fault(rate_limiter=log.noting(limiter()))
+    queue = fault(rate_limiter=log.wrap_limiter(limiter()))
     play_among_threads(log, queue, 5000)
     with pytest.raises(LogRefused, match=message):
         check_log(log.events())

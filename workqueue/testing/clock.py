@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from workqueue.clock import Clock, checked_timeout
+from workqueue.clock import Clock, validate_timeout
 
 if TYPE_CHECKING:
     import asyncio
@@ -31,7 +31,7 @@ class _Sleeper:
 class FakeClock(Clock):
     """A `workqueue.Clock` whose time changes only by `advance`. Thread-safe.
 
-    The time-out of a wait counts from the waiting thread's last `now()`. So a test may advance the clock between that
+    The timeout of a wait counts from the waiting thread's last `now()`. So a test may advance the clock between that
     call and the wait without making the thread sleep too long.
 
     >>> from workqueue import WorkQueue
@@ -60,7 +60,7 @@ class FakeClock(Clock):
             return self._now
 
     def advance(self, seconds: float) -> None:
-        """Advance the clock and wake the threads and tasks whose time-out has passed.
+        """Advance the clock and wake the threads and tasks whose timeout has passed.
 
         Returns when they have been notified, not when they have run. The caller must not hold a condition on which
         another thread waits.
@@ -77,9 +77,9 @@ class FakeClock(Clock):
             sleeper.wake()
 
     def sleepers(self) -> int:
-        """Return the number of threads and tasks that wait with a time-out that has not passed."""
+        """Return the number of threads and tasks that wait with a timeout that has not passed."""
         with self._changed:
-            return self._undue()
+            return self._count_sleeping()
 
     def wait_for_sleepers(self, count: int, timeout: float = 10.0) -> None:
         """Block, in real time, until `sleepers()` is at least `count`.
@@ -89,10 +89,12 @@ class FakeClock(Clock):
         :raises TimeoutError: this did not happen within `timeout` real seconds
         """
         with self._changed:
-            if not self._changed.wait_for(lambda: self._undue() >= count, timeout):
-                raise TimeoutError(f"expected {count} sleepers within {timeout} seconds, found {self._undue()}")
+            if not self._changed.wait_for(lambda: self._count_sleeping() >= count, timeout):
+                raise TimeoutError(
+                    f"expected {count} sleepers within {timeout} seconds, found {self._count_sleeping()}"
+                )
 
-    def _undue(self) -> int:
+    def _count_sleeping(self) -> int:
         return sum(not sleeper.is_due(self._now) for sleeper in self._sleepers)
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
@@ -143,10 +145,10 @@ class FakeClock(Clock):
             return event.is_set()
 
     def _enter(self, timeout: float, wake: Callable[[], None]) -> _Sleeper | None:
-        """Register a sleeper, or return None if the time-out has already passed."""
+        """Register a sleeper, or return None if the timeout has already passed."""
         with self._changed:
             read_at = self._last_read.__dict__.pop("value", self._now)  # used for one wait only
-            sleeper = _Sleeper(read_at, checked_timeout(timeout), wake)
+            sleeper = _Sleeper(read_at, validate_timeout(timeout), wake)
             if sleeper.is_due(self._now):
                 return None
             self._sleepers.append(sleeper)
@@ -154,7 +156,7 @@ class FakeClock(Clock):
             return sleeper
 
     def _leave(self, sleeper: _Sleeper) -> bool:
-        """Remove the sleeper. Returns True if its time-out has passed."""
+        """Remove the sleeper. Returns True if its timeout has passed."""
         with self._changed:
             self._sleepers.remove(sleeper)
             return sleeper.is_due(self._now)

@@ -105,7 +105,7 @@ class _Drain:
 
 NONE = st.none()
 PRIORITIES = NONE | st.integers(-2, 2)
-# Never whole numbers, unlike all other times, so that no item becomes due at the moment of a time-out.
+# Never whole numbers, unlike all other times, so that no item becomes due at the moment of a timeout.
 TIMEOUTS = NONE | st.sampled_from((0.5, 1.5, 2.5, 3.5, 4.5))
 
 
@@ -114,7 +114,7 @@ def _one_of(choices: tuple[Any, ...]) -> st.SearchStrategy[Any]:
     return st.sampled_from(choices)
 
 
-def _drawn(choose: Callable[[Any], st.SearchStrategy[Any]]) -> st.SearchStrategy[Any]:
+def _from_machine(choose: Callable[[Any], st.SearchStrategy[Any]]) -> st.SearchStrategy[Any]:
     return st.runner().flatmap(choose)
 
 
@@ -139,10 +139,10 @@ def _seconds(machine: _QueueMachine) -> st.SearchStrategy[int]:
 
 
 item_drawn = st.sampled_from(ITEMS)
-priority_drawn = _drawn(lambda self: PRIORITIES if self.can.priorities else NONE)
-running_drawn = _drawn(lambda self: _one_of(tuple(sorted(self.model.running))))
-idle_drawn = _drawn(lambda self: _one_of(tuple(sorted(set(ITEMS) - set(self.model.running)))))
-limit_drawn = _drawn(lambda self: _one_of((1, 2, 3, 4)) if self.can.batches else _one_of((1,)))
+priority_drawn = _from_machine(lambda self: PRIORITIES if self.can.priorities else NONE)
+running_drawn = _from_machine(lambda self: _one_of(tuple(sorted(self.model.running))))
+idle_drawn = _from_machine(lambda self: _one_of(tuple(sorted(set(ITEMS) - set(self.model.running)))))
+limit_drawn = _from_machine(lambda self: _one_of((1, 2, 3, 4)) if self.can.batches else _one_of((1,)))
 
 
 class _QueueMachine(RuleBasedStateMachine):
@@ -217,7 +217,7 @@ class _QueueMachine(RuleBasedStateMachine):
             self.take(limit)
 
     @precondition(lambda self: self.settings_of_queue.max_priority_age is not None and self.model.ready())
-    @rule(item=item_drawn, seconds=_drawn(_seconds), count=st.integers(1, 2 * AGEING_INTERVAL))
+    @rule(item=item_drawn, seconds=_from_machine(_seconds), count=st.integers(1, 2 * AGEING_INTERVAL))
     def flood(self, item: int, seconds: int, count: int) -> None:
         """Add and process urgent items repeatedly, so that other items are handed out only because of their age."""
         self.advance(seconds)
@@ -280,19 +280,19 @@ class _QueueMachine(RuleBasedStateMachine):
     # -- waiting calls -----------------------------------------------------------------------------------------------
 
     @precondition(lambda self: self.can.blocking and len(self.gets) < WAITING_GETS and not self.waits_for_batch())
-    @rule(timeout=_drawn(_timeouts_of_get))
+    @rule(timeout=_from_machine(_timeouts_of_get))
     def start_get(self, timeout: float | None) -> None:
         with self.step(f"start_get(1{_timeout_text(timeout)})"):
             self.gets.append(_Get(self.queue.start_get(1, timeout), 1, self.deadline(timeout)))
 
     @precondition(lambda self: self.can.blocking and self.can.batches and not self.gets)
-    @rule(limit=st.integers(2, 4), timeout=_drawn(_timeouts))
+    @rule(limit=st.integers(2, 4), timeout=_from_machine(_timeouts))
     def start_get_batch(self, limit: int, timeout: float | None) -> None:
         with self.step(f"start_get({limit}{_timeout_text(timeout)})"):
             self.gets.append(_Get(self.queue.start_get(limit, timeout), limit, self.deadline(timeout)))
 
     @precondition(lambda self: self.can.drain and self.may_shut_down())
-    @rule(timeout=_drawn(_timeouts))
+    @rule(timeout=_from_machine(_timeouts))
     def start_drain(self, timeout: float | None) -> None:
         with self.step(f"start_drain({'' if timeout is None else timeout})"):
             self.drains.append(_Drain(self.queue.start_drain(timeout), self.deadline(timeout)))
@@ -307,11 +307,11 @@ class _QueueMachine(RuleBasedStateMachine):
     # -- time and shutdown -------------------------------------------------------------------------------------------
 
     @precondition(lambda self: self.settings_of_queue.timed)
-    @rule(seconds=_drawn(_seconds))
+    @rule(seconds=_from_machine(_seconds))
     def advance(self, seconds: int) -> None:
         until = self.model.now + seconds
         waiting: Sequence[_Get | _Drain] = [*self.gets, *self.drains]
-        # Stop at each deadline: otherwise it would be uncertain whether an item became ready before the time-out.
+        # Stop at each deadline: otherwise it would be uncertain whether an item became ready before the timeout.
         stops = {min(call.deadline, until) for call in waiting} | {until}
         for stop in sorted(stops):
             step = stop - self.model.now
@@ -334,16 +334,16 @@ class _QueueMachine(RuleBasedStateMachine):
         """Unless the example failed, process the remaining items, and check that none is lost and no call hangs."""
         try:
             if not self.broken:
-                self.work_off()
+                self.process_remaining()
                 self.shut_down()
                 while self.model.queued or self.model.running:
-                    self.work_off()
-                self.look()
+                    self.process_remaining()
+                self.check_state()
                 self.get(1)
         finally:
             self.queue.close()
 
-    def work_off(self) -> None:
+    def process_remaining(self) -> None:
         for item in sorted(self.model.running):
             self.done(item)
         while self.model.ready():
@@ -352,9 +352,9 @@ class _QueueMachine(RuleBasedStateMachine):
     # -- checking ----------------------------------------------------------------------------------------------------
 
     @rule()
-    def look(self) -> None:
+    def check_state(self) -> None:
         """Compare the queue's numbers and priorities with the model's."""
-        with self.step("look()", quiet=True):
+        with self.step("check_state()", quiet=True):
             self.check_numbers()
             for item in ITEMS if self.can.priorities else ():
                 self.compare(f"priority({item})", self.queue.priority(item), self.model.priority(item))
@@ -371,13 +371,13 @@ class _QueueMachine(RuleBasedStateMachine):
         self.compare(f"num_requeues({item})", self.queue.num_requeues(item), self.model.num_requeues(item))
 
     def check_gets(self) -> None:
-        """Check that waiting calls got the ready items, and that others ended only by time-out or shutdown."""
+        """Check that waiting calls got the ready items, and that others ended only by timeout or shutdown."""
         if not self.gets:
             return
         model, (limit, deadline) = self.model, (self.gets[0].limit, self.gets[0].deadline)
         served = min(len(model.ready()), len(self.gets))
         over = model.shutting_down or model.now >= deadline
-        ended = self.ended([get.call for get in self.gets], len(self.gets) if over else served)
+        ended = self.wait_for_calls([get.call for get in self.gets], len(self.gets) if over else served)
         self.gets = [get for get in self.gets if get.call not in ended]
         results = [call.result() for call in ended]
         items = [item for result in results for item in result or ()]
@@ -409,10 +409,10 @@ class _QueueMachine(RuleBasedStateMachine):
         return items
 
     def check_drains(self, *, ended: bool = False) -> None:
-        """Check that a drain ends only when all items are done, after its time-out, or by `shut_down` (`ended`)."""
+        """Check that a drain ends only when all items are done, after its timeout, or by `shut_down` (`wait_for_calls`)."""
         for drain in list(self.drains):
             over = self.model.idle or ended or self.model.now >= drain.deadline
-            if not self.ended([drain.call], int(over)):
+            if not self.wait_for_calls([drain.call], int(over)):
                 continue
             self.drains.remove(drain)
             self.story[-1] += f"; drain -> {drain.call.result()}"
@@ -421,7 +421,7 @@ class _QueueMachine(RuleBasedStateMachine):
                 self.fail(f"shut_down_with_drain returned {drain.call.result()}, but {left} are ready or in process")
             self.compare("shut_down_with_drain", drain.call.result(), self.model.idle)
 
-    def ended(self, calls: Sequence[Call[Any]], count: int) -> list[Call[Any]]:
+    def wait_for_calls(self, calls: Sequence[Call[Any]], count: int) -> list[Call[Any]]:
         """Return the calls that have ended; fail if there are fewer than `count`."""
         ended = wait_until_finished(calls, count, self.settings_of_queue.patience)
         if len(ended) < count:
@@ -460,7 +460,9 @@ class _QueueMachine(RuleBasedStateMachine):
     def describe_steps(self) -> str:
         """Describe the steps so far and the expected state."""
         lines = [f"{number:4}  {line}" for number, line in enumerate(self.story, 1)]
-        return "\n".join(["Steps, of which the last one failed:", *lines, "Expected state:", *self.model.told()])
+        return "\n".join(
+            ["Steps, of which the last one failed:", *lines, "Expected state:", *self.model.describe_items()]
+        )
 
 
 def _priority_text(priority: int | None) -> str:

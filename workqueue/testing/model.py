@@ -281,7 +281,7 @@ class QueueModel:
         }
         return {**statistics, **metrics}
 
-    def told(self) -> list[str]:
+    def describe_items(self) -> list[str]:
         """Describe all items in the queue, one per line."""
         lines = []
         for item, entry in sorted(self.queued.items()):

@@ -82,7 +82,7 @@ class ModelAdapter(QueueAdapter):
         self.model.advance(seconds)
 
     def start_get(self, limit: int, timeout: float | None) -> Polled[list[int] | None]:
-        over = self._over(timeout)
+        over = self._expiry_check(timeout)
 
         def answer() -> list[list[int] | None]:
             items = self.get(limit)
@@ -92,7 +92,7 @@ class ModelAdapter(QueueAdapter):
 
     def start_drain(self, timeout: float | None) -> Polled[bool]:
         self.model.shut_down()
-        over, shut_downs = self._over(timeout), self.shut_downs
+        over, shut_downs = self._expiry_check(timeout), self.shut_downs
 
         def answer() -> list[bool]:
             idle = self.model.idle
@@ -100,7 +100,7 @@ class ModelAdapter(QueueAdapter):
 
         return Polled(answer)
 
-    def _over(self, timeout: float | None) -> Callable[[], bool]:
+    def _expiry_check(self, timeout: float | None) -> Callable[[], bool]:
         started = self.model.now
         return lambda: timeout is not None and self.model.now >= started + timeout
 

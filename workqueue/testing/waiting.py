@@ -19,7 +19,7 @@ LOOK = 0.001
 
 
 class WatchedClock(FakeClock):
-    """A `FakeClock` that records which threads have begun to wait on it, with or without a time-out."""
+    """A `FakeClock` that records which threads have begun to wait on it, with or without a timeout."""
 
     def __init__(self) -> None:
         super().__init__()

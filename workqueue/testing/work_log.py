@@ -62,7 +62,7 @@ class WorkLog:
         self.delays = threading.local()
         self._notes: list[list[Event]] = []
 
-    def notes(self) -> list[Event]:
+    def new_buffer(self) -> list[Event]:
         """Return a new list for the events of one thread or task, which `events` includes."""
         notes: list[Event] = []
         self._notes.append(notes)
@@ -72,7 +72,7 @@ class WorkLog:
         """Return all events, ordered by start."""
         return sorted((event for notes in self._notes for event in notes), key=lambda event: event.start)
 
-    def noting(self, limiter: RateLimiter[int]) -> RateLimiter[int]:
+    def wrap_limiter(self, limiter: RateLimiter[int]) -> RateLimiter[int]:
         """Wrap `limiter` so that writers can record its delays. Required for `add_rate_limited`.
 
         :param limiter: computes the delays; give the queue the wrapper instead
@@ -121,7 +121,7 @@ class _Common:
         self._queue = queue
         self._delays = log.delays
         self._now = log.now
-        self._note = log.notes().append
+        self._note = log.new_buffer().append
 
     def add(self, item: int, *, priority: int | None = None) -> None:
         """See `WorkQueue.add`."""
@@ -166,7 +166,7 @@ class _Common:
         self._queue.shut_down()
         self._note(Event(Kind.SHUT_DOWN, 0, start, self._now()))
 
-    def _note_drain(self, start: float, drained: bool) -> bool:
+    def _record_drain(self, start: float, drained: bool) -> bool:
         self._note(Event(Kind.DRAIN if drained else Kind.SHUT_DOWN, 0, start, self._now()))
         return drained
 
@@ -188,7 +188,7 @@ class Writer(_Common):
     def shut_down_with_drain(self, timeout: float | None = None) -> bool:
         """See `WorkQueue.shut_down_with_drain`."""
         start = self._now()
-        return self._note_drain(start, self._waits.shut_down_with_drain(timeout))
+        return self._record_drain(start, self._waits.shut_down_with_drain(timeout))
 
 
 class AsyncWriter(_Common):
@@ -208,4 +208,4 @@ class AsyncWriter(_Common):
     async def shut_down_with_drain(self, timeout: float | None = None) -> bool:
         """See `AsyncWorkQueue.shut_down_with_drain`."""
         start = self._now()
-        return self._note_drain(start, await self._waits.shut_down_with_drain(timeout))
+        return self._record_drain(start, await self._waits.shut_down_with_drain(timeout))

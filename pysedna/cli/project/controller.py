@@ -9,7 +9,7 @@ from pysedna.controller import Context, Manager, apply_child, crd, rfc3339, set_
 
 PLAN, DEPLOYMENT = ("example.com/v1", "BackupPlan"), ("apps/v1", "Deployment")
 
-# Runs in the pod. /backups is the plan's folder in the PersistentVolumeClaim `backups`.
+# Runs in the pod. /backups is the plan's directory in the PersistentVolumeClaim `backups`.
 SCRIPT = """
 while true; do
     tar -czf "/backups/$(date +%F-%H%M).tar.gz" -C /data .

@@ -51,7 +51,9 @@ def cluster(local_cluster: LocalCluster) -> Iterator[LocalCluster]:
 
 
 def is_ready(plan: Object | None) -> bool:
-    return plan is not None and any(one["status"] == "True" for one in plan.get("status", {}).get("conditions", []))
+    return plan is not None and any(
+        condition["status"] == "True" for condition in plan.get("status", {}).get("conditions", [])
+    )
 
 
 def test_a_deleted_deployment_comes_back_until_its_plan_is_deleted(cluster: LocalCluster) -> None:

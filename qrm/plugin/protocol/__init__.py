@@ -1,4 +1,4 @@
-"""The messages and services of Katalyst's plugin protocol, which the .proto files in this folder define.
+"""The messages and services of Katalyst's plugin protocol, which the .proto files in this directory define.
 
 They are built at import from `descriptors.binpb`, which protoc made from these files. The Python modules that protoc
 generates work with two major versions of the protobuf runtime at most; descriptors work with every version. The pool is

@@ -90,9 +90,9 @@ def test_a_standby_that_is_connected_again_does_not_take_a_lease_that_is_renewed
 class JudgesTooEarly(ElectorCore):
     """A faulty core: it decides whether the lease has expired before it looks whether the lease has changed."""
 
-    def saw(self, record: Record | None, now: float, wall: int) -> Write | None:
-        early = None if self.term or self.observed is None else super().saw(self.observed, now, wall)
-        write = super().saw(record, now, wall)
+    def on_read(self, record: Record | None, now: float, wall: int) -> Write | None:
+        early = None if self.term or self.observed is None else super().on_read(self.observed, now, wall)
+        write = super().on_read(record, now, wall)
         return write if early is None or record is None else replace(early, replaces=record.version)
 
 

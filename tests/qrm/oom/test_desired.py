@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from qrm import Pod
-from qrm.oom.desired import Diff, desired, diff
+from qrm.oom.desired import Diff, desired_entries, diff
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 
 
@@ -27,16 +27,16 @@ def test_every_container_with_a_cgroup_gets_the_priority_of_its_pod() -> None:
         pod("batch", {"main": "d"}, level="reclaimed_cores"),
         pod("starting", {"main": "no cgroup yet"}, 8),
     ]
-    assert desired(pods, {"a": 1, "b": 2, "c": 3, "d": 4}.get) == {1: 7, 2: 7, 3: 7, 4: -100}
+    assert desired_entries(pods, {"a": 1, "b": 2, "c": 3, "d": 4}.get) == {1: 7, 2: 7, 3: 7, 4: -100}
 
 
 def test_ignored_pods_have_no_entry() -> None:
     critical = Pod("kube-system", "kube-proxy", "uid", {}, {"main": "b"}, node_critical=True)
-    assert desired([pod("free", {"main": "a"}, -300), critical], {"a": 1, "b": 2}.get) == {}
+    assert desired_entries([pod("free", {"main": "a"}, -300), critical], {"a": 1, "b": 2}.get) == {}
 
 
 def test_an_invalid_priority_does_not_remove_the_entry() -> None:
-    assert desired([pod("web", {"main": "a"}, "high")], {"a": 1}.get) == {1: 0}
+    assert desired_entries([pod("web", {"main": "a"}, "high")], {"a": 1}.get) == {1: 0}
 
 
 def test_only_differences_are_written_and_the_most_important_first() -> None:

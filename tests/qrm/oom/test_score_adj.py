@@ -14,7 +14,7 @@ import pytest
 from qrm import Pod, QrmError
 from qrm.cgroups import CgroupFinder, processes
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
-from qrm.oom import running, score_adj
+from qrm.oom import score_adj
 from qrm.oom.native import EXEMPT
 from qrm.oom.running import stored_native
 from qrm.oom.score_adj import ScoreAdjuster
@@ -121,16 +121,16 @@ def test_after_a_kill_the_next_priority_is_raised_at_once(node: Node) -> None:
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, middle, high])
     first, second = processes(node.cgroup(low))
-    adjuster.killed([first])
+    adjuster.on_kills([first])
     assert node.values(middle, high) == [0, 0], "a process of the lowest priority is left"
     late = node.start(middle.containers["main"])
-    adjuster.killed([second])
+    adjuster.on_kills([second])
     assert node.values(low, middle, high) == [1000, 1000, 1000, 1000, 0], "also one that started after the last sync"
     adjuster.sync([low, middle, high])
     assert node.values(middle, high) == [1000, 1000, 0], "the victims may take a while to end"
     for pid in (first, second, late):
         node.kill(pid)
-    adjuster.killed(processes(node.cgroup(middle)))
+    adjuster.on_kills(processes(node.cgroup(middle)))
     assert node.values(high) == [0], "only one priority is left"
 
 
@@ -140,7 +140,7 @@ def test_a_victim_that_started_after_the_last_sync_counts(node: Node) -> None:
     adjuster.sync([low, middle, high])
     node.kill(*processes(node.cgroup(low)))
     late = node.start(low.containers["main"])
-    adjuster.killed([late])
+    adjuster.on_kills([late])
     assert node.values(middle, high) == [1000, 0]
 
 
@@ -148,8 +148,8 @@ def test_a_kill_out_of_order_does_not_hold_up_the_next_one(node: Node) -> None:
     low, middle, high, last = (node.pod(str(priority), priority, 0) for priority in (-50, 0, 150, 250))
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, middle, high, last])
-    adjuster.killed(processes(node.cgroup(middle)))
-    adjuster.killed(processes(node.cgroup(low)))
+    adjuster.on_kills(processes(node.cgroup(middle)))
+    adjuster.on_kills(processes(node.cgroup(low)))
     assert node.values(high, last) == [1000, 0]
 
 
@@ -157,7 +157,7 @@ def test_a_new_process_with_the_id_of_a_victim_counts(node: Node, monkeypatch: p
     pods = [node.pod("low", -50, 0), node.pod("high", 150, 0)]
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync(pods)
-    adjuster.killed(processes(node.cgroup(pods[0])))
+    adjuster.on_kills(processes(node.cgroup(pods[0])))
     assert [container.name for container in adjuster.containers] == ["default/high"]
     monkeypatch.setattr(score_adj, "started", lambda _: 1)
     adjuster.sync(pods)
@@ -174,9 +174,9 @@ def test_a_container_ends_with_its_init_process(node: Node) -> None:
         adjuster = ScoreAdjuster(node.root)
         adjuster.sync([low, high, last])
         init, child = sorted(processes(node.cgroup(low)))
-        adjuster.killed([child])
+        adjuster.on_kills([child])
         assert node.values(high, last) == [0, 0]
-        adjuster.killed([init])
+        adjuster.on_kills([init])
         assert node.values(high, last) == [1000, 0]
         os.kill(init, signal.SIGKILL)
 
@@ -192,7 +192,7 @@ def test_a_container_does_not_end_with_a_container_inside_it(node: Node) -> None
         adjuster = ScoreAdjuster(node.root)
         adjuster.sync([low, high, last])
         depth = {pid: len(running.namespace_ids(pid)) for pid in processes(node.cgroup(low))}
-        adjuster.killed([min(pid for pid in depth if depth[pid] == max(depth.values()))])
+        adjuster.on_kills([min(pid for pid in depth if depth[pid] == max(depth.values()))])
         values = node.values(high, last)
         adjuster.sync([low, high, last])
         values += node.values(high, last)
@@ -311,7 +311,7 @@ def test_cgroups_that_cannot_be_read_do_not_count_as_ended(node: Node, monkeypat
         with pytest.raises(OSError, match="Too many open files"):
             adjuster.sync([low, middle, high])
         with pytest.raises(OSError, match="Too many open files"):
-            adjuster.killed([1])
+            adjuster.on_kills([1])
     assert node.values(low, middle, high) == [1000, 0, 0]
     assert len(adjuster.containers) == 3
 

@@ -224,7 +224,7 @@ def test_sidecars_follow_the_main_container() -> None:
 
 def test_containers_on_nodes_that_no_longer_exist_are_forgotten() -> None:
     memory = node().allocate(request("a"), [3]).allocate(request("b"), [0]).allocate(open_pod("c"))
-    assert [*replace(memory, numa=memory.numa[:2]).existing().pods] == ["b", "c"]
+    assert [*replace(memory, numa=memory.numa[:2]).drop_missing_nodes().pods] == ["b", "c"]
 
 
 # -- the topology ------------------------------------------------------------------------------------------------------
@@ -321,7 +321,7 @@ class Allocations(RuleBasedStateMachine):
         self.file.close()
         pods, damage = self.file.open()
         assert damage == ""
-        assert replace(self.memory, pods=pods).existing() == self.memory
+        assert replace(self.memory, pods=pods).drop_missing_nodes() == self.memory
 
     @invariant()
     def nothing_is_given_twice(self) -> None:

@@ -20,7 +20,7 @@ def played() -> tuple[list[Event], WorkQueue[int]]:
     """A real queue, used by one thread for 20 seconds."""
     clock = FakeClock()
     log = WorkLog(clock.now)
-    limiter = log.noting(ItemExponentialFailureRateLimiter(1.0, 100.0, clock=clock))
+    limiter = log.wrap_limiter(ItemExponentialFailureRateLimiter(1.0, 100.0, clock=clock))
     queue: WorkQueue[int] = WorkQueue(clock=clock, rate_limiter=limiter)
     writer = log.writer(queue)
     writer.add(1)
