@@ -11,7 +11,6 @@ from typing import Protocol
 
 from qrm.bpf import Kill
 from qrm.errors import QrmError
-from qrm.oom.backend import Backend
 from qrm.oom.order import Container
 from qrm.pod_sources import PodSource
 from qrm.pods import Pod
@@ -19,7 +18,8 @@ from qrm.reports import KillKind, Reports
 from workqueue import ShutDown, WorkQueue
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["Agent", "AgentStatus", "KillSource", "Tracker"]
+__all__ = ["Agent", "AgentStatus", "Backend", "KillSource", "Tracker"]
+
 
 PODS = "pods"
 """The name of the pod source among the problems."""
@@ -36,6 +36,23 @@ RETRY_SECONDS = 1.0
 _STUCK_SECONDS = 60.0
 _SYNC = "sync"
 _log = logging.getLogger(__name__)
+
+
+class Backend(Protocol):
+    """A way to make the kernel follow the priorities of pods.
+
+    The agent calls one method at a time, but from several threads. Any method may raise a `QrmError` or an `OSError`;
+    the agent reports it and calls again later.
+    """
+
+    def sync(self, pods: Collection[Pod]) -> None:
+        """Apply the priorities of `pods`, which are all pods on this node. An empty collection changes nothing."""
+
+    def remove(self, uid: str) -> None:
+        """Forget the pod with this UID, before this returns. An unknown UID is not an error."""
+
+    def close(self) -> None:
+        """Undo what must not outlast the agent, and free all resources."""
 
 
 class KillSource(Protocol):

@@ -9,17 +9,16 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from qrm.agent import PODS, Agent, Tracker
+from qrm.agent import PODS, Agent, Backend, Tracker
 from qrm.bpf import Capabilities, KillObserver, MapConfig, MapInitializer, probe
 from qrm.bpf.initializer import DEFAULT_PATH
 from qrm.cgroups import Hierarchies, hierarchies
 from qrm.enhancement import HandlerRegistry, Phase
 from qrm.errors import BpfError
-from qrm.oom.backend import Backend
 from qrm.oom.cgroup_ids import CgroupIds
+from qrm.oom.running import ContainerTracker
 from qrm.oom.score_adj import ScoreAdjuster
 from qrm.oom.syncer import Syncer
-from qrm.oom.tracker import ContainerTracker
 from qrm.pod_sources import PodSource
 from qrm.qos import PRIORITY_KEY
 from qrm.reports import Record, Reports

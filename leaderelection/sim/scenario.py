@@ -7,8 +7,8 @@ from dataclasses import asdict, dataclass
 from fractions import Fraction
 from typing import Literal
 
-from leaderelection.sim.page import page
 from leaderelection.sim.simulation import SimConfig, Simulation
+from leaderelection.sim.timeline import page
 
 __all__ = ["Fault", "Scenario"]
 

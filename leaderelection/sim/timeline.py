@@ -1,13 +1,21 @@
-"""`Timeline`: a recorded run that can be drawn."""
+"""`Timeline`: a recorded run that can be drawn, or explored on a page in a browser.
+
+The page simulates and draws in JavaScript, so that it can follow the mouse. `rules.js` has copies of the rules and the
+drawing, and a test compares them with the originals.
+"""
 
 from __future__ import annotations
 
-from leaderelection.sim.page import page
-from leaderelection.sim.run import Run
-from leaderelection.sim.svg import svg
-from leaderelection.sim.text import text
+import json
+from collections.abc import Mapping
+from importlib.resources import files
+from string import Template
 
-__all__ = ["Timeline"]
+from leaderelection.sim.run import EFFECTS, Run
+from leaderelection.sim.svg import REASONS, STYLE, svg
+from leaderelection.sim.text import STATES, text
+
+__all__ = ["Timeline", "page"]
 
 
 class Timeline(Run):
@@ -34,3 +42,17 @@ class Timeline(Run):
                 "log": self.log,
             }
         )
+
+
+def page(shown: Mapping[str, object]) -> str:
+    """Return the page, which needs no other files and no network.
+
+    :param shown: a run that was recorded, if it has a `log`, otherwise the settings that the user can change
+    """
+    shared = {"EFFECTS": EFFECTS, "REASONS": REASONS, "STATES": STATES, "STYLE": STYLE, "shown": shown}
+    directory = files(__package__)
+    return Template((directory / "page.html").read_text("utf-8")).substitute(
+        shared=json.dumps(shared).replace("<", "\\u003c"),
+        rules=(directory / "rules.js").read_text("utf-8"),
+        page=(directory / "page.js").read_text("utf-8"),
+    )

@@ -191,7 +191,7 @@ def explain(
     """
     from qrm.cgroups import CgroupFinder
     from qrm.node import cgroup_hierarchies
-    from qrm.oom.estimate import estimate_containers
+    from qrm.oom.explain import estimate_containers
     from qrm.oom.explain import explain as explanation
     from qrm.oom.running import machine_memory, measure_memory, running_containers
     from qrm.pod_sources import FilePods

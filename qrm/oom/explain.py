@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from typing import Any
 
-from qrm.oom.native import EXEMPT, points
-from qrm.oom.order import Container
-from qrm.qos import LAST
+from informers.objects.quantity import parse_quantity
+from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
+from qrm.pods import Pod
+from qrm.qos import LAST, priority_of
 
-__all__ = ["Explanation", "Place", "explain"]
+__all__ = ["Explanation", "Place", "estimate_containers", "explain"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,3 +92,26 @@ def _table(places: Iterable[Place]) -> list[str]:
         f"{number:>3}. {name:<{names}}  priority {priority:>{priorities}}  {size:>{sizes}}  {reason}"
         for number, (name, priority, size, reason) in enumerate(rows, start=1)
     ]
+
+
+def estimate_containers(pod: Mapping[str, Any], capacity: int) -> list[Container]:
+    """Return the containers of an API object. They count as using the memory that they request.
+
+    :param capacity: the memory of the pod's node, in bytes
+    """
+    known = Pod.from_object(pod)
+    priority, _ = priority_of(known.annotations, node_critical=known.node_critical)
+    containers = pod["spec"]["containers"]
+    found = []
+    for container in containers:
+        requests = (container.get("resources") or {}).get("requests") or {}
+        request = parse_quantity(requests.get("memory", "0"))
+        native = kubelet_score_adj(
+            (pod.get("status") or {}).get("qosClass", "BestEffort"),
+            request=request,
+            capacity=capacity,
+            node_critical=known.node_critical,
+        )
+        name = f"{known}/{container['name']}" if len(containers) > 1 else str(known)
+        found.append(Container(name=name, priority=priority, native=native, used=request, uid=known.uid))
+    return found

@@ -9,14 +9,14 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from qrm.cgroups import CgroupFinder, processes
+from qrm.cgroups import CgroupFinder, check_found, processes
 from qrm.errors import QrmError
-from qrm.oom.native import EXEMPT, HIGHEST
-from qrm.oom.order import Container
+from qrm.oom.order import EXEMPT, HIGHEST, Container
 from qrm.pods import Pod
 from qrm.qos import priority_of
 
 __all__ = [
+    "ContainerTracker",
     "NATIVE",
     "is_init",
     "machine_memory",
@@ -162,3 +162,38 @@ def _used(pid: int) -> int:
 def _kilobytes(path: str, *names: str) -> int:
     lines = (line.partition(":") for line in Path(path).read_text(errors="replace").splitlines())
     return sum(int(value.split()[0]) << 10 for name, _, value in lines if name in names)
+
+
+class ContainerTracker:
+    """A `Backend` that changes nothing. It is needed to report kills if the kernel follows the BPF map.
+
+    :param root: where the hierarchy of the memory controller is mounted
+    """
+
+    def __init__(self, root: str) -> None:
+        self.containers: tuple[Container, ...] = ()
+        self._finder = CgroupFinder(root)
+
+    def sync(self, pods: Collection[Pod]) -> None:
+        """Find the containers of all pods on the node. An empty collection changes nothing.
+
+        :raises QrmError: this process does not see the cgroups of the node
+        """
+        if not pods:
+            return
+        self.containers = tuple(running_containers(pods, self._finder))
+        if not self.containers:
+            containers = [container for pod in pods for container in pod.containers.values()]
+            check_found(containers, self._finder.find(containers))
+
+    def on_kills(self, pids: Iterable[int]) -> None:
+        """Forget the containers that have no other processes."""
+        gone = set(pids)
+        self.containers = tuple(container for container in self.containers if not gone.issuperset(container.processes))
+
+    def remove(self, uid: str) -> None:
+        """Forget the containers of a pod."""
+        self.containers = tuple(container for container in self.containers if container.uid != uid)
+
+    def close(self) -> None:
+        """There is nothing to undo."""

@@ -51,7 +51,7 @@ class Cgroups(Protocol):
 class Syncer:
     """Gives every container an entry {cgroup ID: priority}, and removes the entries of containers that are gone.
 
-    It implements `qrm.oom.backend.Backend`. It only writes differences, and the entries outlast it.
+    It implements `qrm.agent.Backend`. It only writes differences, and the entries outlast it.
     """
 
     def __init__(self, maps: Maps, cgroups: Cgroups) -> None:

@@ -13,7 +13,7 @@ from workqueue.core import QueueState
 from workqueue.errors import NotProcessing, UnknownItem
 from workqueue.testing import WorkQueueAdapter
 from workqueue.testing.adapter import QueueAdapter, QueueCapabilities
-from workqueue.testing.async_adapter import AsyncWorkQueueAdapter
+from workqueue.testing.adapters import AsyncWorkQueueAdapter
 from workqueue.testing.machine import queue_machine
 
 MAX_AGE = 6.0

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from qrm.oom.explain import explain
-from qrm.oom.native import EXEMPT
-from qrm.oom.order import Container
+from qrm.oom.order import EXEMPT, Container
 from qrm.qos import IGNORED, LAST
 
 MIB = 1 << 20

@@ -6,8 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from qrm.oom.native import EXEMPT, kubelet_score_adj, points
-from qrm.oom.order import Container, adjustments
+from qrm.oom.order import EXEMPT, Container, adjustments, kubelet_score_adj, points
 from qrm.qos import IGNORED, LAST
 
 GIB = 1 << 30

@@ -15,10 +15,9 @@ from qrm import Pod, QrmError
 from qrm.cgroups import CgroupFinder, processes
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 from qrm.oom import score_adj
-from qrm.oom.native import EXEMPT
-from qrm.oom.running import stored_native
+from qrm.oom.order import EXEMPT
+from qrm.oom.running import ContainerTracker, stored_native
 from qrm.oom.score_adj import ScoreAdjuster
-from qrm.oom.tracker import ContainerTracker
 from qrm.qos import IGNORED
 
 CAP_SYS_RESOURCE = 24

@@ -14,7 +14,7 @@ from tests.workqueue.testing.faults import find
 from workqueue import Statistics, WorkQueue
 from workqueue.aio import AsyncWorkQueue
 from workqueue.testing import QueueModel, WorkQueueAdapter
-from workqueue.testing.async_adapter import AsyncWorkQueueAdapter
+from workqueue.testing.adapters import AsyncWorkQueueAdapter
 from workqueue.testing.machine import RuleBroken, queue_machine
 from workqueue.testing.model_adapter import ModelAdapter
 
