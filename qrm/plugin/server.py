@@ -97,7 +97,7 @@ class PluginServer:
             self._thread = None
         self._close()
 
-    # -- calls of a manager that watches the directory ------------------------------------------------------------------
+    # -- calls of a manager that watches the directory -----------------------------------------------------------------
 
     def get_info(self, request: watcher.InfoRequest, context: grpc.ServicerContext) -> watcher.PluginInfo:
         """Describe the plugin."""

@@ -56,7 +56,7 @@ class QueueCapabilities:
 class QueueAdapter(ABC):
     """Creates a new queue for one example and calls it. Items are small ints.
 
-    `add`, `get`, `done` and `shut_down` are required, the others if `QueueCapabilities` includes them. All are called from
+    `add`, `get`, `done` and `shut_down` are required, the others if `QueueCapabilities` has them. All are called from
     the test's thread and must return at once.
 
     The rules are those of `WorkQueue`. In short: items with the highest priority come first, and items with the same

@@ -409,7 +409,7 @@ class _QueueMachine(RuleBasedStateMachine):
         return items
 
     def check_drains(self, *, ended: bool = False) -> None:
-        """Check that a drain ends only when all items are done, after its timeout, or by `shut_down` (`wait_for_calls`)."""
+        """Check that a drain ends only when all items are done, after its timeout, or by `shut_down` (`ended`)."""
         for drain in list(self.drains):
             over = self.model.idle or ended or self.model.now >= drain.deadline
             if not self.wait_for_calls([drain.call], int(over)):

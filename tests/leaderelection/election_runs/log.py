@@ -23,7 +23,7 @@ def now() -> float:
 class Entry(NamedTuple):
     """What happened when, and to which process.
 
-    Candidates write ``started``, ``act`` and ``stopped`` with the number of the term, and ``on_read`` with the identity of
+    Candidates write ``started``, ``act`` and ``stopped`` with the number of the term, and ``saw`` with the identity of
     a leader. ``stored`` has the term and the holder that the API server stored. ``stalled`` has the seconds for which
     the process did not run until then. ``killed`` and ``failed`` are the ends of processes. ``due`` has the processes
     of which one must lead soon, separated by spaces. The judge ignores everything else.

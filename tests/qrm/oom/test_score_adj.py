@@ -14,7 +14,7 @@ import pytest
 from qrm import Pod, QrmError
 from qrm.cgroups import CgroupFinder, processes
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
-from qrm.oom import score_adj
+from qrm.oom import running, score_adj
 from qrm.oom.order import EXEMPT
 from qrm.oom.running import ContainerTracker, stored_native
 from qrm.oom.score_adj import ScoreAdjuster
@@ -158,7 +158,7 @@ def test_a_new_process_with_the_id_of_a_victim_counts(node: Node, monkeypatch: p
     adjuster.sync(pods)
     adjuster.on_kills(processes(node.cgroup(pods[0])))
     assert [container.name for container in adjuster.containers] == ["default/high"]
-    monkeypatch.setattr(score_adj, "started", lambda _: 1)
+    monkeypatch.setattr(score_adj, "start_time", lambda _: 1)
     adjuster.sync(pods)
     assert [container.name for container in adjuster.containers] == ["default/low", "default/high"]
 
