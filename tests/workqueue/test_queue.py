@@ -112,7 +112,7 @@ def test_a_getter_that_times_out_leaves_a_delayed_item_to_the_next(background: B
     patient = background.start(queue.get)
     eventually(lambda: len(clock.waiters) == 2)
     clock.time = 4
-    with pytest.raises(Timeout):
+    with pytest.raises(GetTimeout):
         impatient()
     clock.time = 9
     assert patient() == "a"
