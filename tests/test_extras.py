@@ -12,7 +12,7 @@ from informers.extras import needs_extra
 WITHOUT_EXTRAS = """
 import sys
 optional = "aiohttp cel_expr_python google grpc hypothesis jsonpatch jsonschema kubernetes numpy rattler rich"
-sys.modules.update(dict.fromkeys([*optional.split(), "jsonpath", "pytest", "watchfiles"]))
+sys.modules.update(dict.fromkeys([*optional.split(), "jsonpath", "jsonpath", "pytest", "watchfiles"]))
 """
 IMPORT_PACKAGES = """
 from informers.extras import MissingExtraError
@@ -55,7 +55,7 @@ def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
     root = Path(__file__).parents[1]
     files = [file for marker in root.glob("*/py.typed") for file in marker.parent.rglob("__init__.py")]
     packages = [".".join(file.parent.relative_to(root).parts) for file in files]
-    result = run_without_extras(IMPORT_PACKAGES, packages, tmp_path)
+    result = run_without_extras(IMPORT_PACKAGES, [*packages, "pysedna.sedna.testing.local_controller"], tmp_path)
     assert result.stderr == ""
     refused = set(result.stdout.split())
     assert refused >= {"pysedna.admission", "pysedna.localcluster", "qrm.plugin"}

@@ -17,11 +17,13 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Self
 
-from aiohttp import ClientError, ClientSession, ClientWebSocketResponse, WSMsgType, WSServerHandshakeError
-
+from informers.extras import needs_extra
 from pysedna.sedna.edge import Key, Report
 from pysedna.sedna.testing.learning_jobs import LocalControllerCrashed
 from pysedna.sedna.testing.local_controller_state import LocalControllerState
+
+with needs_extra("edge", "the simulated Local Controller"):
+    from aiohttp import ClientError, ClientSession, ClientWebSocketResponse, WSMsgType, WSServerHandshakeError
 
 GREETING = '{"namespace":"","resourceKind":"","resourceName":"","operation":""}'
 
