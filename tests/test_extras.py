@@ -35,6 +35,7 @@ def run_without_extras(code: str, arguments: list[str], home: Path) -> subproces
         ("demo", "demo"),
         ("install-kube", "kube"),
         ("localcluster", "localcluster"),
+        ("manager --edge 127.0.0.1:0 --edge-any-client", "edge"),
         ("qrm --demo", "demo"),
         ("qrm --pods file --qrm-socket-dirs . --log-level error", "qrm"),
         ("run --local file", "localcluster"),

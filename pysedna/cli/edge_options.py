@@ -90,15 +90,17 @@ class EdgeOptions:
             raise click.UsageError("--edge-certificate and --edge-key need each other")
         if self.edge_client_ca and not self.edge_certificate:
             raise click.UsageError("--edge-client-ca needs --edge-certificate and --edge-key")
+        from informers.extras import needs_extra
+
+        with needs_extra("edge", "--edge"):  # before the manager waits for its cluster
+            import pysedna.sedna.edge.layer  # noqa: F401
 
     def add_to(self, manager: Manager, namespace: str, host_paths: HostPaths) -> EdgeSink | None:
         """Add the message layer to a manager, and return the sink for its controllers. `namespace`: of the Lease."""
         if not self.edge:
             return None
-        from informers.extras import needs_extra
+        from pysedna.sedna.edge.layer import EdgeLayer
 
-        with needs_extra("edge", "--edge"):
-            from pysedna.sedna.edge.layer import EdgeLayer
         layer = EdgeLayer(
             manager,
             self.edge,
