@@ -25,12 +25,13 @@ from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile.diff import Create, Delete, Patch, Replace, key_of
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
-from pysedna.sedna.jobs.reconcile.observed import Observed
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.testing import ControlPlane
 
 pytestmark = pytest.mark.kube
 
 SEDNA = "sedna.io/v1alpha1"
+NOW = "2026-01-02T03:04:05Z"
 CRD = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 CHILDREN = (("v1", "Pod"), ("v1", "Service"), ("apps/v1", "Deployment"), ("autoscaling/v2", "HorizontalPodAutoscaler"))
 SAMPLES = Path(__file__).parents[1] / "sedna" / "api" / "samples"
@@ -207,9 +208,9 @@ class Player:
 
     def start_training(self) -> None:
         """Let a learning job be in a state in which it has a worker."""
-        now, prepared = "2026-01-02T03:04:05Z", {"dataURL": "/output/data/1/data.txt", "outputDir": "/output/train/1"}
-        ready = put([], "Train", "Ready", now, data={"input": prepared})
-        status = {"status": {"conditions": put(ready, "Train", "Starting", now)}}
+        prepared = {"dataURL": "/output/data/1/data.txt", "outputDir": "/output/train/1"}
+        ready = put([], "Train", "Ready", NOW, data={"input": prepared})
+        status = {"status": {"conditions": put(ready, "Train", "Starting", NOW)}}
         self.jobs.patch(self.key, status, subresource="status", field_validation="Strict")
 
     def job(self) -> Job[Any]:
@@ -230,7 +231,7 @@ class Player:
         lifecycle = self.kind.lifecycle
         workloads = workloads_of(job, self.kind.workers(job, JobOptions()), lifecycle.workload_kind)
         found = resolve(self.inputs(job), self.read, JobOptions().host_paths)
-        return lifecycle.plan(job, workloads, found, Observed(self.children()), check(job, workloads))
+        return lifecycle.plan(JobSnapshot(job, workloads, found, Observed(self.children()), NOW, check(job, workloads)))
 
     def children(self) -> dict[tuple[str, str], dict[str, Object]]:
         return {
