@@ -101,7 +101,7 @@ def test_a_webhook_of_a_service_is_served_by_the_test(
                 "admissionReviewVersions": ["v1"],
                 "sideEffects": "None",
                 "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": own_namespace}},
-                "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"], "operations": ["*"]}],
+                "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"], "operations": ["*"]}],
                 "clientConfig": {"service": {"namespace": "default", "name": "any", "path": "/check"}},
             }
         ],
@@ -110,9 +110,9 @@ def test_a_webhook_of_a_service_is_served_by_the_test(
         control_plane.install_webhooks([configuration], url=refusing_webhook)
     kind = control_plane.client.resource("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration")
     try:
-        secret = {"metadata": {"generateName": "a-", "namespace": own_namespace}}
-        resource = control_plane.client.resource("v1", "Secret")
-        refused = eventually_raises(lambda: resource.create(secret))
+        config_map = {"metadata": {"generateName": "a-", "namespace": own_namespace}}
+        resource = control_plane.client.resource("v1", "ConfigMap")
+        refused = eventually_raises(lambda: resource.create(config_map))
         assert "not through /check" in str(refused)
     finally:
         kind.delete(own_namespace)
