@@ -24,7 +24,7 @@ WAIT = 60.0
 @contextmanager
 def undone(plane: ControlPlane, snapshot: Path) -> Iterator[None]:
     """Save a snapshot of etcd before the block, and restore it afterwards while the API server is down."""
-    servers = plane._own("restore etcd")
+    servers = plane._own_servers("restore etcd")
     command = [str(part) for part in servers._etcd_command("restored")]
     etcdctl, etcdutl = (shutil.which(name, path=Path(command[0]).parent) for name in ("etcdctl", "etcdutl"))
     if etcdctl is None:

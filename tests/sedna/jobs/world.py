@@ -14,7 +14,7 @@ from typing import Any
 from informers import Event, EventType, Indexer, Lister, Object, ObjectKey
 from informers.cache.event import Reason
 from informers.errors import ExpiredError, InformersError, KindNotFoundError
-from informers.kinds import as_kind
+from informers.objects.models import as_kind
 from pysedna.controller.reconcile.predicates import owners
 from pysedna.controller.reconcile.watches import Watch, event_handler, own_key
 from pysedna.sedna.api import KINDS, crds
