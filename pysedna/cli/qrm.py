@@ -9,7 +9,6 @@ from typing import Any, TypeVar
 import click
 from click.core import ParameterSource
 
-from informers.kinds import POD
 from pysedna.cli.common import (
     Failure,
     address,
@@ -189,6 +188,7 @@ def explain(
 
     Shows this node as it is now. With --pods, pods that do not run here count as using the memory that they request.
     """
+    from informers.kinds import POD
     from qrm.cgroups import CgroupFinder
     from qrm.node import cgroup_hierarchies
     from qrm.oom.explain import estimate_containers
