@@ -3,8 +3,11 @@
 Each folder beside this file is a section of the site.
 """
 
+import builtins
 import re
 from importlib import metadata
+
+from sphinx.addnodes import pending_xref
 
 project = "pysedna"
 copyright = "The pysedna developers"
@@ -18,7 +21,6 @@ extensions = [
     "sphinxcontrib.mermaid",
 ]
 exclude_patterns = ["README.md"]  # included by index.rst
-suppress_warnings = ["ref.python"]  # two packages may have a class of the same name
 
 highlight_language = "none"  # of blocks that do not name one, such as commands
 html_theme = "furo"
@@ -59,6 +61,14 @@ def read_as_written(app, what, name, obj, options, lines):
             return
 
 
+def leave_builtins_unlinked(app, doctree):
+    """Keep Sphinx from linking the type `object` or `list` to an attribute or method of that name."""
+    for reference in doctree.findall(pending_xref):
+        if reference["reftype"] == "class" and hasattr(builtins, reference["reftarget"]):
+            reference.attributes.pop("refspecific", None)
+
+
 def setup(app):
+    app.connect("doctree-read", leave_builtins_unlinked)
     app.connect("autodoc-skip-member", errors_are_elsewhere)
     app.connect("autodoc-process-docstring", read_as_written)
