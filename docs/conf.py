@@ -62,9 +62,11 @@ def read_as_written(app, what, name, obj, options, lines):
 
 
 def leave_builtins_unlinked(app, doctree):
-    """Keep Sphinx from linking the type `object` or `list` to an attribute or method of that name."""
+    """Do not link the type `object` or `list` to an attribute of that name."""
     for reference in doctree.findall(pending_xref):
-        if reference["reftype"] == "class" and hasattr(builtins, reference["reftarget"]):
+        if reference["reftype"] == "class" and hasattr(
+            builtins, reference["reftarget"]
+        ):
             reference.attributes.pop("refspecific", None)
 
 

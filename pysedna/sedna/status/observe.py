@@ -207,11 +207,11 @@ def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) 
 
 
 def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
-    phase, trouble, bad = pod_state(pod), pod_problem(pod), _bad_container(pod, now)
+    phase, blocker, bad = pod_state(pod), pod_problem(pod), _bad_container(pod, now)
     state, reason, message = _STATES[phase], "", ""
-    if trouble is not None or (bad and phase is PodState.RUNNING):
+    if blocker is not None or (bad and phase is PodState.RUNNING):
         state = "trouble"
-        reason, message = (trouble.reason, trouble.message) if trouble is not None else (CRASH_LOOP, "")
+        reason, message = (blocker.reason, blocker.message) if blocker is not None else (CRASH_LOOP, "")
         if reason == CRASH_LOOP and (exit_ := _last_exit(bad)):
             message = f"pod {pod.name}: container {bad.get('name')} keeps exiting with {exit_}"
     elif phase is PodState.FAILED:

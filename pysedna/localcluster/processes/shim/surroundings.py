@@ -35,13 +35,13 @@ class Started:
 def start(launch: dict[str, Any]) -> Started:
     """Run the command of a launch. Returns when it runs or has failed to."""
     output, writer = os.pipe()
-    errors, trouble = os.pipe()
+    errors, error_writer = os.pipe()
     near, far = _socket.socketpair()
     pid = os.fork()
     if pid == 0:
         near.close()
-        _run(launch, writer, trouble, far)
-    for descriptor in (writer, trouble):
+        _run(launch, writer, error_writer, far)
+    for descriptor in (writer, error_writer):
         os.close(descriptor)
     far.close()
     error = b""
@@ -75,7 +75,7 @@ def start_beside(launch: dict[str, Any], command: Sequence[str], *, terminal: bo
         os._exit(126 if isinstance(error, PermissionError) else 127)
 
 
-def _run(launch: dict[str, Any], output: int, trouble: int, channel: _socket.socket) -> NoReturn:
+def _run(launch: dict[str, Any], output: int, error_writer: int, channel: _socket.socket) -> NoReturn:
     """In the child: become the container."""
     try:
         os.setsid()
@@ -87,9 +87,9 @@ def _run(launch: dict[str, Any], output: int, trouble: int, channel: _socket.soc
         _send(channel, ask_first())
         os.execvpe(launch["argv"][0], launch["argv"], launch["env"])
     except OSError as error:
-        os.write(trouble, f"cannot run {launch['argv'][0]}: {error.strerror or error}".encode())
+        os.write(error_writer, f"cannot run {launch['argv'][0]}: {error.strerror or error}".encode())
     except BaseException as error:  # noqa: BLE001 - reported to the node
-        os.write(trouble, f"{type(error).__name__}: {error}".encode())
+        os.write(error_writer, f"{type(error).__name__}: {error}".encode())
     os._exit(128)
 
 

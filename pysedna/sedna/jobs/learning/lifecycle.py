@@ -103,9 +103,9 @@ class LearnsInRounds(Lifecycle):
             conditions = step(_mark_replaced_model(job, found, inputs), inputs, now)
         elif inputs.basis:
             conditions, events = history.convert(snapshot, inputs, _current_pod(snapshot))
-        trouble = problem or _worker_problem(snapshot)
-        if trouble is not None or conditions[-1].get("reason") != NOT_SENT:
-            conditions = with_problem(conditions, trouble)
+        blocker = problem or _worker_problem(snapshot)
+        if blocker is not None or conditions[-1].get("reason") != NOT_SENT:
+            conditions = with_problem(conditions, blocker)
         fields = {} if job.status.get("startTime") else {"startTime": now}
         last, before = conditions[-1], job.conditions[-1] if job.conditions else {}
         detail = (last.get("reason", ""), last.get("message", ""))
@@ -277,15 +277,15 @@ def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusE
 def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
     """Why the workers do not run, if it is known."""
     pods = list(snapshot.observed.of(POD).values())
-    troubles = [trouble for pod in pods if (trouble := pod_problem(pod)) is not None]
+    blockers = [blocker for pod in pods if (blocker := pod_problem(pod)) is not None]
     waits = [detail for pod in pods if (detail := pending_message(pod))]
     old = _current_pod(snapshot)
     if old is not None and pod_state(old) is PodState.STOPPING:
         waits.append(lingering_message(old))
     if old is not None and pod_state(old) is PodState.SUCCEEDED and state(snapshot.job.conditions)[1] in stages.AT_WORK:
         message = f"pod {old.name} has succeeded; the local controller of its node has yet to report the result"
-        troubles.append(Problem("WaitingForResult", message))
-    return combine([*troubles, *(Problem("WorkersStarting", detail) for detail in waits)])
+        blockers.append(Problem("WaitingForResult", message))
+    return combine([*blockers, *(Problem("WorkersStarting", detail) for detail in waits)])
 
 
 def with_problem(conditions: Sequence[Condition], problem: Problem | None) -> list[Condition]:

@@ -153,7 +153,7 @@ class Progress:
         failed = [pod for name, pod in current.items() if states[name] is PodState.FAILED]
         soon = {*self.missing[:free], *(name for name in current if states[name] is PodState.WAITING)}
         self.starting = [workload.name for workload in self.workloads if workload.name in soon]
-        self.troubles = [trouble for pod in current.values() if (trouble := pod_problem(pod)) is not None]
+        self.blockers = [blocker for pod in current.values() if (blocker := pod_problem(pod)) is not None]
         self.waits = [lingering_message(pod) for name, pod in self.pods.items() if states[name] is PodState.STOPPING]
         self.waits += [detail for pod in current.values() if (detail := pending_message(pod))]
         self.waits += [f"{failure_message(pod)} and is tried again" for pod in tries.past[-1:] if self.missing]
@@ -223,9 +223,9 @@ def _has_started(progress: Progress) -> bool:
 
 def _wait_reason(progress: Progress) -> Problem | None:
     """What keeps the workers from running; None if they run, apart from those whose turn comes later."""
-    if progress.troubles:
-        message = "; ".join([*(trouble.message for trouble in progress.troubles), *progress.waits])
-        return Problem(progress.troubles[0].reason, message)
+    if progress.blockers:
+        message = "; ".join([*(blocker.message for blocker in progress.blockers), *progress.waits])
+        return Problem(progress.blockers[0].reason, message)
     if progress.starting and (progress.together or not progress.running):
         return Problem("WorkersStarting", "; ".join([f"waiting for {', '.join(progress.starting)}", *progress.waits]))
     if progress.queued and not progress.running:

@@ -41,26 +41,26 @@ from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields
 
 @dataclass(frozen=True, slots=True)
 class _State:
-    """The state of one worker: `waits` says what it waits for, `trouble` why it cannot run."""
+    """The state of one worker: `waits` says what it waits for, `blocker` why it cannot run."""
 
     worker: str
     active: bool = False
     waits: Sequence[str] = ()
-    trouble: Problem | None = None
+    blocker: Problem | None = None
 
 
 def status(snapshot: JobSnapshot) -> StatusChange:
     """The status of a service."""
     job, observed, problem, now = snapshot.job, snapshot.observed, snapshot.problem, snapshot.now
     states = [_state(job, workload, observed) for workload in snapshot.workloads]
-    troubles = [
-        Problem(state.trouble.reason, f"{state.worker} worker: {state.trouble.message}")
+    blockers = [
+        Problem(state.blocker.reason, f"{state.worker} worker: {state.blocker.message}")
         for state in states
-        if state.trouble is not None
+        if state.blocker is not None
     ]
     fields: dict[str, Any] = {
         "active": sum(1 for state in states if state.active),
-        "failed": len(troubles),
+        "failed": len(blockers),
         "observedGeneration": job.generation,
     }
     if not job.status.get("startTime") and (observed.of(DEPLOYMENT) or problem is None):
@@ -68,8 +68,8 @@ def status(snapshot: JobSnapshot) -> StatusChange:
     waiting = _wait_reason(states)
     conditions, events = pending(job.conditions, problem, now=now)
     conditions = _set_running(conditions, waiting, now)
-    conditions, more = _set_failed(conditions, combine(troubles), now)
-    fields |= problem_fields(combine([problem, *troubles]) or waiting)
+    conditions, more = _set_failed(conditions, combine(blockers), now)
+    fields |= problem_fields(combine([problem, *blockers]) or waiting)
     return StatusChange(fields, conditions, [*events, *more])
 
 
@@ -85,22 +85,22 @@ def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
         return _State(worker, waits=_waits(found, pods))
     digest = deployments.template_hash(found, job.kind)
     # The pods of an adopted Deployment have no hash.
-    troubles = [
-        trouble
+    blockers = [
+        blocker
         for pod in pods
-        if labels.spec_hash_of(pod, job.kind) in (digest, "") and (trouble := pod_problem(pod)) is not None
+        if labels.spec_hash_of(pod, job.kind) in (digest, "") and (blocker := pod_problem(pod)) is not None
     ]
     stuck = deployments.rollout_problem(found)
     if stuck is not None:
-        troubles.append(stuck)
+        blockers.append(stuck)
     active = digest == workload.spec_hash and deployments.is_available(found)
-    return _State(worker, active, _waits(found, pods), combine(troubles))
+    return _State(worker, active, _waits(found, pods), combine(blockers))
 
 
 def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
-    trouble, wait = pod_problem(pod), pending_message(pod)
+    blocker, wait = pod_problem(pod), pending_message(pod)
     runs = pod_state(pod) is PodState.RUNNING and labels.spec_hash_of(pod, job.kind) == workload.spec_hash
-    return _State(workload.worker.type, runs and trouble is None, [wait] if wait else [], trouble)
+    return _State(workload.worker.type, runs and blocker is None, [wait] if wait else [], blocker)
 
 
 def _waits(found: Object, pods: Sequence[Object]) -> list[str]:
@@ -130,9 +130,9 @@ def _set_running(conditions: Sequence[Condition], waiting: Problem | None, now: 
 
 
 def _set_failed(
-    conditions: Sequence[Condition], trouble: Problem | None, now: str
+    conditions: Sequence[Condition], blocker: Problem | None, now: str
 ) -> tuple[list[Condition], list[StatusEvent]]:
-    if trouble is None:
+    if blocker is None:
         return clear(conditions, FAILED, now=now), []
-    changed, events = warn(conditions, FAILED, reason=trouble.reason, message=trouble.message, now=now)
+    changed, events = warn(conditions, FAILED, reason=blocker.reason, message=blocker.message, now=now)
     return changed, [StatusEvent("Warning", "workerFailed", event.message) for event in events]
