@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import builtins
+from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
 from informers.cache.indexer import NAMESPACE_INDEX, Indexer, Keys, Objects, Strings
-from informers.key import ObjectKey
+from informers.key import ObjectKey, as_key
 from informers.objects.models import ModelT, from_object
 from informers.objects.object import Object
 from informers.objects.selectors import LabelSelector
@@ -30,9 +31,11 @@ class Lister(Generic[ModelT]):
     True
 
     :param indexer: the cache; listing by namespace needs its `NAMESPACE_INDEX`
+    :param before_read: called with the namespace that is about to be read, or None for all; may block or raise
     """
 
-    def __init__(self, indexer: Indexer) -> None:
+    def __init__(self, indexer: Indexer, before_read: Callable[[str | None], None] = lambda namespace: None) -> None:
+        self._before_read = before_read
         self._indexer = indexer
         self._model: type[Any] = Object
 
@@ -43,7 +46,7 @@ class Lister(Generic[ModelT]):
 
         :param model: see `Object.decode`
         """
-        lister: Lister[T] = Lister(self._indexer)
+        lister: Lister[T] = Lister(self._indexer, self._before_read)
         lister._model = model
         return lister
 
@@ -52,6 +55,8 @@ class Lister(Generic[ModelT]):
 
         :param key: an `ObjectKey`, ``"namespace/name"``, or ``"name"`` for a cluster-scoped object
         """
+        key = as_key(key)
+        self._before_read(key[0])
         obj = self._indexer.get(key)
         return None if obj is None else from_object(obj, self._model)
 
@@ -64,6 +69,7 @@ class Lister(Generic[ModelT]):
         :param namespace: only those of this namespace; None for all
         :raises SelectorError: the selector is invalid
         """
+        self._before_read(namespace)
         objects = self._indexer.list() if namespace is None else self._indexer.by_index(NAMESPACE_INDEX, namespace)
         if isinstance(selector, str):
             selector = LabelSelector.parse(selector)
@@ -71,16 +77,20 @@ class Lister(Generic[ModelT]):
 
     def keys(self) -> Keys:
         """Return the keys of all cached objects."""
+        self._before_read(None)
         return self._indexer.keys()
 
-    def by_index(self, name: str, value: str) -> builtins.list[ModelT]:
+    def by_index(self, name: str, value: str, *, namespace: str | None = None) -> builtins.list[ModelT]:
         """Return the objects that an index has under one value.
 
         :param name: the name of the index
         :param value: one of the strings that its function returns
+        :param namespace: only those of this namespace; None for all
         :raises UnknownIndex: there is no such index
         """
-        return self._decode(self._indexer.by_index(name, value))
+        self._before_read(namespace)
+        objects = self._indexer.by_index(name, value)
+        return self._decode(objects if namespace is None else [obj for obj in objects if obj.namespace == namespace])
 
     def index_names(self) -> Strings:
         """Return the names of all indexes."""
@@ -92,12 +102,15 @@ class Lister(Generic[ModelT]):
         :param name: the name of the index
         :raises UnknownIndex: there is no such index
         """
+        self._before_read(None)
         return self._indexer.index_values(name)
 
     def __len__(self) -> int:
+        self._before_read(None)
         return len(self._indexer)
 
     def __contains__(self, key: ObjectKey | str) -> bool:
+        self._before_read(as_key(key)[0])
         return self._indexer.get(key) is not None
 
     def _decode(self, objects: Objects) -> builtins.list[Any]:

@@ -11,6 +11,7 @@ import logging
 import random as random_module
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from contextvars import ContextVar
 from functools import partial
 
 from informers.cache.delta_fifo import DeltaFIFO, Deltas, Transform
@@ -60,6 +61,9 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 _MIN_RESYNC = 1.0
+
+on_unsynced_read: ContextVar[Callable[[SharedInformer], None] | None] = ContextVar("on_unsynced_read", default=None)
+"""Called before a lister reads what has not synced. Set by code that must not mistake that for an empty cluster."""
 
 
 class SharedInformer:
@@ -146,7 +150,7 @@ class SharedInformer:
         self._cluster_source = cluster_source
         self._replaced: list[Reflector] = []  # by that of the cluster source
         self._synced_namespaces: set[str | None] = set()
-        self.lister = Lister(self._indexer)
+        self.lister = Lister(self._indexer, self._before_read)
         # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
         # Re-entrant, because index functions run while it is held and may call `status`.
         self._lock = threading.RLock()
@@ -440,6 +444,12 @@ class SharedInformer:
         """
         reflector = self._reflectors.get(None) or self._reflectors.get(namespace)
         return reflector is not None and reflector.listed_as_of > moment and not len(self._fifo)
+
+    def _before_read(self, namespace: str | None) -> None:
+        if self._synced or self._inherited or namespace in self._synced_namespaces:
+            return
+        if (callback := on_unsynced_read.get()) is not None:
+            callback(self)
 
     def _wait(self, done: Callable[[], bool], timeout: float | None, what: str) -> None:
         def done_or_stopped() -> bool:

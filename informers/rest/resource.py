@@ -127,6 +127,11 @@ class Resource(Generic[ModelT]):
         return f"{self._name} at {self._backend.server}"
 
     @property
+    def backend(self) -> Backend:
+        """What executes the requests; see `Client.wrap`."""
+        return self._backend
+
+    @property
     def _name(self) -> str:
         return f"{self.api_version} {next(iter(self._wanted.values()))}"
 

@@ -44,6 +44,7 @@ from pysedna.controller.reconcile.predicates import (
     owners,
     resource_version_changed,
 )
+from pysedna.controller.reconcile.references import named_by
 from pysedna.controller.reconcile.result import Result
 from pysedna.controller.reconcile.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch
 from pysedna.controller.util.adoption import ControllerRefManager
@@ -111,6 +112,7 @@ __all__ = [
     "is_pod_active",
     "label_changed",
     "label_selector",
+    "named_by",
     "negate",
     "owned_by",
     "owner_reference",

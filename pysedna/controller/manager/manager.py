@@ -1,6 +1,6 @@
 """The manager: runs controllers and other runnables on one client, and starts and stops them in the right order.
 
-Health checks are served first, and no reconcile starts before the caches have synced. On the way down, the lease is
+Health checks are served first, and a controller starts when its own caches have synced. On the way down, the lease is
 released only after the workers have finished, so that no other replica leads while they still act.
 """
 
@@ -10,10 +10,11 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 
-from informers import Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
+from informers import Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.cache.wait_for_sync import by_reason
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
 from informers.objects.models import Kind, kind_of
@@ -34,13 +35,14 @@ from pysedna.controller.events.metrics import EventMetrics
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
-from pysedna.controller.manager.runnables import Runnable, RunnableGroup
+from pysedna.controller.manager.runnables import Runnable, RunnableGroup, runnable_name
 from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.operator.reconciler import ObjectReconciler, default_name
 from pysedna.controller.reconcile.context import Context
-from pysedna.controller.reconcile.controller import Controller, Reconcile, ReconcileResult
+from pysedna.controller.reconcile.controller import Controller, Reconcile, ReconcileResult, poll_until
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.reconcile.predicates import Predicate, owners
+from pysedna.controller.reconcile.references import NamedBy
 from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, own_key
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
 from workqueue.clock import Deadline
@@ -74,6 +76,19 @@ class ControllerOptions(TypedDict, total=False):
 
 class _Stop(Exception):
     """The manager was told to stop."""
+
+
+class _AfterSync:
+    """Delays a runnable until all caches have synced, since it does not declare which of them it reads."""
+
+    def __init__(self, runnable: Runnable, synced: threading.Event) -> None:
+        self.name = runnable_name(runnable)
+        self._runnable = runnable
+        self._synced = synced
+
+    def run(self, stop: threading.Event) -> None:
+        if poll_until(self._synced.is_set, stop):
+            self._runnable.run(stop)
 
 
 class Manager:
@@ -137,7 +152,9 @@ class Manager:
         self._lock = threading.Lock()
         self._controllers: dict[str, Controller] = {}
         self._transforms: list[Callable[[Object], Object]] = []
+        self._led: list[Controller] = []  # those that need leadership
         self._begun = self._caches_started = False
+        self._synced = threading.Event()
         self._abandoned = threading.Event()
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
@@ -234,7 +251,7 @@ class Manager:
         adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned, recorder=self.recorder(name))
         options["watches"] = [*adapter.watches(), *options.get("watches", ())]
         options["predicates"] = [adapter.is_news, *options.get("predicates", ())]
-        return self.controller(name, kind_of(kind), adapter, **options)
+        return self.controller(name, kind, adapter, **options)
 
     def controller(
         self,
@@ -252,7 +269,7 @@ class Manager:
         min_interval: float = 0.0,
         needs_leadership: bool = True,
     ) -> Controller:
-        """Add a controller. Its workers start when the caches have synced and the election is won.
+        """Add a controller. Its workers start when its caches have synced and the election is won.
 
         :param name: labels logs, metrics and threads
         :param kind: the model class or (api_version, kind) of the objects to reconcile
@@ -289,7 +306,7 @@ class Manager:
             controller = Controller(
                 name,
                 reconcile,
-                [(watch, self._informer(watch)) for watch in sources],
+                [(self._bind(watch, sources[0]), self._informer(watch)) for watch in sources],
                 client=self.client,
                 queue=WorkQueue(name, rate_limiter=rate_limiter, clock=self._clock, metrics=self._queue_metrics),
                 clock=self._clock,
@@ -302,6 +319,8 @@ class Manager:
             if isinstance(reconcile, ObjectReconciler):
                 reconcile.bind(controller)
             self._controllers[name] = controller
+            if needs_leadership:
+                self._led.append(controller)
             if self._caches_started:
                 self.informers.start()
         group.add(controller)
@@ -315,7 +334,7 @@ class Manager:
         return EventRecorder(component, self._events.submit)
 
     def add(self, runnable: Runnable, *, needs_leadership: bool = True) -> None:
-        """Add a background task that starts and stops with the manager.
+        """Add a background task that starts when all caches have synced, and stops with the manager.
 
         :param runnable: gets a thread of its own; if it raises, the manager stops
         :param needs_leadership: False runs it on every replica
@@ -323,7 +342,7 @@ class Manager:
         """
         valid = callable(getattr(runnable, "run", None)) and not isinstance(runnable, type)
         expect(valid, "runnable", "an object with a method run(stop)", runnable)
-        (self._leaders if needs_leadership else self._others).add(runnable)
+        (self._leaders if needs_leadership else self._others).add(_AfterSync(runnable, self._synced))
 
     def add_health_check(self, name: str, check: Check) -> None:
         """Add a check to /healthz, the endpoint for a liveness probe.
@@ -438,35 +457,46 @@ class Manager:
         with self._lock:
             self._caches_started = True
             self.informers.start()
-        self._wait_for_caches(stop)
-        self._pause(stop, 0.0)
         self._others.start()
+        # A replica on which no controller can work must not take the lease.
+        self._wait_for_caches(stop, or_until=lambda: any(controller.is_ready() for controller in self._led))
+        self._pause(stop, 0.0)
         if self._campaign is None:
             self._leaders.start()
         else:
             self._campaign.start()  # starts the leaders when it has won
+        self._wait_for_caches(stop)
 
-    def _wait_for_caches(self, stop: threading.Event | None) -> None:
-        next_warning = time.monotonic() + 1.0
-        while True:
-            try:
-                self.informers.wait_for_sync(timeout=_POLL)
+    def _wait_for_caches(self, stop: threading.Event | None, or_until: Callable[[], bool] = lambda: False) -> None:
+        next_warning, interval = time.monotonic() + 1.0, 0.005
+        while text := _describe_unsynced(self._required_informers()):
+            if or_until():
                 return
-            except SyncError:
-                self._pause(stop, 0.0)
-                if time.monotonic() >= next_warning and (text := _describe_unsynced(self.informers.informers())):
-                    _log.warning("manager %s is waiting for caches to sync: %s", self.name, text)
-                    next_warning = time.monotonic() + 10.0
+            if time.monotonic() >= next_warning:
+                _log.warning("manager %s is waiting for caches to sync: %s", self.name, text)
+                next_warning, interval = time.monotonic() + 10.0, _POLL
+            self._pause(stop, interval)
+        self._synced.set()
 
-    def _check_caches(self) -> None:
+    def _required_informers(self) -> list[SharedInformer]:
+        """Return all informers but those of kinds that are not served, and optional for each of their controllers."""
+        caches = [cache for controller in self.controllers() for cache in controller.caches]
+        absent = {cache.informer for cache in caches if cache.is_absent()}
+        absent -= {cache.informer for cache in caches if not cache.options.optional}
+        return [informer for informer in self.informers.informers() if informer not in absent]
+
+    def _check_caches(self) -> str | None:
         if not self._caches_started:
             raise ControllerError("the caches have not been started")
-        if text := _describe_unsynced(self.informers.informers()):
+        informers, required = self.informers.informers(), self._required_informers()
+        if text := _describe_unsynced(required):
             raise ControllerError(text)
         # A cache that has synced but can no longer be updated may be stale.
-        informers = [informer.status() for informer in self.informers.informers()]
-        if text := by_reason((status.name, status.last_error) for status in informers if status.last_error):
+        statuses = [informer.status() for informer in required]
+        if text := by_reason((status.name, status.last_error) for status in statuses if status.last_error):
             raise ControllerError(text)
+        absent = [informer.name for informer in informers if informer not in required]
+        return f"optional and not served: {', '.join(absent)}" if absent else None
 
     def _pause(self, stop: threading.Event | None, seconds: float) -> None:
         """Wait for `seconds`. Raises _Stop if the manager was told to stop, or the error that ends it."""
@@ -536,6 +566,12 @@ class Manager:
             transform=watch.transform,
             variant=variant,
         )
+
+    def _bind(self, watch: Watch, own: Watch) -> Watch:
+        if not isinstance(watch.map, NamedBy):
+            return watch
+        model = own.kind if isinstance(own.kind, type) else Object
+        return replace(watch, map=watch.map.bind(self._informer(own), model))
 
     def _watch_children(self, child: Owns, owner: Kind) -> Watch:
         """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""

@@ -202,10 +202,18 @@ class ChildSet:
 
     def _cached(self) -> Iterator[Object]:
         for owned in self._kinds.values():
-            for child in owned.cache.informer.lister.by_index(BY_OWNER, self.owner.uid):
+            for child in self._indexed(owned.cache):
                 # Anybody who copies a child copies its label and annotations too.
                 if child.controller is not None or manifests.applied_fields(child, self._controller) is not None:
                     yield child
+
+    def _indexed(self, cache: Cache) -> list[Object]:
+        informer = cache.informer
+        find = partial(informer.lister.by_index, BY_OWNER, self.owner.uid)
+        if informer.has_synced() or self.owner.deletion_timestamp is not None:
+            return find()
+        # The children in a namespace that syncs later cause another reconcile, as long as the owner exists.
+        return [child for name in informer.namespaces if informer.has_synced(name) for child in find(namespace=name)]
 
     def _delete(self, children: Iterable[Object]) -> None:
         def delete(resource: Resource, child: Object | None) -> None:

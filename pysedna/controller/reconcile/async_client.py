@@ -64,15 +64,15 @@ class AsyncResource(Generic[ModelT]):
     """
 
     def __init__(self, resource: Resource[ModelT]) -> None:
-        self.get = _on_thread(resource.get)
-        self.list = _on_thread(resource.list)
-        self.create = _on_thread(resource.create)
-        self.replace = _on_thread(resource.replace)
-        self.patch = _on_thread(resource.patch)
-        self.apply = _on_thread(resource.apply)
-        self.delete = _on_thread(resource.delete)
-        self.delete_collection = _on_thread(resource.delete_collection)
-        self._wait_until = _on_thread(resource.wait_until)
+        self.get = on_thread(resource.get)
+        self.list = on_thread(resource.list)
+        self.create = on_thread(resource.create)
+        self.replace = on_thread(resource.replace)
+        self.patch = on_thread(resource.patch)
+        self.apply = on_thread(resource.apply)
+        self.delete = on_thread(resource.delete)
+        self.delete_collection = on_thread(resource.delete_collection)
+        self._wait_until = on_thread(resource.wait_until)
 
     async def wait_until(
         self, key: ObjectKey | str, predicate: Callable[[ModelT | None], bool], timeout: float | None = None
@@ -91,7 +91,9 @@ class AsyncResource(Generic[ModelT]):
                 return await self._wait_until(key, predicate, _WAIT_SECONDS)
 
 
-def _on_thread(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
+def on_thread(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
+    """Return a coroutine function that calls `function` on a thread."""
+
     @wraps(function)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:
         import asyncio  # here, because few controllers need it

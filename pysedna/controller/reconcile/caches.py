@@ -1,30 +1,30 @@
 """The caches of one controller: when it can start, and which reads they can answer.
 
 A cache answers only what it knows. That it lacks an object proves nothing if it has not synced, has a selector, covers
-other namespaces, or could not read some object. `CachedReader` asks the server then.
+other namespaces, or could not read some object. The server has to be asked then.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TYPE_CHECKING
 
-from informers import LabelSelector, NotFoundError, Object, ObjectKey, SharedInformer
+from informers import FieldSelector, GroupVersionKind, LabelSelector, NotFoundError, Object, ObjectKey, SharedInformer
 from informers.cache.failure import FailureKind
+from informers.rest.request import check_scope
 from pysedna.controller.reconcile.watches import CacheOptions
 
 if TYPE_CHECKING:
-    from informers import Resource
-
-Kind = tuple[str, str]
+    from informers import Client, Resource
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Cache:
     """An informer, with the options that a controller declared for it."""
 
-    kind: Kind
+    kind: GroupVersionKind
     options: CacheOptions
     informer: SharedInformer
 
@@ -35,39 +35,52 @@ class Cache:
         return all(source.failure == FailureKind.NOT_FOUND.value for source in self.informer.status().sources)
 
     def is_ready(self) -> bool:
-        """Whether the controller can start: the cache has synced, in one namespace at least, or there is no kind."""
-        scopes = self.informer.namespaces or (None,)
-        return any(self.informer.has_synced(namespace) for namespace in scopes) or self.is_absent()
+        """Whether the cache has synced, apart from forbidden namespaces."""
+        informer = self.informer
+        if informer.has_synced():
+            return True
+        synced = sum(map(informer.has_synced, informer.namespaces))
+        sources = informer.status().sources
+        forbidden = sum(source.failure == FailureKind.FORBIDDEN.value and not source.listed for source in sources)
+        return synced > 0 and synced + forbidden == len(sources)
 
     def holds_back(self, key: ObjectKey) -> bool:
         """Whether `key` has to wait for this cache: for its own namespace if that is cached, or else for all."""
-        informer = self.informer
-        return not (informer.has_synced() or informer.has_synced(key.namespace) or self.options.optional)
+        return not (self.informer.has_synced() or self.informer.has_synced(key.namespace) or self.is_absent())
+
+    def selects(self, obj: Object) -> bool:
+        """Whether `obj` matches the selectors of the cache."""
+        return (self._labels.empty or self._labels.matches(obj.labels)) and self._fields.matches(obj)
 
     def has_all(self, namespace: str | None, selector: LabelSelector | None = None) -> bool:
         """Whether the cache has every object of `namespace` that matches `selector`. None means any, for both."""
-        informer, labels = self.informer, self.options.labels
-        if self.options.fields or not informer.has_synced(namespace) or (namespace is None and informer.namespaces):
-            return False
-        if labels:
-            required = set(LabelSelector.parse(str(labels)).requirements)
-            if selector is None or not required.issubset(selector.requirements):
-                return False
-        return not informer.status().unreadable
+        informer = self.informer
+        covered = informer.has_synced(namespace) and (namespace is not None or not informer.namespaces)
+        implied = set(self._labels.requirements).issubset(selector.requirements if selector else ())
+        return covered and implied and self._fields.empty and not informer.status().unreadable
+
+    @cached_property
+    def _labels(self) -> LabelSelector:
+        return LabelSelector.parse(str(self.options.labels or ""))
+
+    @cached_property
+    def _fields(self) -> FieldSelector:
+        return FieldSelector.parse(str(self.options.fields or ""))
 
 
 class CachedReader:
-    """The reads of one reconcile. Those of a cache raise `CacheMiss` if only the server knows the answer."""
+    """The reads of one reconcile. They raise `CacheMiss` if only the server knows the answer."""
 
-    def __init__(self, caches: Sequence[Cache]) -> None:
+    def __init__(self, caches: Sequence[Cache], client: Client) -> None:
+        self._client = client
         self._caches = caches
-        self._written: dict[Kind, set[ObjectKey | None]] = {}
+        self._written: dict[GroupVersionKind, set[ObjectKey | None]] = {}
 
-    def invalidate(self, kind: Kind, key: ObjectKey | None) -> None:
+    def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
         """Stop answering for an object that the reconcile writes; without a name, for all objects of the kind."""
         self._written.setdefault(kind, set()).add(key if key and key.name else None)
 
-    def get(self, kind: Kind, key: ObjectKey, *, for_update: bool = False) -> Object | None:
+    def get(self, kind: GroupVersionKind, key: ObjectKey, *, for_update: bool = False) -> Object | None:
         """Return the object, or None if it does not exist. `for_update` rules out what a transform has changed."""
         if self._written.get(kind, set()).isdisjoint((key, None)):
             for cache in self._with_content(kind):
@@ -75,13 +88,19 @@ class CachedReader:
                 if cache.is_absent():
                     return None
                 if informer.has_synced(key.namespace) and not (for_update and informer.transform):
-                    obj = informer.lister.get(key)
-                    if obj is not None or cache.has_all(key.namespace):
+                    if (obj := informer.lister.get(key)) is not None:
                         return obj
+                    if cache.has_all(key.namespace):
+                        check_scope(self._client.resource(kind).info(), key)  # discovery is cached
+                        return None
         raise CacheMiss
 
-    def list(self, kind: Kind, namespace: str | None, selector: LabelSelector | None) -> Sequence[Object]:
+    def list(
+        self, kind: GroupVersionKind, namespace: str | None, selector: LabelSelector | str | None
+    ) -> Sequence[Object]:
         """Return all objects of the namespace that match."""
+        namespace = namespace or None
+        selector = LabelSelector.parse(selector) if isinstance(selector, str) else selector
         if kind not in self._written:
             for cache in self._with_content(kind):
                 if cache.is_absent():
@@ -90,14 +109,14 @@ class CachedReader:
                     return cache.informer.lister.list(namespace=namespace, selector=selector)
         raise CacheMiss
 
-    def informer(self, kind: Kind) -> SharedInformer:
-        """Return the first informer of this kind. Raises LookupError if there is none."""
+    def cache(self, kind: GroupVersionKind) -> Cache:
+        """Return the first cache of this kind. Raises LookupError if there is none."""
         for cache in self._caches:
             if cache.kind == kind:
-                return cache.informer
+                return cache
         raise LookupError(f"the controller does not watch {' '.join(kind)}: add it to owns or watches")
 
-    def _with_content(self, kind: Kind) -> Iterator[Cache]:
+    def _with_content(self, kind: GroupVersionKind) -> Iterator[Cache]:
         return (cache for cache in self._caches if cache.kind == kind and not cache.options.metadata_only)
 
 

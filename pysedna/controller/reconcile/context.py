@@ -1,4 +1,4 @@
-"""`Context`, the second argument of a reconcile: its client, deadline, priority and log for one reconcile.
+"""`Context`, the second argument of a reconcile: its client, caches, deadline, priority and log for one reconcile.
 
 The context's client limits each request to the time left and refuses to send any once the reconcile may no longer act:
 after its deadline, or when the manager no longer leads.
@@ -10,14 +10,16 @@ import copy
 import logging
 import threading
 from collections.abc import Callable, Iterable, MutableMapping, Sequence
+from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-from informers import LabelSelector, Lister, Object, ObjectKey
+from informers import KindNotFoundError, LabelSelector, Lister, Object, ObjectKey
 from informers.key import as_key
+from informers.objects.models import Kind, from_object, kind_of
 from pysedna.controller.errors import Cancelled, ControllerError
 from pysedna.controller.operator.children import Child, Children, ChildSet
-from pysedna.controller.reconcile.async_client import AsyncClient
+from pysedna.controller.reconcile.async_client import AsyncClient, on_thread
 from pysedna.controller.reconcile.caches import Cache, CachedReader, CacheMiss, get_live
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
 from workqueue import Clock, MonotonicClock
@@ -25,6 +27,8 @@ from workqueue import Clock, MonotonicClock
 if TYPE_CHECKING:
     from informers import Client
 
+T = TypeVar("T")
+Labels = LabelSelector | str | None
 Gate = Callable[[], None]
 
 
@@ -90,7 +94,7 @@ class Context:
         self._client = client
         self._on_write = on_write
         self._writes = WritesInFlight()
-        self._reader = CachedReader(caches)
+        self._reader = CachedReader(caches, client)
 
     # Created on first use: many reconciles need no client, and it forms a reference cycle with the context.
     @cached_property
@@ -110,43 +114,100 @@ class Context:
         """The same client for `async` reconciles."""
         return AsyncClient(self.client)
 
-    def get(self, kind: tuple[str, str], key: ObjectKey | str) -> Object | None:
+    @overload
+    def get(self, kind: type[T], key: ObjectKey | str) -> T | None: ...
+    @overload
+    def get(self, kind: tuple[str, str], key: ObjectKey | str) -> Object | None: ...
+    def get(self, kind: Kind, key: ObjectKey | str) -> Any | None:
         """Return an object, or None if it does not exist.
 
         A cache of the controller answers if it can, and may lag behind the server. Otherwise the server is asked: if
         the kind is not watched or only its metadata, if a selector may hide the object, or if this reconcile has
         written it. To ask the server in any case, use `client`.
 
-        :param kind: (api_version, kind)
+        :param kind: a model class, or (api_version, kind)
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
         """
-        try:
-            return self._reader.get(kind, as_key(key))
-        except CacheMiss:
-            return get_live(self.client.resource(kind), as_key(key))
+        with suppress(CacheMiss):
+            return _decode(self._reader.get(kind_of(kind), as_key(key)), kind)
+        return _decode(get_live(self.client.resource(kind_of(kind)), as_key(key)), kind)
 
+    @overload
+    def list(self, kind: type[T], *, namespace: str | None = None, selector: Labels = None) -> Sequence[T]: ...
+    @overload
     def list(
-        self, kind: tuple[str, str], *, namespace: str | None = None, labels: LabelSelector | str | None = None
-    ) -> Sequence[Object]:
+        self, kind: tuple[str, str], *, namespace: str | None = None, selector: Labels = None
+    ) -> Sequence[Object]: ...
+    def list(self, kind: Kind, *, namespace: str | None = None, selector: Labels = None) -> Sequence[Any]:
         """Return all objects that match: from a cache of the controller that has them all, or else from the server.
 
-        :param kind: (api_version, kind)
-        :param namespace: None means all namespaces
-        :param labels: a selector such as "app=web"
+        :param kind: a model class, or (api_version, kind)
+        :param namespace: None means the whole cluster
+        :param selector: for labels, such as "app=web"
         """
-        selector = LabelSelector.parse(labels) if isinstance(labels, str) else labels
-        try:
-            return self._reader.list(kind, namespace or None, selector)
-        except CacheMiss:
-            return [*self.client.resource(kind).iterate(namespace=namespace, label_selector=selector)]
+        with suppress(CacheMiss):
+            return [_decode(obj, kind) for obj in self._reader.list(kind_of(kind), namespace, selector)]
+        return [*self.client.resource(kind).iterate(namespace=namespace, label_selector=selector)]
 
-    def lister(self, kind: tuple[str, str]) -> Lister:
+    @overload
+    async def get_async(self, kind: type[T], key: ObjectKey | str) -> T | None: ...
+    @overload
+    async def get_async(self, kind: tuple[str, str], key: ObjectKey | str) -> Object | None: ...
+    async def get_async(self, kind: Kind, key: ObjectKey | str) -> Any | None:
+        """Like `get`, but a request does not block the event loop.
+
+        :param kind: a model class, or (api_version, kind)
+        :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
+        """
+        with suppress(CacheMiss):
+            return _decode(self._reader.get(kind_of(kind), as_key(key)), kind)
+        return await on_thread(lambda: self.get(kind, key))()
+
+    @overload
+    async def list_async(
+        self, kind: type[T], *, namespace: str | None = None, selector: Labels = None
+    ) -> Sequence[T]: ...
+    @overload
+    async def list_async(
+        self, kind: tuple[str, str], *, namespace: str | None = None, selector: Labels = None
+    ) -> Sequence[Object]: ...
+    async def list_async(self, kind: Kind, *, namespace: str | None = None, selector: Labels = None) -> Sequence[Any]:
+        """Like `list`, but on a thread, so that neither a request nor decoding many objects blocks the event loop.
+
+        :param kind: a model class, or (api_version, kind)
+        :param namespace: None means the whole cluster
+        :param selector: for labels, such as "app=web"
+        """
+        return await on_thread(lambda: self.list(kind, namespace=namespace, selector=selector))()
+
+    @overload
+    def lister(self, kind: type[T]) -> Lister[T]: ...
+    @overload
+    def lister(self, kind: tuple[str, str]) -> Lister[Object]: ...
+    def lister(self, kind: Kind) -> Lister[Any]:
         """Return the controller's cache of a kind. It never asks the server, so an object that it lacks may exist.
 
-        :param kind: (api_version, kind). If it is watched twice, the order is: own kind, ``owns``, ``watches``
+        If the kind is watched twice, the first of these counts: the controller's own kind, ``owns``, ``watches``.
+
+        :param kind: a model class, or (api_version, kind)
         :raises LookupError: the controller does not watch the kind
         """
-        return self._reader.informer(kind).lister
+        lister = self._reader.cache(kind_of(kind)).informer.lister
+        return lister.typed(kind) if isinstance(kind, type) else lister
+
+    def serves(self, kind: Kind) -> bool:
+        """Whether the server serves a kind. Sends no request for one that the controller watches as optional.
+
+        :param kind: a model class, or (api_version, kind)
+        """
+        with suppress(LookupError):
+            if (cache := self._reader.cache(kind_of(kind))).options.optional:
+                return not cache.is_absent()
+        try:
+            self.client.resource(kind).info()
+        except KindNotFoundError:
+            return False
+        return True
 
     def apply_children(self, children: Iterable[Child]) -> Children:
         """Create or update the children of the object that is reconciled, and return them as stored.
@@ -172,9 +233,7 @@ class Context:
 
         :param children: iterated on another thread
         """
-        import asyncio  # here, because few controllers need it
-
-        return await asyncio.to_thread(self.apply_children, children)
+        return await on_thread(self.apply_children)(children)
 
     def client_for(self, seconds: float) -> Client:
         """Return `client` with some time left even after the deadline, to report that the reconcile has timed out.
@@ -220,3 +279,7 @@ class Context:
         if self.remaining() == 0.0:
             raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)
         self._gate()
+
+
+def _decode(obj: Object | None, kind: Kind) -> Any:
+    return from_object(obj, kind) if obj is not None and isinstance(kind, type) else obj

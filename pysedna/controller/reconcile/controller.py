@@ -20,6 +20,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, cast
 
 from informers import Event, InformersError, InformerStopped, ObjectKey, Registration, SharedInformer, Timeout
+from informers.cache.shared_informer import on_unsynced_read
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
 from informers.redaction import redact_record
@@ -31,7 +32,7 @@ from pysedna.controller.reconcile.context import Context, Gate, ReconcileLog
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.controller.reconcile.result import Decision, Requeue, Result, Verdict, decide
-from pysedna.controller.reconcile.watches import Watch, describe, event_handler, priority
+from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 
 if TYPE_CHECKING:
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 _CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last writes, and when it tries again
+_SYNC_SECONDS = 10.0  # how long a reconcile waits for the first list of a cache that the controller does not watch
 _ABANDONED = Decision(Verdict.ABANDONED)
 _TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
 _REQUESTS = 32  # requests of async reconciles that can be under way, besides one per worker
@@ -146,7 +148,7 @@ class Controller:
         self._workers = workers
         self._timeout = timeout
         self._throttle = Throttle(min_interval) if min_interval else None
-        self._own_writes = OwnWrites((cache.kind, cache.informer) for cache in self.caches)
+        self._own_writes = OwnWrites(self.caches)
         self._lock = threading.Lock()
         self._active = self._runs = self._failures = 0
         self._seconds = 0.0
@@ -188,27 +190,41 @@ class Controller:
                 self.queue.statistics(),
             )
 
+    def is_ready(self) -> bool:
+        """Whether its caches have synced, apart from forbidden namespaces and optional kinds that are not served."""
+        own, *others = self.caches
+        return own.is_ready() and all(cache.is_ready() or cache.is_absent() for cache in others)
+
     def run(self, stop: threading.Event) -> None:
         """Watch and reconcile until `stop` is set; returns when running reconciles have finished. Call it only once.
 
-        The workers start after every handler has received the initial objects of its cache, so all caches have synced
-        and all initial keys are queued before the first reconcile.
+        The workers start when it `is_ready`, and the keys for the initial objects of its synced caches are queued.
 
         :param stop: passed on to each reconcile as `Context.stop`
         """
         registrations: list[Registration] = []
         workers: list[threading.Thread] = []
         try:
+            if not poll_until(self.is_ready, stop):
+                return
+            missing = self._missing_kinds()
+            initial = []
             for watch, informer in self._sources:
                 registrations.append(informer.add_event_handler(on_event=self._handler(watch)))
-            while not all(registration.has_synced() for registration in registrations):
-                if stop.wait(0.01):
-                    return
+                if informer.has_synced():
+                    initial.append(registrations[-1])
+            if not poll_until(lambda: all(registration.has_synced() for registration in initial), stop):
+                return
             workers = [self._worker(number, stop) for number in range(self._workers)]
             while not stop.wait(0.25):
                 if self._fatal is not None:
                     stop.set()  # a failure stops the manager anyway, and the other reconciles must end first
                     raise self._fatal
+                before, missing = missing, self._missing_kinds()
+                if before != missing:  # no event tells of a kind without objects
+                    keys = self.caches[0].informer.lister.keys()
+                    for key in keys:
+                        self.enqueue(key, priority=LOW_PRIORITY)
         finally:
             for registration in registrations:
                 registration.remove()
@@ -218,8 +234,23 @@ class Controller:
             if self._event_loop is not None:
                 self._event_loop.close()
 
+    def _missing_kinds(self) -> set[tuple[str, str]]:
+        optional = [cache for cache in self.caches if cache.options.optional]
+        return {cache.kind for cache in optional if cache.is_absent() or not cache.is_ready()}
+
+    def _require_sync(self, informer: SharedInformer) -> None:
+        """Keep a reconcile from reading a cache that has not synced, such as that of another controller."""
+        if not any(cache.informer is informer and cache.is_absent() for cache in self.caches):
+            informer.wait_for_sync(min(_SYNC_SECONDS, self._timeout or math.inf), fail_fast=True)
+
     def _handler(self, watch: Watch) -> Callable[[Event], None]:
+        own = self.caches[0]
+        # An object that the controller does not select is not its business, even if a child of it changes.
+        selective = watch.map is not own_key and (own.options.labels or own.options.fields or own.options.namespaces)
+
         def enqueue(key: ObjectKey, event: Event) -> None:
+            if selective and key not in own.informer.lister:
+                return
             if _log.isEnabledFor(logging.DEBUG):
                 _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
             self.queue.add(key, priority=priority(event))
@@ -280,6 +311,10 @@ class Controller:
 
     def _may_start(self, key: ObjectKey) -> bool:
         """Whether `key` can be reconciled now. If not, it is queued again."""
+        for cache in self.caches:
+            if cache.holds_back(key):
+                self.queue.add_after(key, _CACHE_SECONDS)
+                return False
         try:
             self._gate()
             self._own_writes.wait(key, _CACHE_SECONDS)
@@ -312,12 +347,15 @@ class Controller:
         )
 
     def _call(self, key: ObjectKey, context: Context) -> Result | Exception | None:
+        token = on_unsynced_read.set(self._require_sync)
         try:
             result: object = self._reconcile(key, context)
             if result is not None and inspect.isawaitable(result):
                 result = self.wait_for(result, context)
         except Exception as error:  # noqa: BLE001 - any failure of a reconcile is an outcome: counted, logged, retried
             return error
+        finally:
+            on_unsynced_read.reset(token)
         if result is None or isinstance(result, Result):
             return result
         return TypeError(f"reconcile must return a Result or None, not {type(result).__name__}")
@@ -361,6 +399,16 @@ class Controller:
             self.queue.add_rate_limited(key)
         elif decision.requeue is Requeue.AFTER:
             self.queue.add_after(key, decision.delay, priority=decision.priority)
+
+
+def poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:
+    """Wait until `condition` holds, checking less and less often. Return False if `stop` is set first."""
+    seconds = 0.005
+    while not condition():
+        if stop.wait(seconds):
+            return False
+        seconds = min(seconds * 1.1, 0.25)
+    return True
 
 
 def reconcile_function(reconcile: Reconcile, argument: str = "reconcile", first: str = "key") -> ReconcileFunction:

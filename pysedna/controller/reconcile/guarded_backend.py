@@ -10,7 +10,7 @@ from typing import Any, Protocol
 
 import msgspec
 
-from informers import Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
+from informers import GroupVersionKind, Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Request
 from pysedna.controller.errors import Cancelled
@@ -93,7 +93,7 @@ class GuardedBackend:
     def call(self, request: Request, timeout: float | None) -> bytes:
         """See `Backend.call`."""
         if request.is_write:  # first, because a request that fails may still be applied
-            self.reader.invalidate((request.info.api_version, request.info.kind), request.key)
+            self.reader.invalidate(GroupVersionKind(request.info.api_version, request.info.kind), request.key)
         with self._writes if request.is_write else nullcontext():
             response = self._backend.call(request, self._admit(timeout, request))
             if request.is_write and self._on_write is not None:

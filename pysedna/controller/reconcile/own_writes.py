@@ -14,8 +14,9 @@ from contextlib import suppress
 from functools import partial
 from itertools import islice
 
-from informers import InformerInherited, InformerStopped, Object, ObjectKey, SharedInformer, Timeout
+from informers import InformerStopped, Object, ObjectKey, SharedInformer, Timeout
 from informers.objects.resource_version import is_number
+from pysedna.controller.reconcile.caches import Cache
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
@@ -24,13 +25,13 @@ Wait = Callable[[float], None]
 
 
 class OwnWrites:
-    """The writes for each key that the caches may not show yet. `caches`: with the kind of each. Thread-safe.
+    """The writes for each key that the caches may not show yet. Thread-safe.
 
     `wait` forgets the writes for a key once it has seen them, `record` those for keys that are not reconciled again.
     """
 
-    def __init__(self, caches: Iterable[tuple[Kind, SharedInformer]]) -> None:
-        self._caches = set(caches)
+    def __init__(self, caches: Iterable[Cache]) -> None:
+        self._caches = {cache.informer: cache for cache in caches}.values()
         self._lock = threading.Lock()
         self._waits: dict[ObjectKey, list[Wait]] = {}  # those of the oldest key come first
         self._late = False
@@ -48,7 +49,7 @@ class OwnWrites:
 
         `stored`: the state that the server returned; None if the object, whose `uid` may be given, is gone.
         """
-        found = [_wait_for(cache, target, stored, uid) for of, cache in self._caches if of == kind]
+        found = [_wait_for(cache, target, stored, uid) for cache in self._caches if cache.kind == kind]
         waits = [wait for wait in found if wait is not None]
         if not waits:
             return
@@ -89,24 +90,31 @@ class OwnWrites:
                 self._waits[key] = left
 
 
-def _wait_for(cache: SharedInformer, target: ObjectKey, stored: Object | None, uid: str) -> Wait | None:
+def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) -> Wait | None:
     """Return the function that waits until `cache` shows a write; None if there is nothing to wait for."""
+    informer = cache.informer
     if stored is None:
-        try:
-            cached = cache.lister.get(target)
-        except InformerInherited:
-            return None
+        cached = informer.lister.get(target) if informer.has_synced(target.namespace) else None
         gone = uid or (cached.uid if cached is not None else "")
-        return _until_listed(cache, target, partial(cache.wait_for_deletion, target, gone)) if gone else None
+        return _until_listed(informer, target, partial(informer.wait_for_deletion, target, gone)) if gone else None
     if not is_number(stored.resource_version):
         return None  # such versions cannot be compared, so the wait might never end
     try:
-        cache.wait_for(stored, 0.0)
+        informer.wait_for(stored, 0.0)
     except Timeout:
-        return _until_listed(cache, target, partial(cache.wait_for, stored))
+        wait = informer.wait_for if cache.selects(stored) else partial(_wait_if_cached, informer)
+        return _until_listed(informer, target, partial(wait, stored))
     except (ValueError, InformerStopped):
         return None  # the cache does not have the namespace of the object
     return None
+
+
+def _wait_if_cached(informer: SharedInformer, stored: Object, timeout: float) -> None:
+    """Wait for a write that the selectors exclude. It causes an event only if the object has to leave the cache."""
+    try:
+        informer.wait_for_deletion(stored.key, stored.uid, 0.0)
+    except Timeout:
+        informer.wait_for(stored, timeout)
 
 
 def _until_listed(cache: SharedInformer, target: ObjectKey, wait: Wait) -> Wait:

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
 from informers.objects.models import Kind, kind_of
 from pysedna.controller.arguments import KIND, expect, is_kind
 from pysedna.controller.reconcile.predicates import Predicate, check_predicates
+from pysedna.controller.reconcile.references import NamedBy
 
 ALL_NAMESPACES = ""  # as metav1.NamespaceAll
 LOW_PRIORITY = -100
@@ -26,7 +27,7 @@ class CacheOptions:
 
     `Watch` and `Owns` take the same keywords. Controllers that give the same options share a cache.
 
-    :param labels: a selector such as ``"app=web"``; an object that stops matching counts as deleted
+    :param labels: a selector such as ``"app=web"``; an object that stops matching leaves the cache
     :param fields: a selector such as ``"spec.nodeName=edge-1"``; the server supports only a few fields per kind
     :param namespaces: replaces those of the manager; `ALL_NAMESPACES` for all
     :param metadata_only: fetch and cache the objects without spec, data and status
@@ -88,18 +89,19 @@ class Watch(CacheOptions):
     ... )
 
     :param kind: the model class or (api_version, kind)
-    :param map: returns the keys to reconcile for an object; called for the old and the new state of an update
+    :param map: returns the keys to reconcile for an object; called for the old and the new state of an update. Or the
+        result of `named_by`
     :param predicates: filter events; all of them must pass
     """
 
     kind: Kind
-    map: Map
+    map: Map | NamedBy
     predicates: Sequence[Predicate] = ()
 
     def __post_init__(self) -> None:
         super().__post_init__()
         expect(is_kind(self.kind), "kind", KIND, self.kind)
-        expect(callable(self.map), "map", "a function", self.map)
+        expect(callable(self.map) or isinstance(self.map, NamedBy), "map", "a function", self.map)
         check_predicates(self.predicates)
 
 
@@ -110,16 +112,17 @@ def own_key(obj: Object) -> tuple[ObjectKey]:
 
 def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event], None]) -> Callable[[Event], None]:
     """Return an event handler that passes the keys to reconcile to `enqueue`, in order and without duplicates."""
+    to_keys = cast(Map, watch.map)  # the manager has bound a `NamedBy`
 
     def on_event(event: Event) -> None:
         for predicate in watch.predicates:
             if not predicate(event):
                 return
-        if watch.map is own_key:  # the usual case: both states have the same key
+        if to_keys is own_key:  # the usual case: both states have the same key
             enqueue(event.object.key, event)
             return
         objects = [obj for obj in (event.old, event.new) if obj is not None]
-        for key in dict.fromkeys(key for obj in objects for key in watch.map(obj)):
+        for key in dict.fromkeys(key for obj in objects for key in to_keys(obj)):
             enqueue(key, event)
 
     return on_event

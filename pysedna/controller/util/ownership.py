@@ -8,11 +8,23 @@ controller in place of another one.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any, Literal
 
-from informers import NotFoundError, Object, ObjectKey, Resource, retry_on_conflict
+from informers import (
+    AlreadyExistsError,
+    ConflictError,
+    GroupVersionKind,
+    NotFoundError,
+    Object,
+    ObjectKey,
+    Resource,
+    retry_on_conflict,
+)
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import OwnershipConflict
+from pysedna.controller.reconcile.caches import CacheMiss, get_live
+from pysedna.controller.reconcile.guarded_backend import GuardedBackend
 from pysedna.controller.reconcile.predicates import api_group
 
 Outcome = Literal["created", "updated", "unchanged"]
@@ -119,7 +131,7 @@ def apply_child(
     set_controller_reference(draft, owner, adopt=True)
 
     def attempt() -> Object:
-        current = _find(resource, template.key)
+        current = get_live(resource, template.key)
         if current is not None:
             _check_owner(current, owner_reference(owner), adopt=adopt)
         draft["metadata"]["resourceVersion"] = _ONLY_IF_ABSENT if current is None else current.resource_version
@@ -138,8 +150,11 @@ def create_or_update(
 ) -> tuple[Object, Outcome]:
     """Create an object or update the existing one; returns the stored object and what was done.
 
-    Sends one read, and one write if something changed. Without `owner`, the owner references that `desired` has or
-    that `mutate` sets are checked against the existing object. It follows controller-runtime's ``CreateOrUpdate``.
+    A resource of `Context.client` is read from the controller's cache if possible, see `Context.get`; if that turns
+    out to be stale, from the server. It writes only if `mutate` changed something, and the outcome is "updated" only if
+    the server stored a change. It follows controller-runtime's ``CreateOrUpdate``.
+
+    Without `owner`, the owner references that `desired` has or `mutate` sets are checked against the existing object.
 
     >>> from pysedna.testing import FakeClient
     >>> maps = FakeClient().resource("v1", "ConfigMap")
@@ -164,7 +179,23 @@ def create_or_update(
     _expect_resource(resource)
     template = _template(desired)
     expect(callable(mutate), "mutate", "a function", mutate)
-    current = _find(resource, template.key)
+    if isinstance(resource.backend, GuardedBackend):
+        kind = GroupVersionKind(resource.api_version, resource.info().kind)
+        with suppress(CacheMiss, AlreadyExistsError, ConflictError, NotFoundError):
+            cached = resource.backend.reader.get(kind, template.key, for_update=True)
+            return _write(resource, template, cached, mutate, owner=owner, adopt=adopt)
+    return _write(resource, template, get_live(resource, template.key), mutate, owner=owner, adopt=adopt)
+
+
+def _write(
+    resource: Resource,
+    template: Object,
+    current: Object | None,
+    mutate: Callable[[dict[str, Any]], None],
+    *,
+    owner: Object | None,
+    adopt: bool,
+) -> tuple[Object, Outcome]:
     if current is not None and owner is not None:
         _check_owner(current, owner_reference(owner), adopt=adopt)
     draft = (template if current is None else current).to_dict()
@@ -180,20 +211,14 @@ def create_or_update(
         return current, "unchanged"
     # `mutate` may have replaced the metadata, but the write must replace the version that was checked.
     draft["metadata"]["resourceVersion"] = current.resource_version
-    return resource.replace(draft), "updated"
+    stored = resource.replace(draft)
+    return stored, "unchanged" if stored.resource_version == current.resource_version else "updated"
 
 
 def _template(desired: Mapping[str, Any]) -> Object:
     metadata = desired.get("metadata") if isinstance(desired, Mapping) else None
     expect(isinstance(metadata, Mapping) and metadata.get("name"), "desired", "an object with a metadata.name", desired)
     return Object.from_dict(desired)
-
-
-def _find(resource: Resource, key: ObjectKey) -> Object | None:
-    try:
-        return resource.get(key)
-    except NotFoundError:
-        return None
 
 
 def _mutate(draft: dict[str, Any], mutate: Callable[[dict[str, Any]], object]) -> None:

@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
-from informers import Indexer, InformerStopped, Object, ObjectKey, Timeout
-from pysedna.controller import Cancelled, Context, Manager, Result, owner_reference
+from informers import GroupVersionKind, Indexer, InformerStopped, Object, ObjectKey, Timeout
+from pysedna.controller import CacheOptions, Cancelled, Context, Manager, Result, owner_reference
+from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
@@ -17,13 +18,16 @@ from tests.support.managers import RunManager
 KEY, POD, WAIT = ObjectKey("ns", "owner"), ("v1", "Pod"), 20.0
 
 
-class Cache:
+class FakeInformer:
     """Like an informer, but shows what the test puts into it."""
 
     def __init__(self) -> None:
         self.indexer = self.lister = Indexer()
         self.timeouts: list[float] = []
         self.listed_again = False
+
+    def has_synced(self, namespace: str) -> bool:
+        return True
 
     def has_listed_since(self, moment: float, namespace: str) -> bool:
         return self.listed_again
@@ -45,10 +49,10 @@ class Cache:
 
 
 class World:
-    def __init__(self) -> None:
-        self.cache = Cache()
+    def __init__(self, **options: Any) -> None:
+        self.cache = FakeInformer()
         informer: Any = self.cache
-        self.writes = OwnWrites([(POD, informer)])
+        self.writes = OwnWrites([Cache(GroupVersionKind(*POD), CacheOptions(**options), informer)])
 
     def is_shown(self, key: ObjectKey = KEY) -> bool:
         try:
@@ -56,6 +60,16 @@ class World:
         except Timeout:
             return False
         return True
+
+
+@pytest.mark.parametrize("options", [{"labels": "app=web"}, {"fields": "spec.nodeName=edge"}])
+def test_a_write_that_the_selector_excludes_is_waited_for_only_if_the_object_is_cached(options: dict[str, str]) -> None:
+    world = World(**options)
+    world.cache.indexer.replace([make_object("a", rv="4")])
+    world.writes.record(KEY, POD, ObjectKey("ns", "a"), make_object("a", rv="5"))
+    assert not world.is_shown()
+    world.cache.indexer.replace([])
+    assert world.is_shown()
 
 
 def test_a_key_waits_until_the_cache_has_the_written_version() -> None:

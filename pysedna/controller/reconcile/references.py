@@ -1,0 +1,70 @@
+"""`named_by`: maps an object to those of the controller's kind that refer to it, through an index of their cache."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from informers import Object, ObjectKey, SharedInformer
+from informers.objects.models import from_object
+from pysedna.controller.arguments import expect
+
+Name = str | ObjectKey | None
+Names = Callable[[Any], Name | Iterable[Name]]
+
+
+@dataclass(frozen=True, slots=True)
+class NamedBy:
+    """The result of `named_by`. The manager turns it into a mapping, because that needs the controller's cache."""
+
+    field: str | Names
+
+    def bind(self, referrers: SharedInformer, model: type[Any]) -> Callable[[Object], list[ObjectKey]]:
+        """Add an index to the cache of the controller's kind, and return the mapping that reads it."""
+        lister = referrers.lister
+        index = f"named_by-{len(lister.index_names())}"
+        referrers.add_index(index, lambda obj: [*self._targets(obj, model)])
+        return lambda target: [obj.key for obj in lister.by_index(index, str(target.key))]
+
+    def _targets(self, obj: Object, model: type[Any]) -> Iterator[str]:
+        if isinstance(self.field, str):
+            return _keys(obj, self.field.removeprefix(".").split("."), obj.namespace)
+        return _keys(self.field(from_object(obj, model)), (), obj.namespace)
+
+
+def named_by(field: str | Names) -> NamedBy:
+    """Return a mapping for `Watch` from an object to those of the controller's kind that name it.
+
+    They are reconciled when it is created, changed or deleted. A name refers to the namespace of the object that has
+    it, or to a cluster-scoped object. In controller-runtime, this takes a field index and a map function.
+
+    >>> from pysedna.controller import Watch
+    >>> secrets = Watch(("v1", "Secret"), named_by("spec.volumes.secret.secretName"))
+
+    :param field: a path, which may lead through lists, to a name or to an object with ``name`` and perhaps
+        ``namespace``. Or a fast function of the reconciled object that returns a name, an `ObjectKey`, several, or None
+    """
+    valid = all(field.removeprefix(".").split(".")) and "[" not in field if isinstance(field, str) else callable(field)
+    expect(valid, "field", 'a path without brackets such as "spec.secretName", or a function', field)
+    return NamedBy(field)
+
+
+def _keys(value: Any, path: Sequence[str], namespace: str) -> Iterator[str]:
+    """Yield the keys that the values at `path` may refer to."""
+    match value:
+        case None:
+            pass
+        case ObjectKey():
+            yield str(value)
+        case str() if not path:
+            yield from {value, str(ObjectKey(namespace, value))}  # the scope of the kind is not known here
+        case Mapping() if path:
+            yield from _keys(value.get(path[0]), path[1:], namespace)
+        case Mapping():
+            yield from _keys(value.get("name"), (), value.get("namespace") or namespace)
+        case Iterable() if not isinstance(value, str):
+            for item in value:
+                yield from _keys(item, path, namespace)
+        case _:
+            raise TypeError(f"named_by: expected {'an object' if path else 'a name'}, got {type(value).__name__}")
