@@ -378,7 +378,7 @@ def test_drain_returns_true_when_everything_ready_and_in_process_is_done() -> No
 
 def test_drain_gives_false_on_timeout_and_can_be_asked_again() -> None:
     async def main() -> None:
-        clock = FakeClock()
+        clock = FakeClock(100)
         queue: AsyncWorkQueue[str] = AsyncWorkQueue(clock=clock)
         queue.add("a")
         await queue.get()

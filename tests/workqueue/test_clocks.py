@@ -6,6 +6,7 @@ import asyncio
 import threading
 import time
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -18,6 +19,13 @@ from workqueue.testing import FakeClock
 def waiting(clock: Clock, condition: threading.Condition, timeout: float | None) -> bool:
     with condition:
         return clock.wait(condition, timeout)
+
+
+@pytest.mark.parametrize(("timeout", "expected"), [(-1, 0), (0.005, 0.005)])
+def test_the_real_clock_waits_no_longer_than_asked(timeout: float, expected: float) -> None:
+    condition = Mock()
+    MonotonicClock().wait(condition, timeout)
+    condition.wait.assert_called_once_with(expected)
 
 
 def test_the_real_clock_is_monotonic_and_waits() -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import gc
 import subprocess
 import sys
@@ -9,7 +10,7 @@ import sys
 import pytest
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
-from workqueue import WorkQueue
+from workqueue import AsyncWorkQueue, WorkQueue
 from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.testing import FakeClock
 
@@ -52,6 +53,28 @@ def test_the_numbers_are_those_of_client_go(clock: FakeClock) -> None:
     queue.add_rate_limited("foo")
     queue.add_after("bar", 0)
     assert (read("retries_total"), read("adds_total"), read("depth")) == (2, 3, 1)
+
+
+def test_the_async_queue_reports_how_long_items_waited(clock: FakeClock) -> None:
+    provider = PrometheusMetricsProvider()
+    queue: AsyncWorkQueue[int] = AsyncWorkQueue("q", clock=clock, metrics=provider)
+    for item in range(3):
+        queue.add(item)
+    clock.advance(2)
+    asyncio.run(queue.get())
+    asyncio.run(queue.get_batch(2))
+    assert Reader(provider.registry)("queue_duration_seconds_sum") == 6
+
+
+def test_counters_keep_what_all_earlier_queues_of_the_name_counted() -> None:
+    provider = PrometheusMetricsProvider()
+    read = Reader(provider.registry)
+    for count in (1, 2, 3):
+        queue: WorkQueue[str] = WorkQueue("q", metrics=provider)
+        queue.add_after("a", 0)
+        assert read("adds_total") == read("retries_total") == count
+        del queue
+        gc.collect()
 
 
 def test_the_seven_names_and_the_label_name() -> None:

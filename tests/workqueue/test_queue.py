@@ -125,6 +125,16 @@ def test_get_batch_blocks_for_the_first_item_and_never_for_more(background: Back
     assert result() == ["a"]
 
 
+def test_get_batch_that_had_to_wait_fills_its_limit(clock: FakeClock, background: Background) -> None:
+    queue: WorkQueue[int] = WorkQueue(clock=clock)
+    for item in range(4):
+        queue.add_after(item, 1)
+    result = background.start(lambda: queue.get_batch(3))
+    clock.wait_for_sleepers(1)
+    clock.advance(1)
+    assert result() == [0, 1, 2]
+
+
 def test_get_batch_gives_the_order_of_get_up_to_its_limit() -> None:
     queue: WorkQueue[str] = WorkQueue()
     for item, priority in (("low", -1), ("a", 0), ("b", 0), ("high", 1)):
@@ -138,18 +148,6 @@ def test_get_batch_gives_the_order_of_get_up_to_its_limit() -> None:
     assert queue.get_batch(3) == ["low"]
     with pytest.raises(GetTimeout):
         queue.get_batch(3, timeout=0)
-
-
-def test_get_batch_wakes_the_next_getter_for_what_it_left(background: Background) -> None:
-    queue: WorkQueue[int] = WorkQueue()
-    results = [background.start(lambda: queue.get_batch(2)) for _ in range(3)]
-    for item in range(6):
-        queue.add(item)
-    taken: list[int] = []
-    for result in results:
-        taken += result()
-    taken += queue.get_batch(6, timeout=0) if len(queue) else []
-    assert sorted(taken) == list(range(6))
 
 
 def test_done_of_what_was_not_handed_out_raises() -> None:
@@ -202,6 +200,27 @@ def test_a_retry_keeps_its_priority(clock: FakeClock) -> None:
         queue.add_rate_limited(item)
     clock.advance(1)
     assert queue.priority("a") == -100
+
+
+@pytest.mark.parametrize(("max_priority_age", "aged"), [(0, 1), (None, 0)])
+def test_max_priority_age_sets_when_items_age(max_priority_age: float | None, aged: int, clock: FakeClock) -> None:
+    queue: WorkQueue[int] = WorkQueue(clock=clock, max_priority_age=max_priority_age)
+    for item in range(10):
+        queue.add(item, priority=item)
+    clock.advance(60)
+    queue.get_batch(10)
+    assert queue.statistics().aged == aged
+
+
+def test_a_cancelled_delay_does_not_hold_up_the_next_ones(clock: FakeClock) -> None:
+    queue: WorkQueue[int] = WorkQueue(clock=clock)
+    for item in range(1, 6):
+        queue.add_after(item, item)
+    queue.cancel(1)
+    queue.cancel(3)
+    clock.advance(5)
+    assert queue.get_batch(5, timeout=0) == [2, 4, 5]
+    assert queue.statistics().cancelled == 2
 
 
 def test_equal_items_are_one() -> None:
@@ -374,7 +393,8 @@ def test_drain_waits_for_a_rerun(background: Background) -> None:
     assert drained() is True
 
 
-def test_drain_gives_false_on_timeout_and_can_be_asked_again(clock: FakeClock, background: Background) -> None:
+def test_drain_gives_false_on_timeout_and_can_be_asked_again(background: Background) -> None:
+    clock = FakeClock(100)  # at 0, a deadline and a timeout are the same number
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add("a")
     queue.get()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from functools import partial
 
 import pytest
 
@@ -53,7 +54,6 @@ DIFFERENT: dict[str, Callable[[], object]] = {
     "a missing key": lambda: {}["a"],
     "the same error elsewhere": lambda: {}["a"],
     "another type": lambda: fail(ValueError()),
-    "another type from the same line": lambda: fail(OSError()),
     "another cause": lambda: fail(OSError(), caught(lambda: 1 / 0)),
     "a group": lambda: grouped(lambda: 1 / 0),
     "a group of another error": lambda: grouped(lambda: {}["a"]),
@@ -64,6 +64,11 @@ def test_each_different_traceback_is_logged_once() -> None:
     log = TracebackLog()
     assert [name for name, call in DIFFERENT.items() if log.reference(caught(call)) is not None] == []
     assert [name for name, call in DIFFERENT.items() if log.reference(caught(call)) is None] == []
+
+
+def test_errors_of_different_types_from_the_same_lines_are_both_logged() -> None:
+    log = TracebackLog()
+    assert [log.reference(caught(partial(fail, error))) for error in (ValueError(), OSError())] == [None, None]
 
 
 def test_an_error_without_a_traceback_needs_no_reference() -> None:

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 
 from informers import Delta, DeltaFIFO, DeltaType, FIFOClosed, Indexer, ObjectKey, Timeout, Tombstone
 from tests.informers.events import pod
+from tests.support.waiting import TIMEOUT
+from workqueue.testing import FakeClock
 
 ADDED, UPDATED, DELETED = DeltaType.ADDED, DeltaType.UPDATED, DeltaType.DELETED
 REPLACED, SYNC = DeltaType.REPLACED, DeltaType.SYNC
@@ -104,6 +109,13 @@ def test_two_consecutive_deletes_are_one_and_the_more_telling_one_stays(fifo):
     fifo.replace([])
     fifo.delete(pod("a", 2))
     assert pop(fifo) == ["Added a@1", "Deleted a@2"]
+
+
+def test_an_observed_delete_replaces_a_tombstone_that_is_the_only_delta(known):
+    fifo = DeltaFIFO(known)
+    fifo.replace([])
+    fifo.delete(pod("foo", 8))
+    assert ["Deleted foo@8"] in drain(fifo)
 
 
 def test_detect_line_jumpers_a_queued_key_keeps_its_place(fifo):
@@ -278,6 +290,26 @@ def test_with_a_hook_a_failing_transform_leaves_the_change_out():
     assert poisoned == ["ns/b", "ns/b"]
 
 
+def test_without_a_hook_a_list_skips_the_item_whose_transform_fails():
+    fifo = DeltaFIFO(transform=failing)
+    fifo.replace([pod("a", 1, bad="yes"), pod("b", 2)])
+    assert drain(fifo) == [["Replaced b@2"]]
+
+
+def test_the_hook_gets_whatever_a_transform_raises():
+    errors = []
+    fifo = DeltaFIFO(transform=sys.exit, on_poison=lambda key, error: errors.append(type(error)))
+    fifo.add(pod())
+    fifo.replace([pod()])
+    assert errors == [SystemExit, SystemExit]
+
+
+def test_a_tombstone_that_is_passed_in_is_not_transformed(known):
+    fifo = DeltaFIFO(known, transform=failing)
+    fifo.delete(Tombstone(ObjectKey("ns", "foo"), pod("foo", 5, bad="yes")))
+    assert pop(fifo) == ["Deleted tomb foo@5"]
+
+
 @pytest.mark.parametrize("result", [None, {"metadata": {"name": "a"}}])
 def test_a_transform_must_give_an_object(result):
     with pytest.raises(TypeError, match="transform"):
@@ -313,6 +345,14 @@ def test_has_synced(fifo, calls, pops, expected):
     for _ in range(pops):
         pop(fifo)
     assert fifo.has_synced() is expected
+
+
+def test_an_empty_first_list_has_synced_only_after_its_deletions(known):
+    fifo = DeltaFIFO(known)
+    fifo.replace([])
+    assert not fifo.has_synced()
+    drain(fifo)
+    assert fifo.has_synced()
 
 
 def test_derived_deletions_belong_to_the_first_list(known):
@@ -428,15 +468,17 @@ def test_pop_unblocks_when_closed(fifo):
     assert len(errors) == 10
 
 
-def test_an_interrupt_ends_one_wait(fifo):
+def test_pop_waits_for_its_timeout_and_an_interrupt_ends_only_one_wait():
+    clock = FakeClock(100)
+    fifo = DeltaFIFO(clock=clock)
     fifo.interrupt()
     with pytest.raises(Timeout):
-        fifo.pop(lambda deltas, initial: None, timeout=60)
-
-
-def test_an_empty_queue_times_out_at_once_when_polled(fifo):
-    with pytest.raises(TimeoutError):
-        fifo.pop(lambda deltas, initial: None, timeout=0)
+        fifo.pop(lambda deltas, initial: None)
+    with ThreadPoolExecutor() as pool, closing(fifo):
+        waiting = pool.submit(fifo.pop, lambda deltas, initial: None, timeout=0.5)
+        clock.wait_for_sleepers(1)
+        clock.advance(0.5)
+        assert isinstance(waiting.exception(TIMEOUT), Timeout)
 
 
 # ---- many deltas of one key
@@ -468,6 +510,25 @@ def test_objects_that_come_and_go_under_one_name_are_kept_to_a_bound():
     assert deltas[:2] == ["Added a@1", "Deleted a@2"]
     fifo.extend(hot(*lives, "A9999/w"))
     assert drain(fifo)[0][-1] == "Added a@9999"
+
+
+@pytest.mark.parametrize(
+    ("steps", "kept"),
+    [
+        pytest.param("A1/u M2/u M3/u", "M3/u", id="the last state"),
+        pytest.param("A1/u M2/u D3/u", "D3/u", id="the delete"),
+        pytest.param("A1/t A2/u D3/u", "A1/t D3/u", id="the delete after another object"),
+        pytest.param("D1/t A2/u M3/u", "D1/t M3/u", id="the successor of a deleted object"),
+        pytest.param("D1/t A2/u D3/u", "D1/t", id="not an object that came and went"),
+        pytest.param("A1 M2 M3", "A1 M2 M3", id="objects without a uid"),
+    ],
+)
+def test_what_is_kept_of_too_many_deltas(steps, kept, known, monkeypatch):
+    monkeypatch.setattr("informers.cache.delta_fifo._MOST_DELTAS", 2)
+    known.add(pod("a"))
+    fifo = DeltaFIFO(known)
+    fifo.extend(hot(*steps.split()))
+    assert pop(fifo) == show(hot(*kept.split()))
 
 
 def test_an_older_state_never_replaces_a_newer_one(fifo):

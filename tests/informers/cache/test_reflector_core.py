@@ -495,3 +495,86 @@ def test_after_bookmarks_silence_of_three_times_the_longest_gap_reconnects():
 def test_without_a_stream_there_is_no_deadline():
     assert protocol().deadline() is None
     assert listed().deadline() is None
+
+
+# ---- batches
+
+
+@pytest.mark.parametrize("start", [watching, streaming])
+@pytest.mark.parametrize("type_", ["ADDED", "MODIFIED"])
+def test_a_batch_of_changes_has_the_same_effect_as_its_events(start, type_):
+    single, batched = start(now=1000), start(now=1000)
+    for core in (single, batched):
+        core.on_event(1001, "BOOKMARK", "10")
+    single.on_event(1100, type_, "11")
+    assert batched.on_changes(1100, 2, "12", added=type_ == "ADDED") is single.on_event(1100, type_, "12")
+    assert (batched.version, batched.deadline(), batched.failure) == (single.version, single.deadline(), None)
+
+
+# ---- repeated failures
+
+
+def test_the_third_attempt_is_a_plain_list_in_case_a_proxy_breaks_streams():
+    core, now, requests = protocol(), 0.0, []
+    for _ in range(3):
+        request, now = next_request(core, now)
+        requests.append(type(request))
+        core.on_error(now, ConnectionReset("reset"))
+    assert requests == [RequestWatch, RequestWatch, RequestList]
+
+
+def test_only_the_fourth_short_watch_in_a_row_is_followed_by_a_wait():
+    core, now, waits = listed(), 0.0, []
+    for version, seconds in enumerate([0, 0, 60, 0, 0, 0, 0], start=11):
+        core.next(now)
+        core.on_open(now)
+        core.on_event(now, "MODIFIED", str(version))
+        now += seconds
+        core.on_close(now)
+        waits.append(isinstance(core.next(now), Wait))
+    assert waits == [False] * 6 + [True]
+    assert core.failure.kind is FailureKind.SHORT
+
+
+def test_a_short_watch_that_brings_no_new_version_is_followed_by_a_wait():
+    core = watching("10")
+    core.on_event(0, "BOOKMARK", "10")
+    core.on_close(0)
+    assert isinstance(core.next(0), Wait)
+
+
+# ---- what the status shows
+
+
+@pytest.mark.parametrize(
+    ("start", "now", "report", "arguments", "kind", "phase", "step"),
+    [
+        (watching, 0, "on_close", [], "SHORT", "LISTING", Wait),
+        (watching, 60, "on_error", [ConnectionReset("reset")], "CONNECTION", "WATCHING", RequestWatch),
+        (watching, 60, "on_error", [ExpiredError("too old")], "EXPIRED", "LISTING", RequestList),
+        (watching, 60, "on_sink_error", [ValueError("rejected")], "OTHER", "LISTING", Wait),
+        (watching, 0, "may_resume", ["9"], "TOO_LARGE", "LISTING", Wait),
+        (streaming, 0, "on_close", [], "SHORT", "LISTING", Wait),
+        (streaming, 5, "on_close", [], "SHORT", "LISTING", RequestList),
+        (streaming, 5, "on_error", [ConnectionReset("reset")], "CONNECTION", "LISTING", Wait),
+        (streaming, 60, "on_silence", [], "SILENT", "LISTING", RequestList),
+    ],
+)
+def test_a_stream_that_fails_leaves_its_reason(start, now, report, arguments, kind, phase, step):
+    core = start()
+    getattr(core, report)(now, *arguments)
+    assert (core.failure.kind.name, core.phase.name) == (kind, phase)
+    assert core.failure.message
+    assert isinstance(core.next(now), step)
+
+
+def test_during_a_new_list_the_cache_is_as_current_as_the_end_of_the_last_watch():
+    assert protocol().current_at is None
+    core = watching()
+    core.on_close(60)
+    core.next(60)
+    core.on_error(70, ExpiredError("too old"))
+    core.next(70)
+    assert (core.phase, core.current_at, core.snapshots) == (Phase.LISTING, 60, 1)
+    core.on_page(80, "20", None)
+    assert (core.phase, core.current_at, core.snapshots) == (Phase.WATCHING, 80, 2)
