@@ -473,7 +473,7 @@ class ReflectorCore:
             self._initial_cut(now, True, failure)
         else:
             self._pause(now, failure)
-            # A proxy may fail only for streamed lists, so every third attempt requests a normal one.
+            # A proxy may fail only for streamed lists, so after two failures request a normal one.
             may_be_the_stream = kind in (FailureKind.CONNECTION, FailureKind.UNAVAILABLE, FailureKind.OTHER)
             self._list_once = may_be_the_stream and self._backoff.failures % 3 == 2
 
