@@ -183,22 +183,22 @@ def test_a_lock_created_after_a_deletion_keeps_the_longer_lease_duration(holder:
 
 def test_a_deleted_lock_has_no_holder_and_the_wait_restarts_if_it_is_restored() -> None:
     me = core()
-    me.saw(foreign(), 0, WALL)
-    me.saw(None, 5, WALL)
+    me.on_read(foreign(), 0, WALL)
+    me.on_read(None, 5, WALL)
     assert me.holder == ""
-    assert me.saw(foreign(), 15, WALL) is None
-    assert me.saw(foreign(), 30, WALL) is not None
+    assert me.on_read(foreign(), 15, WALL) is None
+    assert me.on_read(foreign(), 30, WALL) is not None
 
 
 def test_a_leader_releases_the_lock_that_it_created_again() -> None:
     me = core()
     lead(me, record=replace(RELEASED, origin="the deleted Lease"))
-    write = me.saw(None, 1, WALL)
+    write = me.on_read(None, 1, WALL)
     assert write is not None
     assert write.record.origin is None
-    me.sent(write, 1)
+    me.on_write(write, 1)
     record = stored(write, 20, "u2")
-    me.acknowledged(record, 1)
+    me.on_write_response(record, 1)
     me.resign()
     assert stored(me.release(record, WALL), 21).holder == ""
 
@@ -379,14 +379,14 @@ def test_an_acquisition_of_a_campaign_that_was_given_up_gives_no_term() -> None:
 def test_a_record_of_our_term_that_another_process_wrote_is_not_ours(change: dict[str, Any]) -> None:
     me = core()
     record = replace(lead(me), version=Version("u1", "11"), **change)
-    assert me.saw(record, 1, WALL) is None
+    assert me.on_read(record, 1, WALL) is None
     assert not me.leads(1)
     assert me.release(record, WALL) is None
 
 
 def test_a_renewal_restores_a_lease_duration_that_was_shortened() -> None:
     me = core()
-    write = me.saw(replace(lead(me), lease_duration=1), 1, WALL)
+    write = me.on_read(replace(lead(me), lease_duration=1), 1, WALL)
     assert stored(write, 11).lease_duration == 15
 
 

@@ -523,6 +523,13 @@ def test_the_third_attempt_is_a_plain_list_in_case_a_proxy_breaks_streams():
     assert requests == [RequestWatch, RequestWatch, RequestList]
 
 
+def test_a_410_for_a_consistent_streamed_list_is_followed_by_a_wait():
+    core = protocol()
+    core.next(0)
+    core.on_error(0, ExpiredError("too old"))
+    assert isinstance(core.next(0), Wait)
+
+
 def test_only_the_fourth_short_watch_in_a_row_is_followed_by_a_wait():
     core, now, waits = listed(), 0.0, []
     for version, seconds in enumerate([0, 0, 60, 0, 0, 0, 0], start=11):
