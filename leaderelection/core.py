@@ -4,9 +4,9 @@ An *attempt* is a few requests to the lock. The caller sends them and reports wh
 
     core.campaign()                            become a candidate; call it again after each term
     write = core.begin(now, wall)              the renewal to write at once, or None: read first
-    write = core.on_read(record, now, wall)        after a read: the write to send now, or None
-    core.on_write(write, now)                      just before a write is sent
-    core.on_write_response(record, now)             after it succeeded; a failed write needs no report
+    write = core.on_read(record, now, wall)    after a read: the write to send now, or None
+    core.on_write(write, now)                  just before a write is sent
+    core.on_write_response(record, now)        after it succeeded; a failed write needs no report
 
 Why it is safe:
 
