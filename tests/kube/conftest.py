@@ -24,13 +24,13 @@ from tests.kube.go_programs import go
 from workqueue import (
     AsyncWorkQueue,
     BucketRateLimiter,
+    GetTimeout,
     ItemExponentialFailureRateLimiter,
     ItemFastSlowRateLimiter,
     MaxOfRateLimiter,
     NotProcessing,
     RateLimiter,
     ShutDown,
-    Timeout,
     WithMaxWaitRateLimiter,
     WorkQueue,
 )
@@ -287,7 +287,7 @@ class _Player:
             if step.operation == "get":
                 return self._wait(self._queue.get(timeout=0))
             self._queue.done(step.item)
-        except Timeout:
+        except GetTimeout:
             return NOTHING
         except ShutDown:
             return SHUT_DOWN
