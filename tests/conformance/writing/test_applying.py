@@ -191,3 +191,19 @@ def test_only_an_apply_can_be_forced(api: Api, maps: str) -> None:
     refused = api.merge(f"{maps}/a", {"data": {"x": "2"}}, force="true")
     assert refused["code"] == 422
     assert "force: Forbidden: may not be specified for non-apply patch" in refused["message"]
+
+
+@pytest.mark.parametrize("custom", [False, True])
+def test_version_1_only_creates_and_a_uid_only_updates(
+    api: Api, maps: str, define: Callable[..., str], widget: Make, custom: bool
+) -> None:
+    path, body = (define(), widget()) if custom else (maps, config())
+
+    def apply(**preconditions: str) -> Json:
+        return api.apply(f"{path}/a", {**body, "metadata": {"name": "a", **preconditions}})
+
+    assert apply(uid="another")["code"] == 409
+    created = apply(resourceVersion="1")["metadata"]
+    assert apply(resourceVersion="1")["reason"] == "Conflict"
+    assert apply(uid="another", resourceVersion="1")["reason"] == "Conflict"
+    assert apply(uid=created["uid"], resourceVersion=created["resourceVersion"])["metadata"]["uid"] == created["uid"]
