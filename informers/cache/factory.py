@@ -47,7 +47,7 @@ class ListWatches(Protocol):
         label_selector: str | None = None,
         field_selector: str | None = None,
         metadata_only: bool = False,
-        managed_fields: bool = False,
+        managed_fields: bool | None = None,
     ) -> ListWatch: ...
 
 

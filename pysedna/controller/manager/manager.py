@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 from informers import Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.cache.wait_for_sync import by_reason
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
-from informers.objects.models import Kind, kind_of
+from informers.objects.models import Kind
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
@@ -247,7 +247,7 @@ class Manager:
         """
         expect(isinstance(owns, Sequence), "owns", "a list of kinds", owns)
         name = name or default_name(kind, self.name)
-        owned = [child if isinstance(child, Owns) else Owns(kind_of(child)) for child in owns]
+        owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
         adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned, recorder=self.recorder(name))
         options["watches"] = [*adapter.watches(), *options.get("watches", ())]
         options["predicates"] = [adapter.is_news, *options.get("predicates", ())]

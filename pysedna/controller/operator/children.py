@@ -20,6 +20,7 @@ from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.operator import manifests
 from pysedna.controller.operator.manifests import Json
 from pysedna.controller.reconcile.caches import Cache, get_live
+from pysedna.controller.reconcile.seen_secrets import SeenSecrets
 from pysedna.controller.util.ownership import add_finalizer
 
 T = TypeVar("T")
@@ -83,12 +84,15 @@ class OwnedKind(NamedTuple):
 class ChildSet:
     """The children of `owner` during one reconcile. `owner` is replaced when it gets the finalizer."""
 
-    def __init__(self, owner: Object, controller: str, kinds: Mapping[Kind, OwnedKind], client: Client) -> None:
+    def __init__(
+        self, owner: Object, controller: str, kinds: Mapping[Kind, OwnedKind], client: Client, secrets: SeenSecrets
+    ) -> None:
         self.owner = owner
         self.finalizer = f"pysedna.io/{controller}"
         self._controller = controller
         self._kinds = kinds
         self._client = client
+        self._secrets = secrets
         self._named: set[tuple[Kind, ObjectKey]] = set()
         self._applied: list[Object] = []
         self._calls: list[bool] = []  # whether each call of `apply` has succeeded
@@ -109,6 +113,7 @@ class ChildSet:
             for manifest in [self._manifest(resource, child) for child in group]:
                 try:
                     stored.append(self._apply(resource, manifest))
+                    self._secrets.add(kind, stored[-1])
                 except (ApiError, TemporaryError) as error:
                     errors.append(error)
             if errors:  # what follows may depend on it: a pod must not mount the Secret that was just refused
@@ -137,6 +142,7 @@ class ChildSet:
         expect(data.get("apiVersion") and data.get("kind"), "children", "objects with apiVersion and kind", data)
         if _kind(data) not in self._kinds:
             raise ValueError(f"{self._controller} does not own {' '.join(_kind(data))}: add it to owns")
+        self._secrets.add(_kind(data), data)
         return data
 
     def _manifest(self, resource: Resource, child: Json) -> Json:

@@ -33,7 +33,8 @@ def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool
     if given.get("generateName") and not given.get("name"):
         raise ValueError(f"a child {child['kind']} needs a metadata.name: one with generateName cannot be found again")
     annotations = {**(given.get("annotations") or {}), OWNER: str(owner.key), OWNER_UID: owner.uid}
-    metadata = {
+    annotations.pop(DIGEST, None)  # a child may be built from its stored state
+    metadata: Json = {
         "name": given.get("name") or owner.name,
         "labels": {**(given.get("labels") or {}), CONTROLLER: controller},
         "annotations": annotations,

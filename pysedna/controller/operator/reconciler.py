@@ -14,11 +14,13 @@ from informers.objects.models import Kind, from_object, kind_of, to_json
 from informers.objects.timestamps import rfc3339
 from informers.redaction import redact
 from pysedna.controller.arguments import expect
+from pysedna.controller.custom_resource import CustomResource
 from pysedna.controller.errors import ControllerError, TerminalError
 from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.operator import manifests, status
 from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind, write_checked
 from pysedna.controller.operator.status import Failure, Json
+from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.context import Context
 from pysedna.controller.reconcile.controller import Controller, ReconcileResult, reconcile_function
 from pysedna.controller.reconcile.predicates import api_group
@@ -97,10 +99,13 @@ class ObjectReconciler:
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """See `Reconciler`."""
-        obj = self._controller.caches[0].informer.lister.get(key)
+        cache = self._controller.caches[0]
+        obj = cache.informer.lister.get(key)
+        if obj is not None and (cache.options.metadata_only or cache.informer.transform):
+            obj = get_live(context.client.resource(kind_of(self.kind)), key)  # the status must be written back whole
         if obj is None:
             return None
-        children = context.child_set = ChildSet(obj, self.name, self._owned, context.client)
+        children = context.child_set = ChildSet(obj, self.name, self._owned, context.client, context.seen_secrets)
         deleting = obj.deletion_timestamp is not None
         if deleting and children.finalizer not in obj.finalizers:
             return None
@@ -154,7 +159,8 @@ class ObjectReconciler:
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict")
         if stale or decide(error).verdict is Verdict.ABANDONED:
             return
-        failure = _failure(obj, error)
+        context.seen_secrets.add(kind_of(self.kind), obj)
+        failure = _failure(obj, error, context.seen_secrets.values())
         self._recorder.event(obj, "Warning", *failure)
         for changes in (None,) if model is None else (model, None):  # the function's status may be what is wrong
             try:
@@ -201,13 +207,15 @@ class UndecodableObject(TerminalError):
     """An object does not match the class of its kind."""
 
 
-def _failure(obj: Object, error: Exception) -> Failure:
+def _failure(obj: Object, error: Exception, secrets: set[str]) -> Failure:
     reason = status.RECONCILE_FAILED if obj.deletion_timestamp is None else status.FINALIZE_FAILED
-    message = redact(str(error)) if isinstance(error, ControllerError) else describe_exception(error)
+    message = redact(str(error) if isinstance(error, ControllerError) else describe_exception(error), secrets)
     return Failure(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message[:_MESSAGE_LIMIT])
 
 
 def _is_custom(kind: Kind) -> bool:
+    if isinstance(kind, type) and issubclass(kind, CustomResource):
+        return True
     group = api_group(kind_of(kind).api_version)
     return "." in group and not group.endswith(".k8s.io")
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from informers import FieldSelector, GroupVersionKind, LabelSelector, NotFoundError, Object, ObjectKey, SharedInformer
 from informers.cache.failure import FailureKind
 from informers.rest.request import check_scope
+from pysedna.controller.reconcile.seen_secrets import SeenSecrets
 from pysedna.controller.reconcile.watches import CacheOptions
 
 if TYPE_CHECKING:
@@ -74,6 +75,7 @@ class CachedReader:
     def __init__(self, caches: Sequence[Cache], client: Client) -> None:
         self._client = client
         self._caches = caches
+        self.seen_secrets = SeenSecrets()
         self._written: dict[GroupVersionKind, set[ObjectKey | None]] = {}
 
     def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
@@ -89,6 +91,7 @@ class CachedReader:
                     return None
                 if informer.has_synced(key.namespace) and not (for_update and informer.transform):
                     if (obj := informer.lister.get(key)) is not None:
+                        self.seen_secrets.add(kind, obj)
                         return obj
                     if cache.has_all(key.namespace):
                         check_scope(self._client.resource(kind).info(), key)  # discovery is cached
@@ -106,7 +109,9 @@ class CachedReader:
                 if cache.is_absent():
                     return []
                 if cache.has_all(namespace, selector):
-                    return cache.informer.lister.list(namespace=namespace, selector=selector)
+                    objects = cache.informer.lister.list(namespace=namespace, selector=selector)
+                    self.seen_secrets.add(kind, *objects)
+                    return objects
         raise CacheMiss
 
     def cache(self, kind: GroupVersionKind) -> Cache:

@@ -95,6 +95,7 @@ class Context:
         self._on_write = on_write
         self._writes = WritesInFlight()
         self._reader = CachedReader(caches, client)
+        self.seen_secrets = self._reader.seen_secrets
 
     # Created on first use: many reconciles need no client, and it forms a reference cycle with the context.
     @cached_property

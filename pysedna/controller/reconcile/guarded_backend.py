@@ -96,6 +96,7 @@ class GuardedBackend:
             self.reader.invalidate(GroupVersionKind(request.info.api_version, request.info.kind), request.key)
         with self._writes if request.is_write else nullcontext():
             response = self._backend.call(request, self._admit(timeout, request))
+            self.reader.seen_secrets.add((request.info.api_version, request.info.kind), response)
             if request.is_write and self._on_write is not None:
                 _report_write(request, response, self._on_write)
             return response

@@ -1,6 +1,7 @@
 """`Manager.reconciler` and `Context.apply_children`, on both clusters."""
 
 import asyncio
+import base64
 import itertools
 import threading
 from collections.abc import Callable, Iterator
@@ -11,7 +12,18 @@ import msgspec
 import pytest
 
 from informers import Client, Object, ObjectKey, RequestTrace
-from pysedna.controller import Context, CustomResource, Manager, Owns, Result, Status, TemporaryError, crd
+from pysedna.controller import (
+    CacheOptions,
+    Context,
+    CustomResource,
+    Manager,
+    Owns,
+    Result,
+    Status,
+    TemporaryError,
+    Watch,
+    crd,
+)
 from pysedna.testing import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
@@ -257,11 +269,9 @@ def test_an_object_stays_until_its_async_finalize_is_done(world: World) -> None:
 
 def test_an_exception_is_reported_without_secrets_and_waits_for_its_backoff(world: World) -> None:
     calls = []
-    world.create(SECRET, stringData={"key": "hunter2-hunter2"})
 
     def reconcile(app: App, context: Context) -> None:
         calls.append(app.name)
-        context.get(SECRET, f"{app.namespace}/a")
         raise RuntimeError(f"attempt {len(calls)} at https://me:password@db/")
 
     world.start(reconcile, rate_limiter=ItemExponentialFailureRateLimiter(3600, 3600))
@@ -272,6 +282,22 @@ def test_an_exception_is_reported_without_secrets_and_waits_for_its_backoff(worl
     assert (event["type"], event["message"]) == ("Warning", message)
     world.status(world.create(APP, "b", spec={}).name)
     assert calls == ["a", "b"]
+
+
+def test_the_values_of_secrets_that_a_reconcile_has_seen_are_not_reported(world: World) -> None:
+    for name in ("cached", "live"):
+        world.create(SECRET, name, stringData={"key": f"{name}-pässword\n"})
+
+    def reconcile(app: App, context: Context) -> None:
+        secrets = [
+            context.get(SECRET, f"{app.namespace}/cached"),
+            context.client.resource(SECRET).get(f"{app.namespace}/live"),
+            context.apply_children([child(SECRET, stringData={"key": "child-pässword"})])[SECRET],
+        ]
+        raise TemporaryError(*(base64.b64decode(secret["data"]["key"]) for secret in secrets if secret))
+
+    world.start(reconcile, SECRET, watches=[Watch(SECRET, lambda secret: [])])
+    assert world.status()["conditions"][0]["message"] == str((b"[redacted]",) * 3)
 
 
 def test_an_object_that_cannot_be_decoded_says_so_until_it_is_corrected(world: World) -> None:
@@ -289,7 +315,8 @@ def test_a_timeout_is_reported(world: World) -> None:
     assert "timeout" in world.status()["conditions"][0]["message"]
 
 
-def test_the_status_keeps_unknown_fields_and_survives_a_concurrent_edit(world: World) -> None:
+@pytest.mark.parametrize("metadata_only", [False, True])
+def test_the_status_keeps_unknown_fields_and_survives_a_concurrent_edit(world: World, metadata_only: bool) -> None:
     world.patch(APP, {"status": {"note": "kept"}}, subresource="status")
     done = threading.Event()
 
@@ -299,7 +326,7 @@ def test_the_status_keeps_unknown_fields_and_survives_a_concurrent_edit(world: W
             app.status.size = 42
             world.patch(APP, {"metadata": {"labels": {"edited": "meanwhile"}}})
 
-    world.start(reconcile)
+    world.start(reconcile, cache=CacheOptions(metadata_only=metadata_only))
     assert (world.status()["note"], world.status()["size"]) == ("kept", 42)
 
 
