@@ -23,7 +23,7 @@ from pysedna.apiserver.registry.backend import Registry, WriteOptions, decoding,
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.registry.reviews import USER
 from pysedna.apiserver.store import DeleteOptions, Deletion, FieldError, Listing, ResourceType, Stored, invalid
-from pysedna.apiserver.store.failures import unreadable_patch, version_conflict
+from pysedna.apiserver.store.failures import conflict, unreadable_patch, version_conflict
 
 _ATTEMPTS = 5
 """How often a write starts again because its object changed while webhooks were asked."""
@@ -106,6 +106,9 @@ class Writes:
         if subresource is not None or self._store.find(kind.resource, key) is not None:
             return await self._update(kind, key, subresource, options, change), False
         obj = change(None)
+        if uid := obj["metadata"].get("uid"):
+            text = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
+            raise conflict(kind.resource, key.name, text)
         obj["metadata"].pop("resourceVersion", None)  # a precondition only if the object exists
         if obj["metadata"].setdefault("name", key.name) != key.name:
             text = f"the name of the object ({obj['metadata']['name']}) does not match the name on the URL ({key.name})"

@@ -202,7 +202,9 @@ def test_version_1_only_creates_and_a_uid_only_updates(
     def apply(**preconditions: str) -> Json:
         return api.apply(f"{path}/a", {**body, "metadata": {"name": "a", **preconditions}})
 
-    assert apply(uid="another")["code"] == 409
+    refused = apply(uid="another")
+    assert refused["reason"] == "Conflict"
+    assert refused["message"].endswith("the provided object specified uid another, and no existing object was found")
     created = apply(resourceVersion="1")["metadata"]
     assert apply(resourceVersion="1")["reason"] == "Conflict"
     assert apply(uid="another", resourceVersion="1")["reason"] == "Conflict"
