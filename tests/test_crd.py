@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import enum
+import json
 from typing import Annotated, Any, Literal
 
 import msgspec
+import pydantic
 import pytest
+from lightkube.models.core_v1 import PodTemplateSpec
 from msgspec import Meta
 
 import informers
 from informers import InvalidError
-from pysedna.controller import crd, rule
+from pysedna.controller import CustomResource, Status, crd, rule
 from pysedna.crd import structural_schema
 from pysedna.testing import Cluster
 
@@ -115,8 +118,12 @@ class Either(msgspec.Struct):
     value: Part | bool
 
 
-class Lost(msgspec.Struct):
-    part: Annotated[Part, rule("self.size > 0", "empty")] | None = None
+class Demanding(CustomResource):
+    status: Example
+
+
+def kind_with(*spec: Any) -> Any:
+    return msgspec.defstruct("Page", [("spec", *spec)])
 
 
 class Node(msgspec.Struct):
@@ -128,7 +135,15 @@ class Node(msgspec.Struct):
     [
         (Pair, r"Pair\.pair: .* no tuples of several types"),
         (Either, r"Either\.value: .* does not allow a union"),
-        (Lost, r"part: write Annotated\[Part \| None, \.\.\.\]"),
+        (kind_with(dict[int, str]), r"Page\.spec: .* keys of a dict"),
+        (kind_with(complex), r"Page\.spec: .* cannot validate .*complex"),
+        (kind_with(list[kind_with(Part | Pair)]), r"Page\.spec\.spec: .*union"),
+        (kind_with(Annotated[int, Meta(ge=1)], 0), r"Page\.spec: the default 0 "),
+        (kind_with(Annotated[str, Meta(pattern="^(?!kube-)")]), r"Page\.spec: the pattern has \(\?!"),
+        (msgspec.defstruct("Page", [("status", Part)]), r"Page\.status: needs a default"),
+        (msgspec.defstruct("Page", [], forbid_unknown_fields=True), r"Page: must not forbid"),
+        (Demanding, r"Demanding\.status: each field needs a default.*someName"),
+        (pydantic.create_model("Page", spec=(pydantic.HttpUrl, ...)), r"Page\.spec: .* uri"),
         (Node, r"Node\.next: Node refers to itself"),
     ],
 )
@@ -174,3 +189,71 @@ def test_an_api_server_accepts_it_and_applies_defaults_and_limits(cluster: Clust
     with pytest.raises(InvalidError, match=r"spec\.ruled: Invalid value: (\"object\": )?too big"):
         create("b", someName="x", ruled={"size": 10})
     create("b", someName="x", ruled={"size": 8})
+
+
+class AppSpec(msgspec.Struct):
+    replicas: int = 1
+    """How many pods run."""
+    part: Annotated[Part, rule("self.size > 0", "empty")] | None = None
+    template: PodTemplateSpec | None = None
+    canary: PodTemplateSpec | None = None
+
+
+class AppStatus(Status):
+    ready_replicas: int = 0
+
+
+class App(CustomResource):
+    api_version = "example.com/v1"
+    spec: AppSpec
+    status: AppStatus
+
+
+class Model(pydantic.BaseModel):
+    replicas: int = 1
+    """How many pods run."""
+    part: Annotated[dict[str, int] | None, rule("self.size > 0", "empty")] = None
+
+
+@pytest.mark.parametrize("type_", [AppSpec, Model])
+def test_fields_keep_their_docstrings_and_rules(type_: type) -> None:
+    fields = structural_schema(type_)["properties"]
+    assert fields["replicas"] == {"type": "integer", "default": 1, "description": "How many pods run."}
+    assert fields["part"]["x-kubernetes-validations"] == [{"rule": "self.size > 0", "message": "empty"}]
+
+
+def test_a_status_with_conditions_is_shown_by_default() -> None:
+    columns = crd(App)["spec"]["versions"][0]["additionalPrinterColumns"]
+    assert [column["name"] for column in columns] == ["Ready", "Reason", "Age"]
+
+
+@pytest.mark.parametrize("path", [".spec.cont", ".spec.mode", ".status.count", "spec.count"])
+def test_scale_needs_an_integer_in_the_spec(path: str) -> None:
+    with pytest.raises(ValueError, match=f"scale: .*{path}"):
+        crd(Object, "example.com/v1", scale=(path, ".status.count"))
+
+
+def test_a_kind_with_pod_templates_fits_kubectl_apply_and_scales(cluster: Cluster, namespace: str) -> None:
+    version = f"{namespace}.example.com/v1"
+    definition = crd(App, version, scale=(".spec.replicas", ".status.readyReplicas"))
+    applied = json.dumps(definition, separators=(",", ":"))
+    assert "How many pods run." in applied
+    assert "List of containers" in applied
+    definition["metadata"]["annotations"] = {"kubectl.kubernetes.io/last-applied-configuration": applied}
+    cluster.install_crds([definition])
+    apps = cluster.client.resource(version, "App")
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "a", "image": "a"}]}}
+    created = apps.create({"metadata": {"name": "a", "namespace": namespace}, "spec": {"template": template}})
+    assert created.to_dict()["spec"]["template"] == template
+    apps.patch(created.key, {"spec": {"replicas": 3}}, subresource="scale")
+    app = apps.get(created.key).decode(App)
+    assert (app.key, app.spec.replicas, app.status) == (created.key, 3, AppStatus())
+
+
+def test_a_condition_keeps_its_time_until_its_status_changes() -> None:
+    ready = {"type": "Ready", "status": "True", "reason": "Up", "message": "", "lastTransitionTime": "then"}
+    status = msgspec.convert({"conditions": [ready]}, Status)
+    status.set("Ready", True, reason="StillUp")
+    assert (status.condition("Ready").reason, status.condition("Ready").last_transition_time) == ("StillUp", "then")
+    status.set("Ready", False, reason="Down")
+    assert [(found.status, found.last_transition_time) for found in status.conditions] == [("False", None)]

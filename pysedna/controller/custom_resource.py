@@ -11,8 +11,9 @@ import msgspec
 
 from informers import ObjectKey
 from pysedna.controller.util.conditions import set_condition
+from pysedna.crd.formats import FORMATS
 
-_Time = Annotated[str, msgspec.Meta(extra_json_schema={"format": "date-time"})]
+_Time = Annotated[str, msgspec.Meta(extra_json_schema=dict(FORMATS["date-time"]))]
 _BY_TYPE = msgspec.Meta(extra_json_schema={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["type"]})
 
 

@@ -1,0 +1,204 @@
+"""Builds the CustomResourceDefinition around the schema of a kind: names, columns and subresources."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+from informers.objects.views import Json
+from pysedna.crd.structural import PRESERVE, json_schema, to_structural
+
+_ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}
+_ALWAYS_IN_METADATA = {"name", "uid", "resourceVersion", "generation", "creationTimestamp"}
+_COLUMN_TYPES = {"integer": "integer", "number": "number", "boolean": "boolean"}
+_READY = '.status.conditions[?(@.type=="Ready")]'
+_LABEL = "[a-z]([a-z0-9-]{0,61}[a-z0-9])?"  # RFC 1035
+_PLAIN_PATH = r"(\.\w+)+"
+_SCALE = (
+    ("specReplicasPath", (".spec.",), "integer"),
+    ("statusReplicasPath", (".status.",), "integer"),
+    ("labelSelectorPath", (".spec.", ".status."), "string"),
+)
+# `kubectl apply` copies a definition into an annotation, and annotations are limited to 262,144 bytes.
+_SCHEMA_BYTES = 200_000
+
+
+def crd(
+    type_: type,
+    api_version: str = "",
+    *,
+    plural: str = "",
+    short_names: Sequence[str] = (),
+    categories: Sequence[str] = (),
+    columns: Mapping[str, str] | None = None,
+    wide_columns: Mapping[str, str] | None = None,
+    scale: tuple[str, str] | tuple[str, str, str] | None = None,
+    namespaced: bool = True,
+) -> dict[str, Any]:
+    """Return the CustomResourceDefinition of the kind that `type_` describes.
+
+    Fields without a default are required. The API server fills in defaults, and checks constraints such as
+    `Annotated[int, Meta(ge=1)]` and each `rule`. What it accepts can be decoded, unless your own validators refuse it.
+
+    The docstrings of classes, and those below fields, become descriptions. The most deeply nested ones are left out if
+    the definition would be too large for `kubectl apply`, as with a pod template.
+
+    >>> import msgspec
+    >>> class BackupSpec(msgspec.Struct):
+    ...     schedule: str
+    >>> class Backup(msgspec.Struct):
+    ...     spec: BackupSpec
+    >>> crd(Backup, "example.com/v1", columns={"Schedule": ".spec.schedule"})["metadata"]
+    {'name': 'backups.example.com'}
+
+    :param type_: a `CustomResource`, struct, dataclass or pydantic model with the name of the kind and its fields, such
+        as `spec`; without `status`, any status is allowed
+    :param api_version: "group/version"; by default the `api_version` of the class
+    :param plural: in lower case; by default the English plural of the kind
+    :param short_names: abbreviations for kubectl
+    :param categories: groups of kinds for `kubectl get`, such as "all"
+    :param columns: {title: JSONPath} of what `kubectl get` shows besides name and age; by default the Ready
+        condition, if the status has conditions
+    :param wide_columns: the same for `kubectl get -o wide`
+    :param scale: enables `kubectl scale`: the paths of the desired and the observed replicas, such as
+        ``(".spec.replicas", ".status.replicas")``, and for autoscalers that of a label selector as a string
+    :param namespaced: False makes the kind cluster-scoped
+    :raises TypeError: the API server cannot validate a field, such as a union; the message names the field
+    :raises ValueError: `api_version` or a name is invalid, or a path does not lead to a suitable field
+    """
+    described = json_schema(type_)
+    schema = _root_schema(described, type_.__name__, namespaced)
+    _check_empty_status(type_)
+    fields = described["properties"]
+    api_version = api_version or fields.get("apiVersion", {}).get("default") or getattr(type_, "api_version", "")
+    if not isinstance(api_version, str) or not re.fullmatch(r"[a-z0-9-]+(\.[a-z0-9-]+)+/v[a-z0-9]+", api_version):
+        raise ValueError(f"api_version: expected 'group/version' such as 'example.com/v1', got {api_version!r}")
+    group, _, version = api_version.partition("/")
+    kind = type_.__name__
+    plural = plural or _plural(kind.lower())
+    for name in (kind.lower(), f"{kind.lower()}list", plural, *short_names, *categories):
+        if not re.fullmatch(_LABEL, name):
+            raise ValueError(f"{kind}: expected a name of at most 63 lower-case letters, digits and '-', got {name!r}")
+    if columns is None and "conditions" in schema["properties"]["status"].get("properties", {}):
+        columns = {"Ready": f"{_READY}.status", "Reason": f"{_READY}.reason"}
+    shown = [_column(title, path, schema) for title, path in (columns or {}).items()]
+    shown += [{**_column(title, path, schema), "priority": 1} for title, path in (wide_columns or {}).items()]
+    shown.append({"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"})
+    names: dict[str, Any] = {"kind": kind, "listKind": f"{kind}List", "plural": plural, "singular": kind.lower()}
+    if categories:
+        names["categories"] = list(categories)
+    if short_names:
+        names["shortNames"] = list(short_names)
+    served = {
+        "name": version,
+        "served": True,
+        "storage": True,
+        "subresources": {"status": {}, **({"scale": _scale(scale, schema)} if scale else {})},
+        "additionalPrinterColumns": shown,
+        "schema": {"openAPIV3Schema": schema},
+    }
+    scope = "Namespaced" if namespaced else "Cluster"
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": f"{plural}.{group}"},
+        "spec": {"group": group, "names": names, "scope": scope, "versions": [served]},
+    }
+
+
+def rule(expression: str, message: str) -> msgspec.Meta:
+    """Return a rule for the annotated field, in CEL. The API server refuses other values with the message.
+
+    In the expression, `self` is the value, and `oldSelf` what it was before an update. So a rule can compare fields:
+    `Annotated[Replicas, rule("self.min <= self.max", "min must be less than or equal to max")]`.
+
+    :param expression: true for valid values; becomes an entry of ``x-kubernetes-validations``
+    :param message: what the user reads after the path of the field
+    """
+    return msgspec.Meta(extra_json_schema={"x-kubernetes-validations": [{"rule": expression, "message": message}]})
+
+
+def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
+    """Return the schema of a whole object. The server decides its metadata, and creates it without a status."""
+    if "properties" not in described:
+        raise TypeError(f"{kind}: expected a class with fields, such as a CustomResource")
+    fields = described["properties"]
+    metadata = fields.get("metadata", {})
+    for path, part in ((kind, described), (f"{kind}.metadata", metadata)):
+        if part.get("additionalProperties") is False:
+            raise TypeError(f"{path}: must not forbid unknown fields, because the API server adds its own")
+    for name in metadata.get("required", ()):
+        if name not in _ALWAYS_IN_METADATA and not (name == "namespace" and namespaced):
+            raise TypeError(f"{kind}.metadata.{name}: needs a default, because not every object has it")
+    if "status" in described.get("required", ()):
+        raise TypeError(f"{kind}.status: needs a default, because a new object has no status")
+    schema = to_structural(described, kind)
+    schema.setdefault("properties", {}).update({name: {"type": type_} for name, type_ in _ROOT.items()})
+    schema["properties"].setdefault("status", {"type": "object", PRESERVE: True})
+    _shorten(schema)
+    return schema
+
+
+def _check_empty_status(type_: type) -> None:
+    """Raise TypeError if the status of a new object cannot be created, as for a `Status` with a required field."""
+    for field in msgspec.structs.fields(type_) if issubclass(type_, msgspec.Struct) else ():
+        if field.name == "status" and callable(field.default_factory):
+            try:
+                field.default_factory()
+            except (TypeError, msgspec.ValidationError) as error:
+                raise TypeError(f"{type_.__name__}.status: each field needs a default: {error}") from None
+
+
+def _shorten(schema: Json) -> None:
+    """Remove descriptions, the most deeply nested first, until the schema is small enough."""
+    levels = [[schema]]
+    while levels[-1]:
+        levels.append([child for part in levels[-1] for child in _children(part)])
+    while levels and len(msgspec.json.encode(schema)) > _SCHEMA_BYTES:
+        for part in levels.pop():
+            part.pop("description", None)
+
+
+def _children(schema: Json) -> list[Json]:
+    values = [schema[keyword] for keyword in ("items", "additionalProperties") if keyword in schema]
+    return [*schema.get("properties", {}).values(), *values]
+
+
+def _plural(noun: str) -> str:
+    if re.search(r"(s|x|z|ch|sh)$", noun):
+        return f"{noun}es"
+    return re.sub(r"(?<=[^aeiou])y$", "ie", noun) + "s"
+
+
+def _column(title: str, path: str, schema: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a column whose type is that of the field. A path with a filter always shows text."""
+    if not path.startswith("."):
+        raise ValueError(f"column {title!r}: expected a path such as '.spec.size', got {path!r}")
+    field = _field(schema, path, f"column {title!r}") if re.fullmatch(_PLAIN_PATH, path) else {}
+    type_ = "date" if field.get("format") == "date-time" else _COLUMN_TYPES.get(field.get("type", ""), "string")
+    return {"name": title, "type": type_, "jsonPath": path}
+
+
+def _scale(paths: Sequence[str], schema: Json) -> dict[str, str]:
+    if len(paths) not in (2, 3):
+        raise ValueError(f"scale: expected two or three paths, got {paths!r}")
+    result = {}
+    for path, (name, roots, type_) in zip(paths, _SCALE, strict=False):
+        is_path = path.startswith(roots) and re.fullmatch(_PLAIN_PATH, path)
+        if not is_path or _field(schema, path, "scale").get("type", type_) != type_:
+            raise ValueError(f"scale: expected a field of type {type_} below {' or '.join(roots)}, got {path!r}")
+        result[name] = path
+    return result
+
+
+def _field(schema: Mapping[str, Any], path: str, subject: str) -> Mapping[str, Any]:
+    """Return the schema at a path, which is empty where any field is allowed. Raises ValueError for a wrong name."""
+    for name in path.removeprefix(".").split("."):
+        known = schema.get("properties", {})
+        if known and name not in known:
+            raise ValueError(f"{subject}: there is no field {path}; {name!r} is not one of {', '.join(known)}")
+        schema = known.get(name, {})
+    return schema

@@ -1,0 +1,158 @@
+"""Describes the types that msgspec decodes as JSON Schema.
+
+`msgspec.json.schema` is more lenient than the decoder: it allows any string for a datetime or an integer key. It also
+drops the rules of an optional struct, and its errors do not name the field.
+"""
+
+from __future__ import annotations
+
+from typing import Any, get_origin, get_type_hints
+
+import msgspec
+from msgspec import inspect
+
+from informers.objects.views import Json
+from pysedna.crd.descriptions import class_description, field_descriptions
+from pysedna.crd.formats import FORMATS
+
+_Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
+
+# Types with other constraints than these, such as a time without a zone, have no schema.
+_FIXED = (
+    (inspect.AnyType(), {}),
+    (inspect.RawType(), {}),
+    (inspect.NoneType(), {"type": "null"}),
+    (inspect.BoolType(), {"type": "boolean"}),
+    (inspect.DateTimeType(), FORMATS["date-time"]),
+    (inspect.DateTimeType(tz=True), FORMATS["date-time"]),
+    (inspect.DateType(), FORMATS["date"]),
+    (inspect.TimeType(), FORMATS["time"]),
+    (inspect.TimeDeltaType(), FORMATS["duration"]),
+    (inspect.UUIDType(), FORMATS["uuid"]),
+    (inspect.DecimalType(), FORMATS["decimal"]),
+    (inspect.BytesType(), FORMATS["base64"]),
+    (inspect.ByteArrayType(), FORMATS["base64"]),
+)
+
+
+def json_schema(type_: type) -> Json:
+    """Return the schema of a type. Raises TypeError with the path of a field that has none."""
+    try:
+        info = inspect.type_info(type_)
+    except TypeError as error:
+        raise TypeError(f"{type_.__name__}{_undecodable_field(type_, ())}: {error}") from None
+    return _schema(info, type_.__name__, ())
+
+
+def _undecodable_field(type_: Any, seen: tuple[Any, ...]) -> str:
+    """Return the path within a type to the field that msgspec refuses."""
+    if isinstance(type_, type):
+        parts = [(f".{name}", hint) for name, hint in get_type_hints(type_, include_extras=True).items()]
+    else:
+        parts = [("", argument) for argument in getattr(type_, "__args__", ())]
+    for step, part in parts:
+        try:
+            inspect.type_info(part)
+        except TypeError:
+            if part not in seen:
+                return step + _undecodable_field(part, (*seen, type_))
+    return ""
+
+
+def _schema(info: inspect.Type, path: str, parents: tuple[type, ...]) -> Json:
+    match info:
+        case inspect.Metadata():
+            return _merge(_schema(info.type, path, parents), info.extra_json_schema or {})
+        case inspect.UnionType():
+            return {"anyOf": [_schema(choice, path, parents) for choice in info.types]}
+        case inspect.ListType() | inspect.VarTupleType() | inspect.SetType() | inspect.FrozenSetType():
+            return _keywords(
+                type="array",
+                items=_schema(info.item_type, f"{path}[]", parents),
+                minItems=info.min_length,
+                maxItems=info.max_length,
+                uniqueItems=isinstance(info, inspect.SetType | inspect.FrozenSetType),
+            )
+        case inspect.DictType():
+            return _keywords(
+                type="object",
+                propertyNames=_schema(info.key_type, path, parents),
+                additionalProperties=_schema(info.value_type, f"{path}[]", parents),
+                minProperties=info.min_length,
+                maxProperties=info.max_length,
+            )
+        case inspect.TupleType() | inspect.NamedTupleType() | inspect.StructType(array_like=True):
+            raise TypeError(f"{path}: a structural schema has no tuples of several types; use a list or a struct")
+        case inspect.StructType() | inspect.DataclassType() | inspect.TypedDictType():
+            return _object(info, path, parents)
+    return _scalar(info, path)
+
+
+def _scalar(info: inspect.Type, path: str) -> Json:
+    match info:
+        case inspect.IntType() | inspect.FloatType():
+            return _keywords(
+                type="integer" if isinstance(info, inspect.IntType) else "number",
+                minimum=info.ge,
+                exclusiveMinimum=info.gt,
+                maximum=info.le,
+                exclusiveMaximum=info.lt,
+                multipleOf=info.multiple_of,
+            )
+        case inspect.StrType():
+            return _keywords(type="string", pattern=info.pattern, maxLength=info.max_length, minLength=info.min_length)
+        case inspect.LiteralType():
+            return {"enum": list(info.values)}
+        case inspect.EnumType():
+            values = sorted(member.value for member in info.cls)
+            return _keywords(description=class_description(info.cls) or None, enum=values)
+    for known, schema in _FIXED:
+        if info == known:
+            return dict(schema)
+    name = getattr(info, "cls", info)
+    raise TypeError(f"{path}: the API server cannot validate {name}; use a string, number, list, dict or struct")
+
+
+def _object(info: _Class, path: str, parents: tuple[type, ...]) -> Json:
+    cls = get_origin(info.cls) or info.cls
+    if info.cls in parents:
+        raise TypeError(f"{path}: {cls.__name__} refers to itself, which a structural schema does not allow")
+    descriptions = field_descriptions(cls)
+    properties: Json = {}
+    if isinstance(info, inspect.StructType) and info.tag_field:
+        properties[info.tag_field] = {"enum": [info.tag]}
+    for field in info.fields:
+        where = f"{path}.{field.encode_name}"
+        schema = properties[field.encode_name] = _schema(field.type, where, (*parents, info.cls))
+        if description := descriptions.get(field.name):
+            schema["description"] = description
+        if field.default is not msgspec.NODEFAULT:
+            try:
+                schema["default"] = msgspec.json.decode(msgspec.json.encode(field.default, order="deterministic"))
+            except TypeError as error:
+                raise TypeError(f"{where}: the default is not JSON: {error}") from None
+    return _keywords(
+        description=class_description(cls) or None,
+        type="object",
+        properties=properties,
+        required=[field.encode_name for field in info.fields if field.required],
+        additionalProperties=False if getattr(info, "forbid_unknown_fields", False) else None,
+    )
+
+
+def _keywords(**keywords: Any) -> Json:
+    return {name: value for name, value in keywords.items() if value is not None}
+
+
+def _merge(schema: Json, extra: Json) -> Json:
+    """Add ``Meta(extra_json_schema=...)`` to a schema as msgspec does: merge dicts, and join lists."""
+    result = dict(schema)
+    for name, value in extra.items():
+        match result.get(name), value:
+            case dict(old), dict():
+                result[name] = _merge(old, value)
+            case list(old), list():
+                result[name] = [*old, *value]
+            case _:
+                result[name] = value
+    return result

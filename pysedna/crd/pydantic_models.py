@@ -1,0 +1,77 @@
+"""Describes pydantic models as JSON Schema. Imported only for such a model, so pydantic is not a dependency."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+from pydantic import BaseModel
+from pydantic.json_schema import GenerateJsonSchema
+
+from informers.objects.views import Json
+from pysedna.crd.descriptions import field_descriptions
+from pysedna.crd.formats import FORMATS
+
+_PROBLEM = "x-problem"  # marks a part that has no schema, until its path is known
+_LIMITS = {"ge", "gt", "le", "lt", "now_op"}
+
+
+def json_schema(model: type[BaseModel]) -> Json:
+    """Return the schema of a model. Raises TypeError with the path of a field that has none."""
+    schema = model.model_json_schema(schema_generator=_Generator)
+    return _inline(schema, schema.pop("$defs", {}), model.__name__, ())
+
+
+class _Generator(GenerateJsonSchema):
+    """Keeps what pydantic leaves out of its schemas."""
+
+    def handle_invalid_for_json_schema(self, schema: Any, error_info: str) -> Json:
+        return {_PROBLEM: error_info}
+
+    def generate_inner(self, schema: Any) -> Json:
+        is_time = schema["type"] in ("datetime", "date", "time", "timedelta")
+        zones = (None, "aware") if schema["type"] == "datetime" else (None,)
+        if is_time and (schema.keys() & _LIMITS or schema.get("tz_constraint") not in zones):
+            return {_PROBLEM: f"the constraints of this {schema['type']}"}
+        return super().generate_inner(schema)
+
+    def dict_schema(self, schema: Any) -> Json:
+        keys = self.generate_inner(schema.get("keys_schema", {"type": "any"}))
+        return {**super().dict_schema(schema), "propertyNames": keys}
+
+    def model_schema(self, schema: Any) -> Json:
+        result, descriptions = super().model_schema(schema), field_descriptions(schema["cls"])
+        for name, field in schema["cls"].model_fields.items():
+            part = result.get("properties", {}).get(field.alias or name, {})
+            if name in descriptions:
+                part.setdefault("description", descriptions[name])
+            for meta in field.metadata:
+                if isinstance(meta, msgspec.Meta):
+                    for rule in (meta.extra_json_schema or {}).get("x-kubernetes-validations", ()):
+                        part.setdefault("x-kubernetes-validations", []).append(rule)
+        return result
+
+
+def _inline(given: Json, definitions: Json, path: str, parents: tuple[str, ...]) -> Json:
+    schema = dict(given)
+    while name := schema.pop("$ref", "").rpartition("/")[2]:
+        if name in parents:
+            raise TypeError(f"{path}: {name} refers to itself, which a structural schema does not allow")
+        schema, parents = {**definitions[name], **schema}, (*parents, name)
+    if _PROBLEM in schema:
+        raise TypeError(f"{path}: the API server cannot validate {schema[_PROBLEM]}")
+    if schema.get("type") == "string" and (format_ := schema.pop("format", "")):
+        if format_ not in FORMATS:
+            raise TypeError(f"{path}: the API server does not validate {format_} as pydantic does; use a pattern")
+        schema |= FORMATS[format_]
+    if "const" in schema:
+        schema["enum"] = [schema.pop("const")]
+    if choices := schema.pop("anyOf", None) or schema.pop("oneOf", None):
+        schema["anyOf"] = [_inline(choice, definitions, path, parents) for choice in choices]
+    if "properties" in schema:
+        fields = schema["properties"].items()
+        schema["properties"] = {name: _inline(part, definitions, f"{path}.{name}", parents) for name, part in fields}
+    for keyword in ("items", "additionalProperties"):
+        if isinstance(schema.get(keyword), dict):
+            schema[keyword] = _inline(schema[keyword], definitions, f"{path}[]", parents)
+    return schema
