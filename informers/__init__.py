@@ -21,6 +21,7 @@ from informers.errors import (
     ApiError,
     BadRequestError,
     ClientClosed,
+    CommandError,
     ConfigError,
     ConflictError,
     ConnectionRefused,
@@ -65,7 +66,7 @@ from informers.objects.object import Object, OwnerReference
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.objects.views import ListView, MappingView, thaw
 from informers.rest.client import Client
-from informers.rest.request import ResourceInfo
+from informers.rest.request import CommandResult, ResourceInfo
 from informers.rest.resource import Resource
 from informers.rest.wait_until import retry_on_conflict
 from informers.transport.impersonation import Impersonation
@@ -78,6 +79,8 @@ __all__ = [
     "BadRequestError",
     "Client",
     "ClientClosed",
+    "CommandError",
+    "CommandResult",
     "ConfigError",
     "ConflictError",
     "ConnectionRefused",

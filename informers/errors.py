@@ -31,6 +31,7 @@ InformersError
 ├── YAMLError                        (also ValueError) the text is not YAML that kubectl would read
 ├── SelectorError                    (also ValueError) invalid label or field selector
 ├── ScopeError                       (also ValueError) a cluster-scoped kind was requested in a namespace
+├── CommandError                     a command in a container failed
 ├── ClientClosed                     the client was closed
 ├── SyncError                        a cache did not sync; the message says why
 │   └── SyncTimeout                  within the timeout (also Timeout)
@@ -57,6 +58,7 @@ __all__ = [
     "ApiError",
     "BadRequestError",
     "ClientClosed",
+    "CommandError",
     "ConfigError",
     "ConflictError",
     "ConnectionRefused",
@@ -466,6 +468,10 @@ class SelectorError(InformersError, ValueError):
 
 class ScopeError(InformersError, ValueError):
     """A cluster-scoped kind was requested in a namespace; the message names both."""
+
+
+class CommandError(InformersError):
+    """A command in a container failed, or wrote too much. The message quotes neither arguments nor output."""
 
 
 class ClientClosed(InformersError):

@@ -8,16 +8,18 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypedDict, Unpack, overload
 
+from informers.errors import BadRequestError, CommandError, InternalError, NotFoundError
+from informers.key import ObjectKey, as_key
 from informers.objects.compression import Compression
 from informers.objects.models import Kind, ModelT, as_kind
 from informers.objects.object import Object
 from informers.objects.source import FieldCache
 from informers.rest.http_backend import HttpBackend
-from informers.rest.request import Backend, ResourceInfo
+from informers.rest.request import Backend, Command, CommandResult, Request, ResourceInfo, check_scope, query_of
 from informers.rest.resource import Resource
 from informers.transport.config import InClusterSource, Source, UrlSource
 from informers.transport.impersonation import Impersonation
@@ -31,6 +33,10 @@ if TYPE_CHECKING:
 __all__ = ["Client", "ClientOptions"]
 
 OnRequest = Callable[[RequestTrace], None]
+
+_PODS = ResourceInfo("v1", "Pod", "pods", subresources=frozenset({"exec", "log"}))
+_WRONG_CONTAINER = ("is not valid for pod", "a container name must be specified")
+_MEBIBYTE = 1 << 20
 
 
 class ClientOptions(TypedDict, total=False):
@@ -243,6 +249,90 @@ class Client:
         """
         return self._backend.resources(self._timeout if timeout is None else timeout)
 
+    def logs(
+        self,
+        pod: ObjectKey | str,
+        *,
+        container: str | None = None,
+        tail: int | None = None,
+        since_seconds: int | None = None,
+        previous: bool = False,
+        limit_bytes: int = _MEBIBYTE,
+        default: str | None = None,
+        timeout: float | None = None,
+    ) -> str:
+        """Return what a container has written so far, like ``kubectl logs``. Needs `get` on ``pods/log``.
+
+        :param pod: an `ObjectKey` or "namespace/name"
+        :param container: required if the pod has several
+        :param tail: begin this many lines before the end
+        :param since_seconds: begin this many seconds ago
+        :param previous: read the log from before the container's last restart
+        :param limit_bytes: end after this many bytes
+        :param default: returned instead of raising if the pod is missing, has not started, or its node is unreachable
+        :param timeout: the total time in seconds; by default the client's
+        :raises NotFoundError: the pod does not exist
+        :raises BadRequestError: the container has not started, or the pod has no such container
+        :raises InternalError: the API server cannot reach the node
+        """
+        query = query_of(
+            container=container,
+            tailLines=tail,
+            sinceSeconds=since_seconds,
+            previous=previous or None,
+            limitBytes=limit_bytes,
+        )
+        try:
+            log = self._backend.call(
+                _pod_request("get", pod, "log", query), self._timeout if timeout is None else timeout
+            )
+        except (NotFoundError, BadRequestError, InternalError) as error:
+            if default is None or any(text in error.message for text in _WRONG_CONTAINER):
+                raise
+            return default
+        return log[:limit_bytes].decode(errors="replace")
+
+    def exec(
+        self,
+        pod: ObjectKey | str,
+        command: Sequence[str],
+        *,
+        container: str | None = None,
+        stdin: bytes = b"",
+        check: bool = True,
+        limit_bytes: int = _MEBIBYTE,
+        timeout: float | None = None,
+    ) -> CommandResult:
+        """Run a command in a container, like ``kubectl exec``. Needs `get` and `create` on ``pods/exec``.
+
+        :param pod: an `ObjectKey` or "namespace/name"
+        :param command: the program and its arguments; no shell is involved
+        :param container: required if the pod has several
+        :param stdin: the input. Pass secrets here, because the arguments appear in the audit log.
+        :param check: raise if the exit code is not 0 or the output is truncated
+        :param limit_bytes: keep this many bytes each of stdout and stderr, and discard the rest
+        :param timeout: the total time in seconds; by default the client's
+        :raises CommandError: see `check`
+        :raises ApiError: the pod does not exist, or the command could not be started
+        :raises RequestTimeout: the command may still be running, because Kubernetes has no way to stop it
+        :raises TypeError: `command` is a single string, or `stdin` is not bytes
+        :raises ValueError: `limit_bytes` is negative
+        """
+        if isinstance(command, str) or not command or not all(isinstance(word, str) for word in command):
+            raise TypeError('command: expected a list of strings, such as ["sh", "-c", "date"]')
+        if not isinstance(stdin, bytes):
+            raise TypeError(f"stdin: expected bytes, got {type(stdin).__name__}")
+        if limit_bytes < 0:
+            raise ValueError(f"limit_bytes must not be negative: {limit_bytes}")
+        query = query_of(container=container, stdin=bool(stdin), stdout=True, stderr=True)
+        request = _pod_request("create", pod, "exec", query)
+        timeout = self._timeout if timeout is None else timeout
+        result = self._backend.exec(request, Command(command, stdin, limit_bytes), timeout)
+        if check and (result.exit_code or result.truncated):
+            problem = f"exited with code {result.exit_code}" if result.exit_code else f"exceeded {limit_bytes=}"
+            raise CommandError(f"{command[0]} in pod {request.key} {problem}; pass check=False to read its output")
+        return result
+
     def raw(
         self,
         method: str,
@@ -301,6 +391,12 @@ class Client:
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.server}>"
+
+
+def _pod_request(verb: str, pod: ObjectKey | str, subresource: str, query: Mapping[str, str]) -> Request:
+    key = as_key(pod)
+    check_scope(_PODS, key)
+    return Request(verb, _PODS, key.namespace, key.name, subresource, query, accept="application/json, */*")
 
 
 def _user_agent() -> str:

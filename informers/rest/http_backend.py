@@ -18,7 +18,7 @@ from informers.errors import (
 from informers.list_watch import Outage, WatchListSupport, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.discovery import Discovery
-from informers.rest.request import Request, ResourceInfo
+from informers.rest.request import Command, CommandResult, Request, ResourceInfo
 from informers.rest.watch_stream import HttpWatchStream
 from informers.transport.connection import Cancellation
 from informers.transport.transport import Call, Transport
@@ -144,6 +144,22 @@ class HttpBackend:
             return ServiceUnavailableError(message, maybe_applied=error.maybe_applied, **about)
         message = f"the server no longer serves {info.kind} in {info.api_version}: {error.message}"
         return KindNotFoundError(message, **about)
+
+    def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
+        """See `Backend.exec`."""
+        from informers.rest.pod_exec import execute  # here, because few programs need wsproto
+
+        try:
+            return execute(self._transport, request, command, timeout)
+        except NotFoundError as error:
+            if _names_object(error):
+                raise
+            message = f"status 404, which does not name the pod: {error.message}"
+            raise ServiceUnavailableError(message, verb=error.verb, resource=error.resource, key=error.key) from error
+
+    def remaining(self) -> float | None:
+        """See `Backend.remaining`."""
+        return None
 
     def raw(
         self,

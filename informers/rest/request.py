@@ -25,6 +25,8 @@ from informers.transport.connection import Cancellation
 
 __all__ = [
     "Backend",
+    "Command",
+    "CommandResult",
     "Request",
     "ResourceInfo",
     "body_of",
@@ -138,6 +140,25 @@ class Request:
         return "/".join(parts)
 
 
+@dataclass(frozen=True, slots=True, repr=False)
+class Command:
+    """A command to run in a container; see `Client.exec`."""
+
+    args: Sequence[str]
+    stdin: bytes
+    limit_bytes: int
+
+
+@dataclass(frozen=True, slots=True)
+class CommandResult:
+    """How a command in a container has ended. `truncated`: output beyond the limit was discarded."""
+
+    exit_code: int = 0
+    stdout: bytes = b""
+    stderr: bytes = b""
+    truncated: bool = False
+
+
 class Backend(Protocol):
     """Executes requests. Thread-safe. `timeout` is the total time in seconds; None means no limit."""
 
@@ -171,6 +192,12 @@ class Backend(Protocol):
         self, request: Request, decoder: ObjectDecoder, *, timeout: float | None, seconds: float | None
     ) -> WatchStream:
         """Open a watch within `timeout` seconds; the server was asked to end it after `seconds`."""
+
+    def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
+        """Run a command through the exec subresource of a pod, and wait until it ends."""
+
+    def remaining(self) -> float | None:
+        """Return the seconds after which this backend refuses all requests, or None if it has no deadline."""
 
     def raw(
         self,

@@ -352,7 +352,13 @@ class Resource(Generic[ModelT]):
             return None if obj is None else from_object(obj, self._model)
 
         wait = ObjectWait(
-            read, open_watch, key, lambda obj: predicate(decode(obj)), timeout, description=self.description
+            read,
+            open_watch,
+            key,
+            lambda obj: predicate(decode(obj)),
+            timeout,
+            description=self.description,
+            remaining=self._backend.remaining,
         )
         return decode(wait.run())
 

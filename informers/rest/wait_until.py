@@ -28,6 +28,7 @@ class ObjectWait:
     """One call of `Resource.wait_until`.
 
     `read` and `open_watch` are `Resource.list` and `Resource.watch`, limited to the one object by its name.
+    `remaining` is `Backend.remaining`.
     """
 
     def __init__(
@@ -39,10 +40,12 @@ class ObjectWait:
         timeout: float | None,
         *,
         description: str,
+        remaining: Callable[[], float | None],
     ) -> None:
         self._read = read
         self._open_watch = open_watch
         self._description = description
+        self._remaining = remaining
         self._key = key
         self._predicate = predicate
         self._timeout = timeout
@@ -115,8 +118,7 @@ class ObjectWait:
             ) from self._failure
 
     def _sleep(self, seconds: float) -> None:
-        left = self._left()
-        time.sleep(seconds if left is None else min(seconds, left))
+        time.sleep(min(limit for limit in (seconds, self._left(), self._remaining()) if limit is not None))
 
 
 def retry_on_conflict(

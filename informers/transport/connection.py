@@ -70,6 +70,10 @@ class Exchange:
             raise TimeoutError("the deadline has passed")
         return left
 
+    def set_timeout(self, seconds: float | None) -> None:
+        """Set the deadline to `seconds` from now; None removes it."""
+        self.deadline = None if seconds is None else time.monotonic() + seconds
+
     def received(self, count: int) -> None:
         """Record that `count` bytes were received."""
         if self.pace is not None and self.deadline is not None:

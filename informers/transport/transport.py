@@ -76,14 +76,16 @@ class Call:
     verb: str
     resource: str = ""
     key: ObjectKey | None = None
-    query: Mapping[str, str] | None = None
+    query: Mapping[str, str | Sequence[str]] | None = field(default=None, repr=False)
     body: bytes | None = field(default=None, repr=False)
     headers: Mapping[str, str] | None = field(default=None, repr=False)
+    upgrade: bool = False
+    """Opens a WebSocket, which runs a command although the method is GET. The query may hold secrets."""
 
     @property
     def is_write(self) -> bool:
         """Whether the request can change something."""
-        return self.method not in ("GET", "HEAD", "OPTIONS")
+        return self.upgrade or self.method not in ("GET", "HEAD", "OPTIONS")
 
 
 @dataclass(frozen=True, slots=True)
@@ -295,7 +297,7 @@ class Transport:
         cancellation = self._cancellation()
         if cancellation is not None:
             cancellation.add(exchange)
-        url = endpoint.server + call.path + (f"?{urlencode(call.query)}" if call.query else "")
+        url = endpoint.server + call.path + (f"?{urlencode(call.query, doseq=True)}" if call.query else "")
         started = time.monotonic()
         status: int | None = None
         received = 0
@@ -306,7 +308,7 @@ class Transport:
             exchange.answered = True
             status = response.status
             self._report_warnings(endpoint, call, exchange.warnings)
-            if stream and status == 200:
+            if stream and status == (101 if call.upgrade else 200):
                 kept = True
                 exchange.deadline = None
                 return HttpStream(exchange, response, response.headers)
@@ -398,7 +400,7 @@ class Transport:
             return
         trace = RequestTrace(
             call.method,
-            url,
+            url.partition("?")[0] if call.upgrade else url,
             call.verb,
             call.resource,
             call.key,

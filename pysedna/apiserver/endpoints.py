@@ -342,3 +342,15 @@ def _read_json(body: bytes, kind: str) -> Json:
     if not isinstance(decoded, dict):
         raise BadRequestError(f"the object provided is unrecognized (must be of type {kind}): it is not an object")
     return decoded
+
+
+def select_container(pod: Json, wanted: str) -> str:
+    """Return the container that a request for logs or exec means. Raises BadRequestError."""
+    spec, name = pod["spec"], pod["metadata"]["name"]
+    names = [entry["name"] for entry in (*spec["containers"], *(spec.get("initContainers") or ()))]
+    if not wanted and len(spec["containers"]) > 1:
+        choices = " ".join(names)
+        raise BadRequestError(f"a container name must be specified for pod {name}, choose one of: [{choices}]")
+    if wanted and wanted not in names:
+        raise BadRequestError(f"container {wanted} is not valid for pod {name}, choose one of: [{' '.join(names)}]")
+    return wanted or str(names[0])

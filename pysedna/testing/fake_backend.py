@@ -12,7 +12,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from informers.errors import (
@@ -26,10 +26,10 @@ from informers.list_watch import Outage, WatchEvent, WatchListSupport, WatchStre
 from informers.objects.views import Json
 from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status
 from informers.rest.decoder import Malformed, ObjectDecoder
-from informers.rest.request import Request, ResourceInfo
+from informers.rest.request import Command, CommandResult, Request, ResourceInfo
 from informers.transport.connection import Cancellation
 from pysedna.apiserver.builtin.defaults import set_server_fields
-from pysedna.apiserver.endpoints import ApiRequest, ApiResponse, Endpoints, Target
+from pysedna.apiserver.endpoints import ApiRequest, ApiResponse, Endpoints, Target, select_container
 from pysedna.apiserver.registry.backend import SUFFIX_ALPHABET, Registry, WriteOptions
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.representations import View
@@ -87,6 +87,8 @@ class FakeBackend:
     ) -> None:
         self.changed = threading.Condition()
         self.actions: list[Action] = []
+        self.logs: dict[ObjectKey, str] = {}
+        self.on_exec: Callable[[ObjectKey, Sequence[str]], CommandResult] = lambda pod, command: CommandResult()
         self.outage = Outage()
         self._clock = clock
         self._failures: list[_Failure] = []
@@ -203,7 +205,8 @@ class FakeBackend:
             if failure is not None and not failure.applied:
                 raise failure.error
             try:
-                body = self._handle(self._translate(request))
+                is_pod_access = request.resource in ("pods/log", "pods/exec")
+                body = self._access_pod(request) if is_pod_access else self._handle(self._translate(request))
             except ApiError as error:
                 raise _client_error(error, request) from None
             if failure is not None:
@@ -231,6 +234,18 @@ class FakeBackend:
             )
             self._streams.add(stream)
             return stream
+
+    def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
+        """See `Backend.exec`."""
+        body = {"command": list(command.args), "stdin": command.stdin.decode(errors="replace")}
+        self.call(replace(request, body=json.dumps(body).encode()), timeout)
+        result, limit = self.on_exec(ObjectKey(request.namespace, request.name), command.args), command.limit_bytes
+        truncated = result.truncated or max(len(result.stdout), len(result.stderr)) > limit
+        return CommandResult(result.exit_code, result.stdout[:limit], result.stderr[:limit], truncated)
+
+    def remaining(self) -> float | None:
+        """See `Backend.remaining`."""
+        return None
 
     def raw(
         self,
@@ -282,6 +297,15 @@ class FakeBackend:
                     self._failures.remove(failure)
                 return failure
         return None
+
+    def _access_pod(self, request: Request) -> bytes:
+        """Raise unless the pod and its container exist, and return the requested lines of its log."""
+        key = ObjectKey(request.namespace, request.name)
+        pod = self.store.get(self.kind("v1", "Pod").resource, key).object
+        if pod.get("spec", {}).get("containers"):  # an initial object may be incomplete
+            select_container(pod, request.query.get("container", ""))
+        lines = self.logs.get(key, "").encode().splitlines(keepends=True)
+        return b"".join(deque(lines, maxlen=int(request.query.get("tailLines", len(lines)))))
 
     def _translate(self, request: Request) -> ApiRequest:
         kind = self.kind(request.info.api_version, request.info.kind)

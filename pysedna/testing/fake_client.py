@@ -14,6 +14,7 @@ from informers.objects.object import Object
 from informers.objects.source import FieldCache, ObjectSource
 from informers.objects.views import Json
 from informers.rest.client import Client
+from informers.rest.request import CommandResult
 from pysedna.apiserver.builtin.kinds import BUILT_IN, plural_of
 from pysedna.apiserver.registry import crd
 from pysedna.apiserver.registry.managed_fields import with_managers
@@ -111,6 +112,21 @@ class FakeClient(Client):
         with self._fake.changed:
             found = [item.object for item in self._fake.store.list(resource).items if wanted in (None, item.key)]
         return tuple(Object.from_bytes(msgspec.json.encode(with_managers(obj, None)), source=source) for obj in found)
+
+    def set_logs(self, pod: ObjectKey | str, text: str) -> None:
+        """Set what `logs` reads for a pod, whose log is empty until then.
+
+        :param pod: an `ObjectKey` or "namespace/name"
+        :param text: the log of each of its containers
+        """
+        self._fake.logs[as_key(pod)] = text
+
+    def on_exec(self, handler: Callable[[ObjectKey, Sequence[str]], CommandResult]) -> None:
+        """Decide how commands end. By default they succeed without output. Each is recorded as ``create Pod/exec``.
+
+        :param handler: called by `exec` with the key of an existing pod and the command
+        """
+        self._fake.on_exec = handler
 
     def compact(self) -> None:
         """Remove the history, so that watches and lists from older versions raise ExpiredError."""

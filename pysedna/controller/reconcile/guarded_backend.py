@@ -12,7 +12,7 @@ import msgspec
 
 from informers import GroupVersionKind, Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
 from informers.rest.decoder import ObjectDecoder
-from informers.rest.request import Backend, Request
+from informers.rest.request import Backend, Command, CommandResult, Request
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.caches import CachedReader
 
@@ -108,6 +108,15 @@ class GuardedBackend:
         stream = self._backend.watch(request, decoder, timeout=self._admit(timeout, request), seconds=seconds)
         remaining = self._guard.remaining()
         return stream if remaining is None else _ExpiringStream(stream, remaining)
+
+    def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
+        """See `Backend.exec`. It counts as a write, which the next reconcile must not overtake."""
+        with self._writes:
+            return self._backend.exec(request, command, self._admit(timeout, request))
+
+    def remaining(self) -> float | None:
+        """See `Backend.remaining`."""
+        return self._guard.remaining()
 
     def raw(
         self,

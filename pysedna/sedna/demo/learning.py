@@ -112,7 +112,7 @@ def _accuracies(output: str) -> list[float]:
 
 
 def _log(story: Story, pod: str) -> str:
-    return story.client.raw("GET", f"/api/v1/namespaces/{story.namespace}/pods/{pod}/log").decode()
+    return story.client.logs(f"{story.namespace}/{pod}")
 
 
 def _is_trained(seen: History) -> bool:

@@ -1,0 +1,152 @@
+"""Runs a command in a container, over the WebSocket protocol of client-go's ``remotecommand``.
+
+The transport sends the handshake like any other request, so TLS, proxies, credentials and the deadline are the
+client's. wsproto reads and writes the frames. Each message begins with the number of a channel.
+"""
+
+from __future__ import annotations
+
+import base64
+import os
+import selectors
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+from wsproto.connection import Connection, ConnectionType
+from wsproto.events import BytesMessage, CloseConnection, Event, Ping
+
+from informers.errors import ApiError, MalformedResponseError
+from informers.redaction import redact
+from informers.rest.request import Command, CommandResult, Request
+from informers.transport.transport import Call, HttpStream, Transport
+from workqueue.clock import Deadline
+
+_V5, _V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"  # only version 5, since Kubernetes 1.30, can end the input
+_STDIN, _STDOUT, _STDERR, _STATUS, _CLOSE = 0, 1, 2, 3, 255
+_READ_BYTES = _STATUS_BYTES = 1 << 16
+_WRITE_BYTES = 1 << 12  # fits into the buffer of a writable socket
+
+
+def execute(transport: Transport, request: Request, command: Command, timeout: float | None) -> CommandResult:
+    """See `Backend.exec`."""
+    protocols = [_V5] if command.stdin else [_V5, _V4]
+    headers = {
+        "Connection": "Upgrade",
+        "Upgrade": "websocket",
+        "Sec-WebSocket-Version": "13",
+        "Sec-WebSocket-Key": base64.b64encode(os.urandom(16)).decode(),
+        "Sec-WebSocket-Protocol": ", ".join(protocols),
+    }
+    query = {**request.query, "command": command.args}
+    call = Call("GET", request.path, request.verb, request.resource, request.key, query, headers=headers, upgrade=True)
+    about: dict[str, Any] = {"verb": call.verb, "resource": call.resource, "key": call.key, "maybe_applied": True}
+    deadline, output = Deadline(timeout), _Output(command.limit_bytes)
+    stream = transport.open(call, timeout)
+    try:
+        if (protocol := stream.headers.get("Sec-WebSocket-Protocol")) not in protocols:
+            raise MalformedResponseError(f"{transport.server}: expected {_V5}, got the protocol {protocol!r}", **about)
+        stream.exchange.set_timeout(deadline.left())
+        try:
+            _Session(stream, output).run(command.stdin)
+            status = output.status()
+        except (OSError, ValueError) as error:
+            raise transport.failure(error, stream.exchange, call) from error
+    finally:
+        transport.forget(stream)
+    if (code := _exit_code(status)) is None:
+        raise ApiError(redact(str(status.get("message", "the command did not start"))), status=500, **about)
+    return CommandResult(code, bytes(output.channels[_STDOUT]), bytes(output.channels[_STDERR]), output.truncated)
+
+
+def _exit_code(status: dict[str, Any]) -> int | None:
+    match status:
+        case {"status": "Success"}:
+            return 0
+        case {"details": {"causes": [{"reason": "ExitCode", "message": str(code)}, *_]}}:
+            with suppress(ValueError):
+                return int(code)
+    return None
+
+
+class _Output:
+    """Sorts the fragments of messages into their channels, up to a limit for each."""
+
+    def __init__(self, limit: int) -> None:
+        self._limits = {_STDOUT: limit, _STDERR: limit, _STATUS: _STATUS_BYTES}
+        self._channel: int | None = None
+        self.channels = {channel: bytearray() for channel in self._limits}
+        self.truncated = False
+
+    def add(self, fragment: BytesMessage) -> None:
+        data = fragment.data
+        if self._channel is None and data:
+            self._channel, data = data[0], data[1:]
+        if self._channel in self.channels:
+            room = self._limits[self._channel] - len(self.channels[self._channel])
+            self.channels[self._channel] += data[:room]
+            self.truncated |= len(data) > room
+        if fragment.message_finished:
+            self._channel = None
+
+    def status(self) -> dict[str, Any]:
+        try:
+            return msgspec.json.decode(self.channels[_STATUS], type=dict[str, Any])
+        except (msgspec.DecodeError, RecursionError):
+            raise ConnectionResetError("the connection ended before the command did") from None
+
+
+class _Session:
+    """The WebSocket of one command, after the handshake."""
+
+    def __init__(self, stream: HttpStream, output: _Output) -> None:
+        self._exchange = stream.exchange
+        self._socket = stream.response.connection.sock
+        self._frames = Connection(ConnectionType.CLIENT)
+        self._output = output
+        self._open = True
+
+    def run(self, stdin: bytes) -> None:
+        """Send the input, and receive until the server closes the connection."""
+        if stdin:
+            self._send_input(stdin)
+        while self._open:
+            self._receive()
+
+    def _send_input(self, data: bytes) -> None:
+        """Receive between writes: a command whose output is not read stops reading its input."""
+        messages = (bytes([_STDIN]) + data[start : start + _WRITE_BYTES] for start in range(0, len(data), _WRITE_BYTES))
+        with selectors.DefaultSelector() as selector:
+            selector.register(self._socket, selectors.EVENT_READ | selectors.EVENT_WRITE)
+            while self._open:
+                for _, ready in selector.select(self._exchange.remaining()):
+                    if ready & selectors.EVENT_READ:
+                        self._receive()
+                    elif message := next(messages, None):
+                        self._send(BytesMessage(message))
+                    else:
+                        self._send(BytesMessage(bytes([_CLOSE, _STDIN])))
+                        return
+
+    def _send(self, event: Event) -> None:
+        with suppress(OSError):  # the command may have ended; the next read finds its status, or fails too
+            self._socket.settimeout(self._exchange.remaining())
+            self._socket.sendall(self._frames.send(event))
+
+    def _receive(self) -> None:
+        assert self._exchange.reader is not None
+        try:
+            data = self._exchange.reader.read1(_READ_BYTES)
+        except ConnectionResetError:  # also after the status, if the server has left input unread
+            data = b""
+        self._frames.receive_data(data or None)
+        for event in self._frames.events():
+            if isinstance(event, BytesMessage):
+                self._output.add(event)
+            elif isinstance(event, Ping):
+                self._send(event.response())
+            elif isinstance(event, CloseConnection):
+                self._open = False
+                if data:
+                    self._send(event.response())
+                return
