@@ -7,7 +7,7 @@ from informers.objects.views import Json
 from pysedna.apiserver.endpoints import ApiRequest, Endpoints
 from pysedna.apiserver.registry.backend import Registry
 from pysedna.apiserver.store import Watch
-from pysedna.localcluster.http.pod_access import PodAccess
+from pysedna.localcluster.http.pod_access import PodAccess, answer_without_process
 from pysedna.localcluster.http.watch_responses import Hub, stream
 from pysedna.localcluster.http.webhook_calls import Caller
 
@@ -40,13 +40,14 @@ class Handlers:
         api_request = ApiRequest(request.method, target, request.query, body, request.content_type, accept, agent)
         if api_request.is_watch:
             return await self._watch(request, api_request)
-        if self._pod_access and target.kind.resource.qualified == "pods" and target.subresource in ("exec", "log"):
+        if target.kind.resource.qualified == "pods" and target.subresource in ("exec", "log"):
 
             def read() -> Json:
                 return self._backend.store.get(target.kind.resource, target.key).object
 
-            if self._pod_access.serves(read(), target.subresource):
+            if self._pod_access and self._pod_access.serves(read(), target.subresource):
                 return await self._pod_access.handle(request, target.subresource, read)
+            return answer_without_process(read(), target.subresource, request.query.get("container", ""))
         response = await self._endpoints.handle(api_request, warnings)
         return web.Response(body=response.body, status=response.status, content_type="application/json")
 

@@ -20,7 +20,7 @@ from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate, text_error
 
 _SUBRESOURCES = {"containerLogs": "log", "exec": "exec"}
-_STREAMS = {"input": "stdin", "tty": "tty"}
+_STREAMS = {"input": "stdin", "output": "stdout", "error": "stderr", "tty": "tty"}
 """The kubelet's names of the options of `exec`, and those of the API server."""
 _GRACE_SECONDS = 0.5
 _LIMITS = Limits(connections=256, buffered_bytes=16 << 20)

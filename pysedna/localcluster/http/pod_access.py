@@ -10,6 +10,7 @@ from aiohttp import web
 
 from informers.errors import BadRequestError
 from informers.objects.views import Json
+from pysedna.apiserver.endpoints import select_container
 from pysedna.localcluster.http.pod_exec import execute
 from pysedna.localcluster.http.pod_logs import LogOptions, stream_log
 from pysedna.localcluster.processes.layout import Layout
@@ -29,7 +30,7 @@ class PodAccess:
     async def handle(self, request: web.BaseRequest, subresource: str, read: Callable[[], Json]) -> web.StreamResponse:
         """Handle a request. `read` returns the pod as it is now, or raises NotFoundError. Raises ApiError."""
         pod = read()
-        name = _container(pod, request.query.get("container", ""))
+        name = select_container(pod, request.query.get("container", ""))
         paths = self.layout.pod(pod["metadata"]["uid"])
         if subresource == "exec":
             if "running" not in container_status(pod, name)["state"]:
@@ -52,17 +53,6 @@ def container_status(pod: Json, name: str) -> dict[str, Any]:
     return next((entry for entry in found if entry["name"] == name), new)
 
 
-def _container(pod: Json, wanted: str) -> str:
-    spec, name = pod["spec"], pod["metadata"]["name"]
-    names = [entry["name"] for entry in (*spec["containers"], *(spec.get("initContainers") or ()))]
-    if not wanted and len(spec["containers"]) > 1:
-        choices = " ".join(names)
-        raise BadRequestError(f"a container name must be specified for pod {name}, choose one of: [{choices}]")
-    if wanted and wanted not in names:
-        raise BadRequestError(f"container {wanted} is not valid for pod {name}, choose one of: [{' '.join(names)}]")
-    return wanted or str(names[0])
-
-
 def _has_ended(pod: Json, name: str, run: int) -> bool:
     status = container_status(pod, name)
     waiting = status["state"].get("waiting") or {}
@@ -76,3 +66,14 @@ def _no_log(pod: Json, name: str, status: Json, *, previous: bool) -> BadRequest
         return BadRequestError(f"previous terminated {where} not found")
     reason = (status["state"].get("waiting") or {}).get("reason", "ContainerCreating")
     return BadRequestError(f"{where} is waiting to start: {reason}")
+
+
+def answer_without_process(pod: Json, subresource: str, container: str) -> web.Response:
+    """Answer for a pod that is simulated or not scheduled: its log is empty, and it runs no command."""
+    select_container(pod, container)
+    if subresource == "log":
+        return web.Response(text="")
+    name = pod["metadata"]["name"]
+    if not pod["spec"].get("nodeName"):
+        raise BadRequestError(f"pod {name} does not have a host assigned")
+    raise BadRequestError(f"pod {name} is simulated and cannot run commands: use nodes that run pods as processes")

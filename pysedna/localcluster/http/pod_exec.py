@@ -9,7 +9,7 @@ import asyncio
 import json
 import os
 import struct
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -18,6 +18,7 @@ import msgspec
 from aiohttp import WSMsgType, web
 
 from informers.errors import BadRequestError
+from pysedna.localcluster.http.pod_logs import is_set
 from pysedna.localcluster.processes.process import SHIM
 from pysedna.serving.http import messages
 
@@ -36,10 +37,10 @@ async def execute(request: web.BaseRequest, launch: Path) -> web.StreamResponse:
         raise BadRequestError("exec requires a WebSocket: use kubectl 1.31 or newer")
     await socket.prepare(request)
     shim = [*SHIM, "exec", str(launch)]
-    if request.query.get("tty") == "true":
+    if is_set(request.query, "tty"):
         code = await _run_in_terminal(socket, shim, command)
     else:
-        code = await _run_with_pipes(socket, shim, command, has_input=request.query.get("stdin") == "true")
+        code = await _run_with_pipes(socket, shim, command, request.query)
     with suppress(ConnectionError):
         await socket.send_bytes(bytes([_ERROR]) + msgspec.json.encode(exit_status(code)))
     await socket.close()
@@ -60,22 +61,22 @@ def exit_status(code: int) -> dict[str, Any]:
 
 
 async def _run_with_pipes(
-    socket: web.WebSocketResponse, shim: list[str], command: list[str], *, has_input: bool
+    socket: web.WebSocketResponse, shim: list[str], command: list[str], query: Mapping[str, str]
 ) -> int:
     pipe = asyncio.subprocess.PIPE
-    process = await asyncio.create_subprocess_exec(*shim, "-", *command, stdin=pipe, stdout=pipe, stderr=pipe)
-    stdin, stdout, stderr = process.stdin, process.stdout, process.stderr
+    stdout, stderr = (pipe if is_set(query, name) else asyncio.subprocess.DEVNULL for name in ("stdout", "stderr"))
+    process = await asyncio.create_subprocess_exec(*shim, "-", *command, stdin=pipe, stdout=stdout, stderr=stderr)
+    stdin = process.stdin
     assert stdin is not None
-    assert stdout is not None
-    assert stderr is not None
-    if not has_input:
+    if not is_set(query, "stdin"):
         stdin.close()
 
     async def write(data: bytes) -> None:
         stdin.write(data)
         await stdin.drain()
 
-    outputs = [_send(socket, _STDOUT, stdout), _send(socket, _STDERR, stderr)]
+    streams = {_STDOUT: process.stdout, _STDERR: process.stderr}
+    outputs = [_send(socket, channel, stream) for channel, stream in streams.items() if stream]
     return await _serve(socket, process, outputs, write, close=stdin.close)
 
 
@@ -117,9 +118,10 @@ async def _serve(
 
     async def receive() -> None:
         async for message in messages(socket):
-            if message.type is not WSMsgType.BINARY or not message.data:
+            if message.type not in (WSMsgType.BINARY, WSMsgType.TEXT) or not message.data:
                 continue
-            channel, data = message.data[0], message.data[1:]
+            payload = message.data.encode() if message.type is WSMsgType.TEXT else message.data
+            channel, data = payload[0], payload[1:]
             if channel == _STDIN:
                 with suppress(ConnectionError):  # the command has closed its input
                     await write(data)

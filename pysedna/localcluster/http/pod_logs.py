@@ -38,7 +38,7 @@ class LogOptions:
             tail, limit = (int(query[name]) if name in query else None for name in ("tailLines", "limitBytes"))
         except ValueError as error:
             raise BadRequestError(f"invalid log options: {error}") from error
-        previous, follow, timestamps = (query.get(name) == "true" for name in ("previous", "follow", "timestamps"))
+        previous, follow, timestamps = (is_set(query, name) for name in ("previous", "follow", "timestamps"))
         return cls(previous, follow, timestamps, since, tail, limit)
 
     def select_lines(self, lines: Sequence[bytes]) -> bytes:
@@ -118,3 +118,8 @@ def _is_over(has_ended: Callable[[], bool]) -> bool:
 def _time(line: bytes) -> float:
     """When a line was written, to the microsecond: its time has nine decimals, of which Python reads six."""
     return datetime.fromisoformat(f"{line[:26].decode()}+00:00").timestamp()
+
+
+def is_set(query: Mapping[str, str], name: str) -> bool:
+    """Read a boolean parameter as apimachinery does. The official Python client sends "True"."""
+    return query.get(name, "false").lower() not in ("false", "0")

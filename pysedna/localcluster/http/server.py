@@ -169,9 +169,11 @@ class ApiServer:
 
     def _check_origin(self, request: web.BaseRequest) -> None:
         """Refuse requests from web pages: these have an Origin header or, after DNS rebinding, a foreign Host."""
-        if "Origin" in request.headers:
-            raise ForbiddenError("requests with an Origin header are refused, because they come from web pages")
         host = request.url.host or ""
+        # websocket-client, which the official client uses, sends the server's own origin. No page has that one.
+        own = f"{request.scheme}://{request.host}" if is_loopback(host) and "Upgrade" in request.headers else None
+        if request.headers.get("Origin", own) != own:
+            raise ForbiddenError("requests with an Origin header are refused, because they come from web pages")
         if is_loopback(self._host) and not is_loopback(host):
             raise ForbiddenError(f"the Host header must name a loopback address, got {host!r}")
 

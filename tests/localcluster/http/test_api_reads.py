@@ -93,7 +93,7 @@ def test_selectors(api: Api, query: str, expected: list[str]) -> None:
         ("/api/v1/foos", 404, "the server could not find the requested resource"),
         ("/apis/apps/v2/deployments", 404, "the server could not find the requested resource"),
         ("/api/v1/namespaces/default/nodes", 404, "the server could not find the requested resource"),
-        (f"{PODS}/x/log", 501, "pods/log: not supported by the embedded cluster, use a real API server"),
+        (f"{PODS}/x/attach", 501, "pods/attach: not supported by the embedded cluster, use a real API server"),
     ],
 )
 def test_a_read_is_refused(api: Api, path: str, status: int, message: str) -> None:

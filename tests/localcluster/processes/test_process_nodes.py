@@ -210,5 +210,6 @@ def test_without_private_mounts_paths_are_rewritten_and_other_nodes_may_simulate
             pods.wait_until(f"default/{name}", lambda pod, phase=phase: pod and pod["status"]["phase"] == phase, 60)
         for name in ("first", "second"):
             assert cluster.client.raw("GET", f"/api/v1/namespaces/default/pods/{name}/log") == b"xy\n"
-        with pytest.raises(ApiError, match="pods/log: not supported by the embedded cluster"):
-            cluster.client.raw("GET", "/api/v1/namespaces/default/pods/simulated/log")
+        assert cluster.client.logs("default/simulated") == ""
+        with pytest.raises(ApiError, match="is simulated and cannot run commands"):
+            cluster.client.exec("default/simulated", ["true"])
