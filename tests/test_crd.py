@@ -142,6 +142,7 @@ class Node(msgspec.Struct):
         (kind_with(Annotated[str, Meta(pattern="^(?!kube-)")]), r"Page\.spec: the pattern has \(\?!"),
         (msgspec.defstruct("Page", [("status", Part)]), r"Page\.status: needs a default"),
         (msgspec.defstruct("Page", [], forbid_unknown_fields=True), r"Page: must not forbid"),
+        (pydantic.create_model("Page", spec=(list[Annotated[int, rule("false", "no")]], ...)), r"Page\.spec: .* rule"),
         (Demanding, r"Demanding\.status: each field needs a default.*someName"),
         (pydantic.create_model("Page", spec=(pydantic.HttpUrl, ...)), r"Page\.spec: .* uri"),
         (Node, r"Node\.next: Node refers to itself"),

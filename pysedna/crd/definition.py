@@ -77,6 +77,8 @@ def crd(
     if not isinstance(api_version, str) or not re.fullmatch(r"[a-z0-9-]+(\.[a-z0-9-]+)+/v[a-z0-9]+", api_version):
         raise ValueError(f"api_version: expected 'group/version' such as 'example.com/v1', got {api_version!r}")
     group, _, version = api_version.partition("/")
+    if f".{group}".endswith((".k8s.io", ".kubernetes.io")):
+        raise ValueError(f"api_version: the group {group} is reserved for Kubernetes; use a domain of your own")
     kind = type_.__name__
     plural = plural or _plural(kind.lower())
     for name in (kind.lower(), f"{kind.lower()}list", plural, *short_names, *categories):

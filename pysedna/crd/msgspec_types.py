@@ -6,6 +6,7 @@ drops the rules of an optional struct, and its errors do not name the field.
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import Any, get_origin, get_type_hints
 
 import msgspec
@@ -18,7 +19,7 @@ from pysedna.crd.formats import FORMATS
 _Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
 
 # Types with other constraints than these, such as a time without a zone, have no schema.
-_FIXED = (
+_FIXED: Sequence[tuple[inspect.Type, Mapping[str, object]]] = (
     (inspect.AnyType(), {}),
     (inspect.RawType(), {}),
     (inspect.NoneType(), {"type": "null"}),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, get_args
 
 import msgspec
 from pydantic import BaseModel
@@ -45,11 +45,17 @@ class _Generator(GenerateJsonSchema):
             part = result.get("properties", {}).get(field.alias or name, {})
             if name in descriptions:
                 part.setdefault("description", descriptions[name])
+            if _has_meta(field.annotation):
+                part[_PROBLEM] = "a rule inside the type of a pydantic field; annotate the whole field"
             for meta in field.metadata:
                 if isinstance(meta, msgspec.Meta):
                     for rule in (meta.extra_json_schema or {}).get("x-kubernetes-validations", ()):
                         part.setdefault("x-kubernetes-validations", []).append(rule)
         return result
+
+
+def _has_meta(annotation: object) -> bool:
+    return isinstance(annotation, msgspec.Meta) or any(map(_has_meta, get_args(annotation)))
 
 
 def _inline(given: Json, definitions: Json, path: str, parents: tuple[str, ...]) -> Json:

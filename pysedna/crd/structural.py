@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 import re
+from contextlib import suppress
 from typing import Any
 
 from informers.objects.views import Json
@@ -18,7 +19,7 @@ _INT_OR_STRING = "x-kubernetes-int-or-string"
 _RULES = "x-kubernetes-validations"
 _SCALARS = {str: "string", int: "integer", float: "number", bool: "boolean"}
 _TYPES = {**_SCALARS, list: "array", dict: "object"}
-_SIZES = {str: "Length", list: "Items", dict: "Properties"}
+_SIZES: dict[type, str] = {str: "Length", list: "Items", dict: "Properties"}
 _COMMENTS = {"title", "examples", "deprecated", "readOnly", "writeOnly"}
 _KEYWORD = re.compile(
     "type|format|description|default|nullable|enum|pattern|multipleOf|items|properties|additionalProperties|required"
@@ -178,7 +179,8 @@ def _is_valid(value: Any, schema: Json) -> bool:
     if size := _SIZES.get(type(value)):
         checks.append(schema.get(f"min{size}", 0) <= len(value) <= schema.get(f"max{size}", math.inf))
     if actual == "string":
-        checks.append(re.search(schema.get("pattern", ""), value, re.ASCII) is not None)
+        with suppress(re.error):  # pydantic and the server also have syntax that Python lacks
+            checks.append(re.search(schema.get("pattern", ""), value, re.ASCII) is not None)
     elif actual == "object":
         checks.append(value.keys() >= set(schema.get("required", ())))
     elif actual in ("integer", "number"):
