@@ -11,8 +11,8 @@ from pysedna.sedna.api.common import (
     GROUP,
     VERSION,
     KeyValue,
-    ObjectMeta,
     Reference,
+    SednaMetadata,
     SednaResource,
 )
 from pysedna.sedna.api.crds import KINDS, crds
@@ -68,7 +68,7 @@ __all__ = [
     "Model",
     "ModelSpec",
     "ModelStatus",
-    "ObjectMeta",
+    "SednaMetadata",
     "ObjectSearchService",
     "ObjectSearchServiceSpec",
     "ObjectTrackingService",

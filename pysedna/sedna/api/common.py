@@ -100,7 +100,7 @@ class DisconnectedNode(Base, frozen=True, kw_only=True):
     since: Time
 
 
-class ObjectMeta(Base, frozen=True, kw_only=True):
+class SednaMetadata(Base, frozen=True, kw_only=True):
     """The fields of an object's metadata that the controllers read."""
 
     name: str = ""
@@ -119,7 +119,7 @@ class SednaResource(Base, frozen=True, kw_only=True):
 
     api_version: str = API_VERSION
     kind: str = ""
-    metadata: ObjectMeta = ObjectMeta()
+    metadata: SednaMetadata = SednaMetadata()
 
     @classmethod
     def from_dict(cls, obj: Mapping[str, Any]) -> Self:
