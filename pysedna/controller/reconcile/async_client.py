@@ -23,9 +23,9 @@ class AsyncClient:
     """
 
     def __init__(self, client: Client) -> None:
-        self.logs = _on_thread(client.logs)
+        self.logs = on_thread(client.logs)
         """Like `informers.Client.logs`, as a coroutine."""
-        self.exec = _on_thread(client.exec)
+        self.exec = on_thread(client.exec)
         """Like `informers.Client.exec`, as a coroutine."""
         self._client = client
 
