@@ -10,8 +10,9 @@ import json
 import os
 import struct
 from collections.abc import Callable, Coroutine, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
+from subprocess import DEVNULL, PIPE
 from typing import Any
 
 import msgspec
@@ -63,9 +64,12 @@ def exit_status(code: int) -> dict[str, Any]:
 async def _run_with_pipes(
     socket: web.WebSocketResponse, shim: list[str], command: list[str], query: Mapping[str, str]
 ) -> int:
-    pipe = asyncio.subprocess.PIPE
-    stdout, stderr = (pipe if is_set(query, name) else asyncio.subprocess.DEVNULL for name in ("stdout", "stderr"))
-    process = await asyncio.create_subprocess_exec(*shim, "-", *command, stdin=pipe, stdout=stdout, stderr=stderr)
+    # Not asyncio's own pipes, which cannot be closed and stay open if a client leaves output unread.
+    pipes = {channel: os.pipe() for channel, name in ((_STDOUT, "stdout"), (_STDERR, "stderr")) if is_set(query, name)}
+    stdout, stderr = (pipes[channel][1] if channel in pipes else DEVNULL for channel in (_STDOUT, _STDERR))
+    process = await asyncio.create_subprocess_exec(*shim, "-", *command, stdin=PIPE, stdout=stdout, stderr=stderr)
+    for _, far in pipes.values():
+        os.close(far)
     stdin = process.stdin
     assert stdin is not None
     if not is_set(query, "stdin"):
@@ -75,8 +79,7 @@ async def _run_with_pipes(
         stdin.write(data)
         await stdin.drain()
 
-    streams = {_STDOUT: process.stdout, _STDERR: process.stderr}
-    outputs = [_send(socket, channel, stream) for channel, stream in streams.items() if stream]
+    outputs = [_send(socket, channel, near) for channel, (near, _) in pipes.items()]
     return await _serve(socket, process, outputs, write, close=stdin.close)
 
 
@@ -87,9 +90,8 @@ async def _run_in_terminal(socket: web.WebSocketResponse, shim: list[str], comma
     near, far = os.openpty()
     process = await asyncio.create_subprocess_exec(*shim, "tty", *command, stdin=far, stdout=far, stderr=far)
     os.close(far)
-    loop, output = asyncio.get_running_loop(), asyncio.StreamReader()
-    reading, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(output), os.fdopen(near, "rb", 0))
-    writing, _ = await loop.connect_write_pipe(asyncio.BaseProtocol, os.fdopen(os.dup(near), "wb", 0))
+    loop = asyncio.get_running_loop()
+    writing, _ = await loop.connect_write_pipe(asyncio.BaseProtocol, os.fdopen(near, "wb", 0))
 
     async def write(data: bytes) -> None:
         writing.write(data)
@@ -99,9 +101,8 @@ async def _run_in_terminal(socket: web.WebSocketResponse, shim: list[str], comma
         fcntl.ioctl(near, termios.TIOCSWINSZ, struct.pack("HHHH", size["Height"], size["Width"], 0, 0))
 
     try:
-        return await _serve(socket, process, [_send(socket, _STDOUT, output)], write, resize=resize)
+        return await _serve(socket, process, [_send(socket, _STDOUT, os.dup(near))], write, resize=resize)
     finally:
-        reading.close()
         writing.close()
 
 
@@ -142,7 +143,10 @@ async def _serve(
             process.terminate()
 
 
-async def _send(socket: web.WebSocketResponse, channel: int, output: asyncio.StreamReader) -> None:
-    with suppress(OSError):  # the client has disconnected, or the terminal was closed
+async def _send(socket: web.WebSocketResponse, channel: int, descriptor: int) -> None:
+    """Send what can be read from a file descriptor, and close it."""
+    loop, output, file = asyncio.get_running_loop(), asyncio.StreamReader(), os.fdopen(descriptor, "rb", 0)
+    reading, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(output), file)
+    with closing(reading), suppress(OSError):  # the client has disconnected, or the terminal was closed
         while data := await output.read(1 << 15):
             await socket.send_bytes(bytes([channel]) + data)
