@@ -10,6 +10,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
@@ -35,11 +36,11 @@ from pysedna.controller.events.metrics import EventMetrics
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
-from pysedna.controller.manager.runnables import Runnable, RunnableGroup, runnable_name
+from pysedna.controller.manager.runnables import Runnable, RunnableGroup
 from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.operator.reconciler import ObjectReconciler, default_name
 from pysedna.controller.reconcile.context import Context
-from pysedna.controller.reconcile.controller import Controller, Reconcile, ReconcileResult, poll_until
+from pysedna.controller.reconcile.controller import Controller, Reconcile, ReconcileResult
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.references import NamedBy
@@ -76,19 +77,6 @@ class ControllerOptions(TypedDict, total=False):
 
 class _Stop(Exception):
     """The manager was told to stop."""
-
-
-class _AfterSync:
-    """Delays a runnable until all caches have synced, since it does not declare which of them it reads."""
-
-    def __init__(self, runnable: Runnable, synced: threading.Event) -> None:
-        self.name = runnable_name(runnable)
-        self._runnable = runnable
-        self._synced = synced
-
-    def run(self, stop: threading.Event) -> None:
-        if poll_until(self._synced.is_set, stop):
-            self._runnable.run(stop)
 
 
 class Manager:
@@ -154,7 +142,8 @@ class Manager:
         self._transforms: list[Callable[[Object], Object]] = []
         self._led: list[Controller] = []  # those that need leadership
         self._begun = self._caches_started = False
-        self._synced = threading.Event()
+        # Runnables do not declare which caches they read, so they are held until all have synced. None after that.
+        self._held: list[tuple[RunnableGroup, Runnable]] | None = []
         self._abandoned = threading.Event()
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
@@ -342,7 +331,12 @@ class Manager:
         """
         valid = callable(getattr(runnable, "run", None)) and not isinstance(runnable, type)
         expect(valid, "runnable", "an object with a method run(stop)", runnable)
-        (self._leaders if needs_leadership else self._others).add(_AfterSync(runnable, self._synced))
+        group = self._leaders if needs_leadership else self._others
+        with self._lock:
+            if self._held is not None and not group.stop.is_set():
+                self._held.append((group, runnable))
+                return
+        group.add(runnable)
 
     def add_health_check(self, name: str, check: Check) -> None:
         """Add a check to /healthz, the endpoint for a liveness probe.
@@ -476,7 +470,15 @@ class Manager:
                 _log.warning("manager %s is waiting for caches to sync: %s", self.name, text)
                 next_warning, interval = time.monotonic() + 10.0, _POLL
             self._pause(stop, interval)
-        self._synced.set()
+        self._pause(stop, 0.0)
+        self._release_runnables()
+
+    def _release_runnables(self) -> None:
+        with self._lock:
+            held, self._held = self._held or [], None
+        for group, runnable in held:
+            with suppress(ManagerStopped):  # the lease was lost meanwhile, which `run` reports
+                group.add(runnable)
 
     def _required_informers(self) -> list[SharedInformer]:
         """Return all informers but those of kinds that are not served, and optional for each of their controllers."""

@@ -205,7 +205,7 @@ class Controller:
         registrations: list[Registration] = []
         workers: list[threading.Thread] = []
         try:
-            if not poll_until(self.is_ready, stop):
+            if not _poll_until(self.is_ready, stop):
                 return
             missing = self._missing_kinds()
             initial = []
@@ -213,7 +213,7 @@ class Controller:
                 registrations.append(informer.add_event_handler(on_event=self._handler(watch)))
                 if informer.has_synced():
                     initial.append(registrations[-1])
-            if not poll_until(lambda: all(registration.has_synced() for registration in initial), stop):
+            if not _poll_until(lambda: all(registration.has_synced() for registration in initial), stop):
                 return
             workers = [self._worker(number, stop) for number in range(self._workers)]
             while not stop.wait(0.25):
@@ -401,7 +401,7 @@ class Controller:
             self.queue.add_after(key, decision.delay, priority=decision.priority)
 
 
-def poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:
+def _poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:
     """Wait until `condition` holds, checking less and less often. Return False if `stop` is set first."""
     seconds = 0.005
     while not condition():
