@@ -66,6 +66,19 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
         """
         return next((condition for condition in self.conditions if condition.type == type), None)
 
+    def is_true(self, type: str) -> bool:
+        """Whether a condition is set and holds, like apimachinery's ``meta.IsStatusConditionTrue``.
+
+        >>> status = Status()
+        >>> status.set("Ready", True, reason="Running")
+        >>> status.set("Degraded", False, reason="Running")
+        >>> [status.is_true(type) for type in ("Ready", "Degraded", "Paused")]
+        [True, False, False]
+
+        :param type: such as "Ready"
+        """
+        return any(condition.type == type and condition.status == "True" for condition in self.conditions)
+
     def set(
         self, type: str, status: bool | Literal["True", "False", "Unknown"], *, reason: str, message: str = ""
     ) -> None:

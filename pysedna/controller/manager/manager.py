@@ -237,7 +237,7 @@ class Manager:
         expect(isinstance(owns, Sequence), "owns", "a list of kinds", owns)
         name = name or default_name(kind, self.name)
         owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
-        adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned, recorder=self.recorder(name))
+        adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned)
         options["watches"] = [*adapter.watches(), *options.get("watches", ())]
         options["predicates"] = [adapter.is_news, *options.get("predicates", ())]
         return self.controller(name, kind, adapter, **options)
@@ -301,6 +301,7 @@ class Manager:
                 clock=self._clock,
                 gate=self._leader_gate if needs_leadership else self._gate,
                 metrics=self._metrics,
+                recorder=self.recorder(name),
                 workers=workers,
                 timeout=timeout,
                 min_interval=min_interval,

@@ -16,7 +16,6 @@ from informers.redaction import redact
 from pysedna.controller.arguments import expect
 from pysedna.controller.custom_resource import CustomResource
 from pysedna.controller.errors import ControllerError, TerminalError
-from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.operator import manifests, status
 from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind, write_checked
 from pysedna.controller.operator.status import Failure, Json
@@ -59,7 +58,6 @@ class ObjectReconciler:
         *,
         finalize: Function | None,
         owns: Sequence[Owns],
-        recorder: EventRecorder,
     ) -> None:
         if not _NAME.fullmatch(name):
             raise ValueError(f"name must be a label value (at most 63 letters, digits, '-', '_' or '.'), not {name!r}")
@@ -68,7 +66,6 @@ class ObjectReconciler:
         self.name, self.kind, self.owns = name, kind, owns
         self.function: Function = reconcile_function(function, "reconcile", "object")
         self.finalize: Function | None = finalize and reconcile_function(finalize, "finalize", "object")
-        self._recorder = recorder
         self._reported = status.REPORTED_FIELDS if _is_custom(kind) and _has_status(kind) else frozenset()
         self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
         self._owned: dict[Kind, OwnedKind] = {}
@@ -161,7 +158,7 @@ class ObjectReconciler:
             return
         context.seen_secrets.add(kind_of(self.kind), obj)
         failure = _failure(obj, error, context.seen_secrets.values())
-        self._recorder.event(obj, "Warning", *failure)
+        context.recorder.event(obj, "Warning", *failure)
         for changes in (None,) if model is None else (model, None):  # the function's status may be what is wrong
             try:
                 self._write_status(obj, changes, failure, context)

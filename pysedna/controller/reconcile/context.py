@@ -18,6 +18,7 @@ from informers import KindNotFoundError, LabelSelector, Lister, Object, ObjectKe
 from informers.key import as_key
 from informers.objects.models import Kind, from_object, kind_of
 from pysedna.controller.errors import Cancelled, ControllerError
+from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.operator.children import Child, Children, ChildSet
 from pysedna.controller.reconcile.async_client import AsyncClient, on_thread
 from pysedna.controller.reconcile.caches import Cache, CachedReader, CacheMiss, get_live
@@ -65,6 +66,7 @@ class Context:
     :param priority: the priority that the key had in the queue
     :param reconcile_id: unique for each reconcile
     :param log: the controller's logger adds controller, key and reconcile_id to each record
+    :param recorder: records events under the name of the controller; by default they are dropped
     :param on_write: called after each write of a single object
     :param caches: those of the controller; without them, all reads go to the server
     """
@@ -80,6 +82,7 @@ class Context:
         priority: int = 0,
         reconcile_id: str = "",
         log: logging.Logger | logging.LoggerAdapter[Any] | None = None,
+        recorder: EventRecorder | None = None,
         on_write: OnWrite | None = None,
         caches: Sequence[Cache] = (),
     ) -> None:
@@ -88,6 +91,7 @@ class Context:
         self.priority = priority
         self.reconcile_id = reconcile_id
         self.log = log if log is not None else logging.getLogger(__name__)
+        self.recorder = recorder if recorder is not None else EventRecorder("", lambda event: None)
         self._clock = clock if clock is not None else MonotonicClock()
         self._gate = gate
         self.child_set: ChildSet | None = None

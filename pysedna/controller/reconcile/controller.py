@@ -27,6 +27,7 @@ from informers.redaction import redact_record
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
+from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.context import Context, Gate, ReconcileLog
 from pysedna.controller.reconcile.metrics import ControllerMetrics
@@ -106,6 +107,7 @@ class Controller:
     :param clock: measures deadlines and durations
     :param gate: raises `NotLeading` or `Cancelled` while no reconcile may start or continue
     :param metrics: shared by the controllers of a manager
+    :param recorder: passed to each `Context`
     :param workers: how many keys are reconciled at once
     :param timeout: seconds that a reconcile may take; None means no limit
     :param min_interval: the least seconds between the starts of two reconciles of a key
@@ -123,6 +125,7 @@ class Controller:
         clock: Clock,
         gate: Gate,
         metrics: ControllerMetrics,
+        recorder: EventRecorder | None = None,
         workers: int = 1,
         timeout: float | None = None,
         min_interval: float = 0.0,
@@ -159,6 +162,7 @@ class Controller:
         # IDs count up from a random one. Reading random bytes each time would hand the interpreter to other threads.
         self._id_prefix = str(uuid.uuid4())[:-12]
         self._metrics = metrics.register(name, workers, lambda: self._active)
+        self._recorder = recorder
 
     @property
     def kind(self) -> tuple[str, str]:
@@ -342,6 +346,7 @@ class Controller:
             priority=self.queue.priority(key),
             reconcile_id=reconcile_id,
             log=ReconcileLog(_log, self.name, key, reconcile_id),
+            recorder=self._recorder,
             on_write=partial(self._own_writes.record, key),
             caches=self.caches,
         )
