@@ -1,50 +1,28 @@
-"""Define a custom resource and its controller: each Page gets a ConfigMap with its HTML.
-
-`python examples/pages.py` needs no Kubernetes cluster: it starts an embedded one, and prints a command to try in
-another terminal.
-"""
-
-from typing import Any
+"""The smallest operator: each Page gets a ConfigMap. Run it with `pysedna run --local examples/pages.py`."""
+# isort: skip_file
 
 import msgspec
-
-from informers import ObjectKey
-from pysedna.controller import Context, Manager, crd, create_or_update
-from pysedna.localcluster import LocalCluster
-
-PAGE, CONFIG_MAP = ("example.com/v1", "Page"), ("v1", "ConfigMap")
+from lightkube.models.core_v1 import ConfigMap
+from pysedna.controller import Context, CustomResource, Manager, Status, crd
 
 
 class PageSpec(msgspec.Struct):
     title: str
-    text: str = "Coming soon."
 
 
-class Page(msgspec.Struct):
+class Page(CustomResource):
+    api_version = "example.com/v1"
     spec: PageSpec
+    status: Status
 
 
-def reconcile(key: ObjectKey, context: Context) -> None:
-    page = pages.get(key)
-    if page is None or page.deletion_timestamp:
-        return  # its ConfigMap is deleted with it
-    spec = page.decode(Page).spec
-
-    def render(config_map: dict[str, Any]) -> None:
-        config_map["data"] = {"index.html": f"<h1>{spec.title}</h1><p>{spec.text}</p>"}
-
-    config_map = {"metadata": {"name": key.name, "namespace": key.namespace}}
-    _, outcome = create_or_update(context.client.resource(CONFIG_MAP), config_map, render, owner=page)
-    print(f"{key}: {outcome}", flush=True)
+CRD = crd(Page)
 
 
-with LocalCluster() as cluster:
-    cluster.install_crds([crd(Page, "example.com/v1")])
-    welcome = {"metadata": {"name": "welcome", "namespace": "default"}, "spec": {"title": "Hello"}}
-    cluster.client.resource(PAGE).create(welcome)
-    print(f"try: kubectl --kubeconfig {cluster.kubeconfig} delete configmap welcome", flush=True)
+def reconcile(page: Page, context: Context) -> None:
+    context.apply_children([ConfigMap(data={"index.md": f"# {page.spec.title}"})])
+    page.status.set("Ready", True, reason="Published")
 
-    manager = Manager(cluster.client, name="pages")
-    pages = manager.informers.informer(PAGE).lister
-    manager.controller("pages", PAGE, reconcile, owns=[CONFIG_MAP])
-    manager.run()  # until Ctrl-C
+
+def setup(manager: Manager) -> None:
+    manager.reconciler(Page, reconcile, owns=[ConfigMap])

@@ -61,19 +61,6 @@ def test_pod_watcher() -> None:
         assert any(line.startswith(("added default/web-", "found default/web-")) for line in lines)
 
 
-def test_pages() -> None:
-    with started("pages.py") as process:
-        first, *_ = read_until(process, ["default/welcome: created"])
-        kubeconfig = first.split()[first.split().index("--kubeconfig") + 1]
-        with Client.from_kubeconfig(kubeconfig) as client:
-            config_maps = client.resource("v1", "ConfigMap")
-            assert config_maps.get("default/welcome")["data"] == {"index.html": "<h1>Hello</h1><p>Coming soon.</p>"}
-            config_maps.delete("default/welcome")
-            read_until(process, ["default/welcome: created"])
-            client.resource("example.com/v1", "Page").patch("default/welcome", {"spec": {"title": "Bye"}})
-            read_until(process, ["default/welcome: updated"])
-
-
 @pytest.mark.slow
 def test_the_pod_watcher_runs_on_any_kubeconfig(tmp_path: Path) -> None:
     kubeconfig = tmp_path / "config"

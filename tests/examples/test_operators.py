@@ -1,0 +1,120 @@
+"""The example operators, on both clusters."""
+
+import runpy
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from informers import Object, Resource
+from pysedna.controller import Manager
+from pysedna.testing import Cluster
+from tests.support.managers import RunningManager
+from tests.support.waiting import TIMEOUT
+
+EXAMPLES = Path(__file__).parents[2] / "examples"
+
+
+@contextmanager
+def operator(cluster: Cluster, example: str, *namespaces: str) -> Iterator[Resource]:
+    """Run an example, and yield the resource of its custom kind."""
+    module = runpy.run_path(str(EXAMPLES / example))
+    cluster.install_crds([module["CRD"]])
+    manager = Manager(cluster.client, name="test", namespaces=namespaces or None, http=None)
+    module["setup"](manager)
+    with RunningManager(manager):
+        yield cluster.client.resource("example.com/v1", module["CRD"]["spec"]["names"]["kind"])
+
+
+def wait_for(resource: Resource, key: str, predicate: Callable[[Object], bool] = lambda _: True) -> Any:
+    return resource.wait_until(key, lambda obj: obj is not None and predicate(obj), TIMEOUT)
+
+
+def wait_for_deletion(resource: Resource, key: str) -> None:
+    resource.wait_until(key, lambda obj: obj is None, TIMEOUT)
+
+
+def reports(reason: str) -> Callable[[Object], bool]:
+    def predicate(obj: Object) -> bool:
+        status = obj.get("status", {})
+        return status.get("observedGeneration") == obj.generation and status["conditions"][0]["reason"] == reason
+
+    return predicate
+
+
+@pytest.mark.parametrize(("example", "limit"), [("pages.py", 25), ("shared_secrets.py", 40), ("application.py", 60)])
+def test_an_operator_stays_short(example: str, limit: int) -> None:
+    assert sum(map(bool, (EXAMPLES / example).read_text().splitlines())) <= limit
+
+
+def test_a_config_map_comes_back_and_follows_its_page(cluster: Cluster, namespace: str) -> None:
+    key, config_maps = f"{namespace}/welcome", cluster.client.resource("v1", "ConfigMap")
+    with operator(cluster, "pages.py", namespace) as pages:
+        pages.create({"metadata": {"name": "welcome", "namespace": namespace}, "spec": {"title": "Hello"}})
+        wait_for(pages, key, reports("Published"))
+        config_maps.delete(key)
+        assert wait_for(config_maps, key)["data"] == {"index.md": "# Hello"}
+        pages.patch(key, {"spec": {"title": "Bye"}})
+        wait_for(config_maps, key, lambda obj: obj["data"] == {"index.md": "# Bye"})
+
+
+def test_the_children_of_an_app_follow_its_spec_and_its_password_stays(cluster: Cluster, namespace: str) -> None:
+    key, resource = f"{namespace}/shop", cluster.client.resource
+    secrets, stateful_sets = resource("v1", "Secret"), resource("apps/v1", "StatefulSet")
+    budgets, ingresses = resource("policy/v1", "PodDisruptionBudget"), resource("networking.k8s.io/v1", "Ingress")
+    spec = {"image": "shop:1", "replicas": 2, "host": "shop.example.com", "resources": {"limits": {"cpu": "0.5"}}}
+    with operator(cluster, "application.py", namespace) as apps:
+        app = apps.create({"metadata": {"name": "shop", "namespace": namespace}, "spec": spec})
+        wait_for(apps, key, reports("Starting"))
+        for children in (secrets, resource("v1", "Service"), stateful_sets, budgets, ingresses):
+            assert children.get(key).controller.uid == app.uid
+        password = secrets.get(key)["data"]["PASSWORD"]
+
+        apps.patch(key, {"spec": {"issuer": "acme"}})
+        failed = wait_for(apps, key, reports("ReconcileFailed"))  # cert-manager is not installed
+        assert "cert-manager.io" in failed["status"]["conditions"][0]["message"]
+
+        apps.patch(key, {"spec": {"host": None}})
+        apps.patch(key, {"spec": {"replicas": 0}}, subresource="scale")
+        wait_for(apps, key, reports("Running"))
+        wait_for_deletion(budgets, key)
+        wait_for_deletion(ingresses, key)
+        assert stateful_sets.get(key)["spec"]["replicas"] == 0
+        assert secrets.get(key)["data"]["PASSWORD"] == password
+
+    apps.patch(key, {"status": {"replicas": 1}}, subresource="status")  # so `finalize` tries a pod that is gone
+    apps.delete(key)
+    assert apps.get(key).deletion_timestamp
+    with operator(cluster, "application.py", namespace):
+        wait_for_deletion(apps, key)
+
+
+def test_copies_follow_the_secret_and_the_labels_of_namespaces(cluster: Cluster, namespace: str) -> None:
+    secrets, namespaces = cluster.client.resource("v1", "Secret"), cluster.client.resource("v1", "Namespace")
+    copy, labels = f"{namespace}/token", {"share": namespace}
+    namespaces.create({"metadata": {"name": "shared-secrets", "labels": labels}})
+    namespaces.patch(namespace, {"metadata": {"labels": labels}})
+    foreign = secrets.create({"metadata": {"name": "token", "namespace": namespace}})
+    with operator(cluster, "shared_secrets.py") as shared:
+        spec = {"secretName": "token", "namespaceSelector": f"share={namespace}"}
+        shared.create({"metadata": {"name": "token"}, "spec": spec})
+        wait_for(shared, "token", reports("SecretNotFound"))
+        original = secrets.create({"metadata": {"name": "token", "namespace": "shared-secrets"}, "data": {"a": "MQ=="}})
+        wait_for(shared, "token", reports("ReconcileFailed"))
+        assert secrets.get(copy).resource_version == foreign.resource_version
+
+        secrets.delete(copy)
+        wait_for(shared, "token", reports("Copied"))
+        secrets.patch(original.key, {"data": {"a": None, "b": "Mg=="}})
+        wait_for(secrets, copy, lambda obj: obj["data"] == {"b": "Mg=="})
+
+        namespaces.patch(namespace, {"metadata": {"labels": {"share": None}}})
+        wait_for_deletion(secrets, copy)
+        namespaces.patch(namespace, {"metadata": {"labels": labels}})
+        wait_for(secrets, copy)
+        secrets.delete(original.key)
+        wait_for_deletion(secrets, copy)
+        shared.delete("token")
+    namespaces.delete("shared-secrets")
