@@ -68,10 +68,10 @@ def reconcile(app: App, context: Context) -> None:
 def finalize(app: App, context: Context) -> None:
     if app.status.replicas:
         with suppress(InformersError):  # a pod that has crashed must not block the deletion
-            context.client.exec(f"{app.key}-0", ["sync"])
+            context.client.exec(f"{app.key}-0", ["sync"], timeout=10)
 
 
 def setup(manager: Manager) -> None:
     kinds = [apps_v1.StatefulSet, core_v1.Service, policy_v1.PodDisruptionBudget, net.Ingress]
     special = [Owns(core_v1.Secret, update=False), Owns(("cert-manager.io/v1", "Certificate"), optional=True)]
-    manager.reconciler(App, reconcile, owns=[*kinds, *special], finalize=finalize, timeout=60)
+    manager.reconciler(App, reconcile, owns=[*kinds, *special], finalize=finalize)

@@ -61,11 +61,12 @@ def test_what_a_page_shows_works(page: str, blocks: list[str]) -> None:
 
 
 def tutorial() -> tuple[str, str, str]:
-    """The controller that the tutorial builds, the optional change of its last section, and the tests."""
+    """The controller that the tutorial builds, the same after its optional last section, and the tests."""
     blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/start/tutorial.md").read_text(), re.DOTALL)
     tests = [block for block in blocks if "def test_" in block]
-    *program, change = [block for block in blocks if block not in tests]
-    return "\n\n".join(program), change, "\n\n".join(tests)
+    *program, finalizer, change = [block for block in blocks if block not in tests]
+    basic = "\n\n".join(program)
+    return basic, basic.replace(change.splitlines(keepends=True)[0], change) + finalizer, "\n\n".join(tests)
 
 
 @pytest.mark.slow
@@ -91,20 +92,19 @@ def definitions(program: str) -> dict[str, str]:
 
 def test_the_tutorial_builds_the_controller_that_pysedna_new_writes() -> None:
     built = definitions(tutorial()[0])
-    del built["update_inventory"]  # of the optional last section
     assert built == definitions((ROOT / "pysedna/cli/project/controller.py").read_text())
 
 
 def test_the_finalizer_of_the_tutorial_removes_a_deleted_plan_from_the_inventory() -> None:
-    program, change, _ = tutorial()
+    _, program, _ = tutorial()
     controller = ModuleType("controller")
-    exec(program.replace(change.splitlines(keepends=True)[0], change), controller.__dict__)
+    exec(program, controller.__dict__)
     inventory = {"metadata": {"name": "backup-inventory", "namespace": "default"}}
     plan = {"metadata": {"name": "database", "namespace": "default"}, "spec": {"volume": "data"}}
     stop = threading.Event()
     with LocalCluster() as cluster, ThreadPoolExecutor(1) as pool:
         cluster.install_crds([controller.CRD])
-        config_maps, plans = cluster.client.resource("v1", "ConfigMap"), cluster.client.resource(controller.PLAN)
+        config_maps, plans = cluster.client.resource("v1", "ConfigMap"), cluster.client.resource(controller.BackupPlan)
         config_maps.create(inventory)
         plans.create(plan)
         manager = Manager(cluster.client, name="test", http=None)

@@ -33,9 +33,12 @@ def test_its_role_allows_all_that_its_controller_does(control_plane: ControlPlan
             plans = client.resource("example.com/v1", "BackupPlan")
             plans.create({"metadata": metadata, "spec": {"volume": "data"}})
             plans.wait_until("default/database", is_starting, timeout=60)
+            plans.patch("default/database", {"spec": {"volume": ""}})  # the server refuses such a Deployment
+            plans.wait_until("default/database", lambda plan: "ReconcileFailed" in str(plan["status"]), timeout=60)
         finally:
             controller.terminate()  # it writes its events first
     selector = "involvedObject.kind=BackupPlan,involvedObject.name=database"
     events = client.resource("v1", "Event").list(namespace="default", field_selector=selector)
-    assert [(event["reason"], event["type"]) for event in events.items] == [("Starting", "Normal")]
+    assert {(event["reason"], event["type"]) for event in events.items} == {("ReconcileFailed", "Warning")}
+    assert all("claimName" in event["message"] for event in events.items)
     plans.delete("default/database")
