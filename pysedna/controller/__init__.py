@@ -51,7 +51,6 @@ from pysedna.controller.util.adoption import ControllerRefManager
 from pysedna.controller.util.conditions import set_condition
 from pysedna.controller.util.ownership import (
     add_finalizer,
-    apply_child,
     create_or_update,
     owner_reference,
     remove_finalizer,
@@ -102,7 +101,6 @@ __all__ = [
     "all_of",
     "annotation_changed",
     "any_of",
-    "apply_child",
     "create_or_update",
     "crd",
     "add_finalizer",

@@ -10,8 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from informers import ObjectKey
-from pysedna.controller import Context, Manager, apply_child
+from pysedna.controller import Context, Manager
 from pysedna.testing import ControlPlane
 from tests.support.managers import RunningManager
 
@@ -49,14 +48,13 @@ def test_a_manager_follows_a_cluster_that_was_restored(own_control_plane: Contro
     def named(name: str) -> dict[str, object]:
         return {"metadata": {"name": name, "namespace": "default"}}
 
-    def reconcile(key: ObjectKey, context: Context) -> None:
-        if owner := informer.lister.get(key):
-            apply_child(context.client.resource(CHILD), named(key.name), owner=owner, field_manager="test")
+    def reconcile(owner: object, context: Context) -> None:
+        context.apply_children([{"apiVersion": CHILD[0], "kind": CHILD[1]}])
 
     def expect_child(name: str) -> None:
         children.wait_until(f"default/{name}", lambda child: child is not None, WAIT)
 
-    manager.controller("c", OWNER, reconcile, owns=[CHILD])
+    manager.reconciler(OWNER, reconcile, owns=[CHILD])
     with RunningManager(manager):
         owners.create(named("kept"))
         expect_child("kept")

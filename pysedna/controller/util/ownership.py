@@ -11,16 +11,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Literal
 
-from informers import (
-    AlreadyExistsError,
-    ConflictError,
-    GroupVersionKind,
-    NotFoundError,
-    Object,
-    ObjectKey,
-    Resource,
-    retry_on_conflict,
-)
+from informers import AlreadyExistsError, ConflictError, GroupVersionKind, NotFoundError, Object, ObjectKey, Resource
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import OwnershipConflict
 from pysedna.controller.reconcile.caches import CacheMiss, get_live
@@ -29,15 +20,11 @@ from pysedna.controller.reconcile.predicates import api_group
 
 Outcome = Literal["created", "updated", "unchanged"]
 
-# etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
-# conflict if the object exists, and creates it otherwise.
-_ONLY_IF_ABSENT = "1"
-
 
 def owner_reference(owner: Object, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
     """Return the entry for `metadata.ownerReferences` that makes an object a child of `owner`.
 
-    It does not see the child, so it checks nothing about it. Prefer `apply_child`, `create_or_update` or
+    It does not see the child, so it checks nothing about it. Prefer `Context.apply_children`, `create_or_update` or
     `set_controller_reference`.
 
     :param owner: as read from the server or a cache
@@ -106,38 +93,6 @@ def _describe(obj: Mapping[str, Any]) -> str:
     metadata = obj["metadata"]
     key = ObjectKey(metadata.get("namespace") or "", metadata.get("name") or metadata.get("generateName") or "")
     return f"{obj.get('kind') or 'the object'} {key}"
-
-
-def apply_child(
-    resource: Resource, desired: Mapping[str, Any], *, owner: Object, field_manager: str, adopt: bool = False
-) -> Object:
-    """Create or change a child of `owner` with a forced server-side apply; returns the stored object.
-
-    It reads the object first, and applies only to the version that it has checked. So it needs the verbs get, create
-    and patch.
-
-    :param resource: the kind of the child; in a reconcile, from `context.client`
-    :param desired: the name and namespace of the child, and all fields that the controller sets
-    :param owner: becomes the controller of the child, see `set_controller_reference`
-    :param field_manager: the name under which the server records these fields
-    :param adopt: whether to take an existing object that has no controller
-    :raises OwnershipConflict: the object has another controller, or would have to be adopted
-    :raises ValueError: `owner` has no uid, or is in a namespace that is not that of the child
-    :raises ConflictError: the object was changed during each of several attempts
-    """
-    _expect_resource(resource)
-    template = _template(desired)
-    draft = template.to_dict()
-    set_controller_reference(draft, owner, adopt=True)
-
-    def attempt() -> Object:
-        current = get_live(resource, template.key)
-        if current is not None:
-            _check_owner(current, owner_reference(owner), adopt=adopt)
-        draft["metadata"]["resourceVersion"] = _ONLY_IF_ABSENT if current is None else current.resource_version
-        return resource.apply(draft, field_manager=field_manager, force=True)
-
-    return retry_on_conflict(attempt)
 
 
 def create_or_update(

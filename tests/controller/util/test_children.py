@@ -9,7 +9,6 @@ import pytest
 from informers import AlreadyExistsError, NotFoundError, Object, Resource
 from pysedna.controller import (
     OwnershipConflict,
-    apply_child,
     create_or_update,
     owner_reference,
     set_controller_reference,
@@ -25,10 +24,6 @@ PAGE = Object.from_dict({"apiVersion": "example.com/v1", "kind": "Page", **named
 OURS = owner_reference(PAGE)
 OTHER = {**OURS, "name": "other", "uid": "u2"}
 SHARED = {**OTHER, "controller": False}
-
-
-def by_apply(maps: Resource, child: dict[str, Any], owner: Object, adopt: bool = False) -> Object:
-    return apply_child(maps, {**child, "data": {"a": "b"}}, owner=owner, field_manager="test", adopt=adopt)
 
 
 def by_update(maps: Resource, child: dict[str, Any], owner: Object, adopt: bool = False) -> Object:
@@ -53,7 +48,7 @@ def maps() -> Resource:
     return FakeClient().resource("v1", "ConfigMap")
 
 
-@pytest.mark.parametrize("write", [by_apply, by_update, by_mutate, by_replace])
+@pytest.mark.parametrize("write", [by_update, by_mutate, by_replace])
 @pytest.mark.parametrize(
     ("references", "adopt", "message"),
     [
@@ -72,7 +67,7 @@ def test_a_foreign_object_is_left_alone(maps: Resource, write: Any, references: 
     assert maps.get(before.key).resource_version == before.resource_version
 
 
-@pytest.mark.parametrize("write", [by_apply, by_update, by_replace])
+@pytest.mark.parametrize("write", [by_update, by_replace])
 @pytest.mark.parametrize(
     ("before", "adopt", "after"),
     [([], True, [OURS]), ([SHARED], True, [SHARED, OURS]), ([{**OURS, "apiVersion": "example.com/v2"}], False, [OURS])],
@@ -84,18 +79,16 @@ def test_the_controller_is_set_and_other_owners_stay(
     assert write(maps, named(), PAGE, adopt).to_dict()["metadata"]["ownerReferences"] == after
 
 
-@pytest.mark.parametrize("write", [by_apply, by_update])
-def test_an_owner_that_was_created_again_keeps_the_child(maps: Resource, write: Any) -> None:
-    write(maps, named(), PAGE)
+def test_an_owner_that_was_created_again_keeps_the_child(maps: Resource) -> None:
+    by_update(maps, named(), PAGE)
     again = Object.from_dict({**PAGE.to_dict(), **named("page", uid="u3")})
-    assert [reference.uid for reference in write(maps, named(), again).owner_references] == ["u3"]
+    assert [reference.uid for reference in by_update(maps, named(), again).owner_references] == ["u3"]
 
 
-@pytest.mark.parametrize("write", [by_apply, by_update])
 @pytest.mark.parametrize(("kind", "namespace"), [("ConfigMap", "elsewhere"), ("Node", "")])
-def test_an_owner_in_a_namespace_owns_nothing_outside_it(write: Any, kind: str, namespace: str) -> None:
+def test_an_owner_in_a_namespace_owns_nothing_outside_it(kind: str, namespace: str) -> None:
     with pytest.raises(ValueError, match="Page ns/page cannot own"):
-        write(FakeClient().resource("v1", kind), named(namespace=namespace), PAGE)
+        by_update(FakeClient().resource("v1", kind), named(namespace=namespace), PAGE)
 
 
 def test_a_cluster_scoped_owner_owns_objects_in_any_namespace() -> None:
@@ -104,18 +97,16 @@ def test_a_cluster_scoped_owner_owns_objects_in_any_namespace() -> None:
     assert child == named(ownerReferences=[owner_reference(node)])
 
 
-@pytest.mark.parametrize("write", [by_apply, by_update])
-def test_writing_a_child_again_changes_nothing(cluster: Cluster, namespace: str, write: Any) -> None:
+def test_writing_a_child_again_changes_nothing(cluster: Cluster, namespace: str) -> None:
     maps = cluster.client.resource("v1", "ConfigMap")
     owner = maps.create(named("owner", namespace))
-    first, second = (write(maps, named("child", namespace), owner) for _ in range(2))
+    first, second = (by_update(maps, named("child", namespace), owner) for _ in range(2))
     assert first.controller.uid == owner.uid
     assert first.resource_version == second.resource_version
 
 
-@pytest.mark.parametrize(("write", "error"), [(by_apply, OwnershipConflict), (by_update, AlreadyExistsError)])
 def test_an_object_that_appears_after_the_read_is_not_taken(
-    cluster: Cluster, namespace: str, write: Any, error: type[Exception], monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, namespace: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     maps = cluster.client.resource("v1", "ConfigMap")
     owner, foreign = (maps.create(named(name, namespace)) for name in ("owner", "child"))
@@ -125,6 +116,6 @@ def test_an_object_that_appears_after_the_read_is_not_taken(
         raise NotFoundError("not yet")
 
     monkeypatch.setattr(maps, "get", miss_once)
-    with pytest.raises(error):
-        write(maps, named("child", namespace), owner)
+    with pytest.raises(AlreadyExistsError):
+        by_update(maps, named("child", namespace), owner)
     assert maps.get(foreign.key).resource_version == foreign.resource_version
