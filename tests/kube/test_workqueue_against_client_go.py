@@ -282,10 +282,11 @@ def test_a_thousand_histories_are_answered_as_client_go_does(
         pytest.fail(f"{len(found)} of {len(histories)} histories differ, the first one {comparison.report(*found[0])}")
 
 
-@pytest.mark.slow
-def test_the_histories_reach_what_they_are_for(histories: list[History], play_here: Play) -> None:
+@pytest.mark.kube
+@pytest.mark.timeout(900)
+def test_the_histories_reach_what_they_are_for(histories: list[History], play_there: Play) -> None:
     seen: Counter[str] = Counter()
-    for (_, steps), answers in zip(histories, play_here(histories), strict=True):
+    for (_, steps), answers in zip(histories, play_there(histories), strict=True):
         seen.update(step.split()[0] for step in steps)
         before: Answer = {"len": 0, "depth": 0, "drained": 0, "shutting_down": False}
         for step, answer in zip(steps, answers, strict=True):

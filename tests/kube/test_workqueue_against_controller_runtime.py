@@ -140,9 +140,12 @@ def test_a_thousand_histories_are_answered_as_controller_runtime_does(
                 pytest.fail(f"the last step has different answers\n{story}\ncontroller-runtime: {answer}\nhere: {our}")
 
 
-def test_the_histories_reach_what_they_are_for(histories: list[list[str]], play_here: Play) -> None:
+@pytest.mark.kube
+@pytest.mark.timeout(900)
+def test_the_histories_reach_what_they_are_for(histories: list[list[str]], play_there: Play) -> None:
     seen: Counter[str] = Counter()
-    for steps, answers in zip(histories, play_here([(LIMITER, steps) for steps in histories]), strict=True):
+    there = play_there([(LIMITER, steps) for steps in histories], queue="controller-runtime")
+    for steps, answers in zip(histories, there, strict=True):
         seen.update(step.split()[0] for step in steps)
         seen.update(f"a run of priority {answer['priority']}" for answer in answers if answer["queued"])
         for step, before, answer in zip(steps[1:], answers[:-1], answers[1:], strict=True):
