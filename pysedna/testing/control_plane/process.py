@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -47,14 +47,15 @@ class Server:
         """Whether the process exists, frozen or not."""
         return self._process is not None and self._process.poll() is None
 
-    def start(self, command: Sequence[str | Path]) -> None:
-        """Start the program and return without waiting for it. It must not be running."""
+    def start(self, command: Sequence[str | Path], environment: Mapping[str, str] | None = None) -> None:
+        """Start the program with `environment` added to ours, and do not wait for it. It must not be running."""
         assert not self.running, f"{self.name} is already running"
         self.stop(0)
         with self.log_file.open("ab") as log:
             self._log_start = log.tell()
             self._process = subprocess.Popen(
                 [sys.executable, "-I", "-S", supervisor.__file__, str(os.getpid()), self._remove, *map(str, command)],
+                env={**os.environ, **(environment or {})},
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,

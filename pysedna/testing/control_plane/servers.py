@@ -29,6 +29,11 @@ CONTROLLERS = (
 )
 """The controllers of kube-controller-manager that run by default."""
 
+# A watch without a resource version fails unless the API server's cache reaches etcd's revision within 3 s. An etcd
+# before 3.4.31 or 3.5.13 is not asked for its progress, so it must report it often. Later releases rename the option;
+# they would refuse an unknown flag, but ignore an unknown variable.
+_ETCD_ENVIRONMENT = {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL": "500ms"}
+
 _START_TRIES = 5
 _PORT_TAKEN = "address already in use"
 _REQUEST_SECONDS = 5.0
@@ -107,7 +112,7 @@ class Servers:
     def _start_once(self) -> None:
         name = f"etcd-{secrets.token_hex(8)}"
         shutil.rmtree(self._directory / "etcd", ignore_errors=True)
-        self.etcd.start(self._etcd_command(name))
+        self.etcd.start(self._etcd_command(name), _ETCD_ENVIRONMENT)
         self.etcd.wait_until(lambda: etcd.is_member(self._etcd_url, name, self._etcd_tls), timeout=self._start_timeout)
         self.api_server.start(self._api_server_command())
         self.api_server.wait_until(self._api_is_ready, timeout=self._start_timeout)

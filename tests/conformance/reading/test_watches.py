@@ -207,6 +207,12 @@ def test_without_a_version_the_present_comes_first(api: Api, maps: str, query: J
     assert stream.seen(1) == [("ADDED", "c")]
 
 
+def test_the_present_also_comes_if_another_kind_was_written_last(api: Api, maps: str, pods: str) -> None:
+    add(api, maps, "a")
+    assert api.post(pods, unscheduled_pod("b")).status == 201
+    assert api.watch(maps).seen(1) == [("ADDED", "a")]
+
+
 @pytest.mark.parametrize("query", [LIST_FIRST, {"resourceVersion": ""}, {"resourceVersion": "0"}])
 @pytest.mark.watch_list
 def test_the_present_ends_with_an_annotated_bookmark_where_bookmarks_are_allowed(
