@@ -84,7 +84,8 @@ def samples(draw: st.DrawFn, library: Any, depth: int) -> Sample:
     type_, values = draw(samples(library, depth - 1))
     match draw(st.sampled_from(["class", "default", "list", "dict", "union"])):
         case "list":
-            container = draw(st.sampled_from([list[type_], tuple[type_, ...], frozenset[type_], tuple[type_, int]]))
+            # No tuple[A, B], which is always refused: in a union with a constrained number it crashes msgspec 0.23.
+            container = draw(st.sampled_from([list[type_], tuple[type_, ...], frozenset[type_]]))
             return Sample(container, [*([value] for value in values), values[:1] * 2, None])
         case "dict":
             key = draw(st.sampled_from([str, int, Literal["1"]]))
