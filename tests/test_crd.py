@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import enum
 import json
+from datetime import date
 from typing import Annotated, Any, Literal
 
 import msgspec
@@ -143,6 +144,8 @@ class Node(msgspec.Struct):
         (msgspec.defstruct("Page", [("status", Part)]), r"Page\.status: needs a default"),
         (msgspec.defstruct("Page", [], forbid_unknown_fields=True), r"Page: must not forbid"),
         (pydantic.create_model("Page", spec=(list[Annotated[int, rule("false", "no")]], ...)), r"Page\.spec: .* rule"),
+        (kind_with(date, "2026-02-29"), r"Page\.spec: the default "),
+        (kind_with(frozenset[int], (1, 1)), r"Page\.spec: the default "),
         (Demanding, r"Demanding\.status: each field needs a default.*someName"),
         (pydantic.create_model("Page", spec=(pydantic.HttpUrl, ...)), r"Page\.spec: .* uri"),
         (Node, r"Node\.next: Node refers to itself"),

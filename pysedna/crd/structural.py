@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import re
 from contextlib import suppress
+from datetime import datetime
 from typing import Any
 
 from informers.objects.views import Json
@@ -181,6 +182,9 @@ def _is_valid(value: Any, schema: Json) -> bool:
     if actual == "string":
         with suppress(re.error):  # pydantic and the server also have syntax that Python lacks
             checks.append(re.search(schema.get("pattern", ""), value, re.ASCII) is not None)
+        checks.append(schema.get("format") not in ("date", "date-time") or _is_date(value))
+    elif actual == "array" and schema.get("x-kubernetes-list-type") == "set":
+        checks.append(all(value.count(item) == 1 for item in value))
     elif actual == "object":
         checks.append(value.keys() >= set(schema.get("required", ())))
     elif actual in ("integer", "number"):
@@ -189,6 +193,14 @@ def _is_valid(value: Any, schema: Json) -> bool:
         checks.append(value < high if schema.get("exclusiveMaximum") else value <= high)
         checks.append(actual == "number" or (-(2**63) <= value < 2**63 and value % schema.get("multipleOf", 1) == 0))
     return all(checks)
+
+
+def _is_date(text: str) -> bool:
+    try:
+        datetime.fromisoformat(text)
+    except ValueError:
+        return False
+    return True
 
 
 def _has_null(value: Any) -> bool:
