@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any
 
 from informers import Event, EventType, Indexer, Lister, Object, ObjectKey
@@ -16,6 +18,7 @@ from informers.cache.event import Reason
 from informers.errors import ExpiredError, InformersError, KindNotFoundError
 from informers.objects.models import as_kind
 from pysedna.controller.reconcile.predicates import owners
+from pysedna.controller.reconcile.references import NamedBy
 from pysedna.controller.reconcile.watches import Watch, event_handler, own_key
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.jobs import JobOptions
@@ -345,9 +348,14 @@ class HandManager:
         watches: Iterable[Watch],
         **options: Any,
     ) -> None:
-        self._reconcilers[name] = reconcile
+        listers: dict[Kind, Lister] = {}
+        context = SimpleNamespace(client=self.client, lister=listers.__getitem__)
+        self._reconcilers[name] = lambda key: getattr(reconcile, "reconcile", reconcile)(key, context)
         for watch in [Watch(kind, own_key), *(Watch(child, owners(kind)) for child in owns), *watches]:
             informer = self.informers.informer(watch.kind, metadata_only=watch.metadata_only)
+            listers.setdefault(watch.kind, informer.lister)
+            if isinstance(watch.map, NamedBy):
+                watch = replace(watch, map=watch.map.bind(self.informers.informer(kind), Object))
             informer.handlers.append(self._handler(name, watch))
             for obj in informer.indexer.list():
                 informer.handlers[-1](Event(EventType.ADD, None, obj, Reason.INITIAL))
@@ -434,7 +442,7 @@ class HandManager:
 
     def _reconcile(self, name: str, key: ObjectKey) -> None:
         try:
-            result = self._reconcilers[name].reconcile(key, self)
+            result = self._reconcilers[name](key)
         except Exception as error:  # noqa: BLE001 - the controller would log it and try again
             self.errors.append(error)
             self.queue[name, key] = self.clock.now()
