@@ -1,4 +1,7 @@
-"""Runs a web application for each App. Try it with `pysedna run --local examples/application.py`."""
+"""Runs a web application for each App. Try it with `pysedna run --local examples/application.py`.
+
+The embedded cluster starts no pods for a StatefulSet, so an App does not become ready there.
+"""
 
 import secrets
 from collections.abc import Iterator
