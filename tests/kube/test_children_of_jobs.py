@@ -209,7 +209,8 @@ class Player:
     def start_training(self) -> None:
         """Let a learning job be in a state in which it has a worker."""
         prepared = {"dataURL": "/output/data/1/data.txt", "outputDir": "/output/train/1"}
-        ready = put([], "Train", "Ready", NOW, data={"input": prepared})
+        waiting = put([], "Train", "Waiting", NOW, data={"round": 0})
+        ready = put(waiting, "Train", "Ready", NOW, data={"input": prepared})
         status = {"status": {"conditions": put(ready, "Train", "Starting", NOW)}}
         self.jobs.patch(self.key, status, subresource="status", field_validation="Strict")
 
