@@ -24,12 +24,15 @@ def models(namespace: str) -> list[Manifest]:
 
 def datasets(namespace: str, nodes: Sequence[str]) -> list[Manifest]:
     """Return one dataset per trainer, on the trainer's node."""
-    return [dataset(namespace, dataset_name(index), _trainer_node(nodes, index)) for index in range(TRAINERS)]
+    return [
+        dataset(namespace, dataset_name(index), _trainer_node(nodes, index), f"oci://datasets/{dataset_name(index)}")
+        for index in range(TRAINERS)
+    ]
 
 
-def dataset(namespace: str, name: str, node: str) -> Manifest:
+def dataset(namespace: str, name: str, node: str, url: str) -> Manifest:
     """Return a dataset on this node."""
-    return _sedna("Dataset", name, namespace, {"url": dataset_url(name), "format": "txt", "nodeName": node})
+    return _sedna("Dataset", name, namespace, {"url": url, "format": "txt", "nodeName": node})
 
 
 def federated_learning_job(namespace: str, nodes: Sequence[str], *, batch_size: str, pin: bool) -> Manifest:
@@ -81,11 +84,6 @@ def joint_inference_service(namespace: str, nodes: Sequence[str], *, parameter: 
 def dataset_name(index: int) -> str:
     """Return the name of the dataset of trainer `index`."""
     return f"edge{index + 1}-surface-defects"
-
-
-def dataset_url(name: str) -> str:
-    """Return the URL of the dataset with this name."""
-    return f"oci://datasets/{name}"
 
 
 def environment(pod: Mapping[str, Any]) -> dict[str, str]:

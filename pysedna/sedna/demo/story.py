@@ -201,14 +201,15 @@ def edge_node_is_cut_off(story: Story) -> str:
     """Cut the connection of a trainer's node: it catches up when it is back, and the round that it reports arrives."""
     node = _wait_for_worker(story, "train-0")["spec"]["nodeName"]
     job, new = _edge_key(story, "federatedlearningjob", JOB), _edge_key(story, "dataset", NEW_DATASET)
-    story.edge.connect(node, {objects.dataset_url(NEW_DATASET): NEW_SAMPLES})
+    url = f"/data/{NEW_DATASET}/index.txt"  # a local controller is sent only the datasets that it can open
+    story.edge.connect(node, {url: NEW_SAMPLES})
     story.edge.wait_for("to receive the job", lambda received: job in received)
     story.edge.report_round(job, 1)
     _wait_for_round(story, 1)
 
     story.note(f"cutting off {node}, creating dataset {NEW_DATASET} on it")
     with story.edge.offline():
-        story.resource("Dataset").create(objects.dataset(story.namespace, NEW_DATASET, node))
+        story.resource("Dataset").create(objects.dataset(story.namespace, NEW_DATASET, node, url))
         story.edge.report_round(job, 2)
         story.note(f"reconnecting {node}")
     story.edge.wait_for("to receive the new dataset", lambda received: new in received)
