@@ -8,10 +8,11 @@ from __future__ import annotations
 
 from typing import Any
 
-__all__ = ["keep_unknown_fields"]
+__all__ = ["keep_unknown_fields", "match_items"]
 
 # The fields that usually identify a list item (`x-kubernetes-list-map-keys`).
-_LIST_KEYS = ("uid", "mountPath", "devicePath", "containerPort", "port", "name", "type")
+_NAMES = frozenset({"name", "type", "uid"})
+_LIST_KEYS = _NAMES | {"containerPort", "devicePath", "mountPath", "port"}
 
 
 def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") -> Any:
@@ -48,7 +49,9 @@ def _has_unknown_fields(stored: Any, known: Any) -> bool:
 
 
 def _merge_items(stored: list[Any], before: list[Any], after: list[Any], path: str) -> list[Any]:
-    origins = _match_items(before, after)
+    if len(stored) != len(before):
+        raise ValueError(f"cannot keep the unknown fields in {path}: the model adds or drops items; use a patch")
+    origins = match_items(before, after)
     for old in sorted(set(range(len(before))) - set(origins.values())):
         maybe_renamed = len(origins) < len(after) and _has_unknown_fields(stored[old], before[old])
         has_twin = any(before[kept] == before[old] and stored[kept] != stored[old] for kept in origins.values())
@@ -63,7 +66,7 @@ def _merge_items(stored: list[Any], before: list[Any], after: list[Any], path: s
     return merged
 
 
-def _match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
+def match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
     """Return the old index of each item by its new one. Items that are new, or not recognizable, are left out."""
     origins: dict[int, int] = {}
     olds, news = dict(enumerate(before)), dict(enumerate(after))
@@ -82,7 +85,7 @@ def _match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
     for new, item in [*news.items()]:
         old = _most_similar(item, olds, keys)
         pair(new, old if old is not None and _most_similar(olds[old], news, keys) == new else None)
-    if same_length and "name" not in keys and "uid" not in keys and all(new == old for new, old in origins.items()):
+    if same_length and _NAMES.isdisjoint(keys) and all(new == old for new, old in origins.items()):
         origins |= {index: index for index in news}  # nothing has moved, so these were edited in place
     return origins
 

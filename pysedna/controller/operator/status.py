@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
+from informers.objects.unknown_fields import match_items
+
 Json = dict[str, Any]
 
 READY = "Ready"
@@ -32,13 +34,17 @@ def with_changes(stored: Any, before: Any, after: Any) -> Any:
                 result[name] = with_changes(stored.get(name), before.get(name), value)
         return result
     if isinstance(after, list):
-        pairs = list(zip(before, stored, strict=False)) if isinstance(before, list) and isinstance(stored, list) else []
-        if pairs and after == before:
+        if not (isinstance(before, list) and isinstance(stored, list)):
+            stored = before = []
+        if before and after == before:
             return stored
-        return [
-            next((original for seen, original in pairs if seen == item), with_changes(None, None, item))
-            for item in after
-        ]
+        origins = match_items(before, after) if len(stored) == len(before) else {}
+        items = [with_changes(None, None, item) for item in after]
+        for new, old in origins.items():
+            items[new] = (
+                stored[old] if after[new] == before[old] else with_changes(stored[old], before[old], after[new])
+            )
+        return items
     return stored if after == before and stored is not None else after
 
 
