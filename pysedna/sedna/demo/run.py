@@ -161,10 +161,11 @@ def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, direc
     nodes = NODES if pin else _real_nodes(client)
     if options.kubeconfig is not None:
         _install_crds(client, stack)
-    namespace = _make_namespace(client, stack, view, keep=options.kubeconfig is None)
+    namespace = f"pysedna-demo-{secrets.token_hex(3)}"
     if options.simulate_nodes and options.kubeconfig is not None:
         nodes = [f"{namespace}-{name}" for name in NODES]
-        _simulate_nodes(client, namespace, nodes, stack)
+        _simulate_nodes(client, namespace, nodes, stack)  # they must outlive the namespace, to end its pods
+    _make_namespace(client, namespace, stack, view, keep=options.kubeconfig is None)
 
     recorder = Recorder(client, WATCHED, namespace)
     stack.callback(recorder.stop)
@@ -221,8 +222,7 @@ def _install_crds(client: Client, stack: contextlib.ExitStack) -> None:
         raise SetUpFailed(f"{client.server}: {error}") from error
 
 
-def _make_namespace(client: Client, stack: contextlib.ExitStack, view: View, *, keep: bool) -> str:
-    name = f"pysedna-demo-{secrets.token_hex(3)}"
+def _make_namespace(client: Client, name: str, stack: contextlib.ExitStack, view: View, *, keep: bool) -> None:
     resource = client.resource("v1", "Namespace")
     made = resource.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
 
@@ -233,7 +233,6 @@ def _make_namespace(client: Client, stack: contextlib.ExitStack, view: View, *, 
 
     if not keep:
         stack.callback(remove)
-    return name
 
 
 def _remove(resource: Resource, key: ObjectKey, uid: str) -> None:

@@ -72,6 +72,18 @@ def test_it_brings_its_nodes_where_there_are_none_and_takes_them_away(cluster: C
     assert not any("sedna.io" in name for name in before)
 
 
+@pytest.mark.kube
+def test_its_nodes_stay_until_the_pods_of_a_stopped_demo_are_gone(control_plane: Cluster) -> None:
+    before = traces(control_plane.client)
+    with start("--kubeconfig", control_plane.kubeconfig, "--simulate-nodes", "--step-timeout", "60") as demo:
+        assert demo.stdout is not None
+        assert any("2. Delete" in line for line in demo.stdout)
+        demo.send_signal(signal.SIGINT)
+        output, _ = demo.communicate()
+    assert demo.returncode == 130, output
+    assert traces(control_plane.client) == before
+
+
 def test_a_cluster_without_nodes_is_told_what_would_help() -> None:
     with LocalCluster(nodes=()) as empty:
         with start("--kubeconfig", empty.kubeconfig) as demo:
