@@ -58,11 +58,15 @@ spec:
             description: The location of the data. `format` is free text for the workers;
               samples are counted only for txt and csv.
             type: object
+            x-kubernetes-validations:
+            - rule: has(self.credentialName) || !self.url.startsWith('s3://') || !(self.format
+                in ['csv', 'txt', 'CSV', 'TXT'])
+              message: credentialName is required to count the samples in an S3 store
             properties:
               url:
-                description: A path on the node, or an s3, http or https URL.
                 type: string
                 minLength: 1
+                description: A path on the node, or an s3, http or https URL.
               format:
                 type: string
                 minLength: 1
@@ -76,10 +80,6 @@ spec:
             - url
             - format
             - nodeName
-            x-kubernetes-validations:
-            - rule: has(self.credentialName) || !self.url.startsWith('s3://') || !(self.format
-                in ['csv', 'txt', 'CSV', 'TXT'])
-              message: credentialName is required to count the samples in an S3 store
           status:
             description: |-
               What the node's local controller has counted, and whether jobs can use the data.
@@ -88,15 +88,17 @@ spec:
             type: object
             properties:
               numberOfSamples:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               location:
                 type: string
               updateTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               conditions:
                 type: array
                 items:
@@ -113,19 +115,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                   required:
                   - type
                   - status
@@ -139,8 +145,10 @@ spec:
                     name:
                       type: string
                     since:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                   required:
                   - name
                   - since
@@ -202,9 +210,9 @@ spec:
             type: object
             properties:
               url:
-                description: A path on the node, or an s3, http or https URL.
                 type: string
                 minLength: 1
+                description: A path on the node, or an s3, http or https URL.
               format:
                 type: string
                 minLength: 1
@@ -223,8 +231,10 @@ spec:
             type: object
             properties:
               updateTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               metrics:
                 type: array
                 items:
@@ -255,19 +265,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                   required:
                   - type
                   - status
@@ -337,34 +351,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -374,6 +391,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -383,12 +401,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -399,26 +417,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -428,6 +445,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -437,12 +455,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -453,21 +471,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -489,10 +505,8 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   model:
                     description: The name of another object in the same namespace.
                     type: object
@@ -531,17 +545,20 @@ spec:
                     description: Autoscaling of a worker's pods; metrics and behavior
                       are those of autoscaling/v2.
                     type: object
+                    x-kubernetes-validations:
+                    - rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
+                      message: minReplicas must be less than or equal to maxReplicas
                     properties:
                       maxReplicas:
-                        format: int32
                         type: integer
                         minimum: 1
                         maximum: 2147483647
+                        format: int32
                       minReplicas:
-                        format: int32
                         type: integer
                         minimum: 1
                         maximum: 2147483647
+                        format: int32
                       metrics:
                         type: array
                         items:
@@ -552,9 +569,6 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                     required:
                     - maxReplicas
-                    x-kubernetes-validations:
-                    - rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
-                      message: minReplicas must be less than or equal to maxReplicas
                 required:
                 - template
                 - model
@@ -565,34 +579,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -602,6 +619,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -611,12 +629,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -627,26 +645,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -656,6 +673,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -665,12 +683,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -681,21 +699,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -717,10 +733,8 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   model:
                     description: The name of another object in the same namespace.
                     type: object
@@ -735,17 +749,20 @@ spec:
                     description: Autoscaling of a worker's pods; metrics and behavior
                       are those of autoscaling/v2.
                     type: object
+                    x-kubernetes-validations:
+                    - rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
+                      message: minReplicas must be less than or equal to maxReplicas
                     properties:
                       maxReplicas:
-                        format: int32
                         type: integer
                         minimum: 1
                         maximum: 2147483647
+                        format: int32
                       minReplicas:
-                        format: int32
                         type: integer
                         minimum: 1
                         maximum: 2147483647
+                        format: int32
                       metrics:
                         type: array
                         items:
@@ -756,9 +773,6 @@ spec:
                         x-kubernetes-preserve-unknown-fields: true
                     required:
                     - maxReplicas
-                    x-kubernetes-validations:
-                    - rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
-                      message: minReplicas must be less than or equal to maxReplicas
                 required:
                 - template
                 - model
@@ -770,28 +784,30 @@ spec:
             type: object
             properties:
               startTime:
+                type: string
                 format: date-time
-                type: string
+                minItems: 1
+                maxItems: 0
               active:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               failed:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               reason:
+                type: string
                 description: Why it does not run, in one word.
-                type: string
               message:
-                description: Why it does not run, and what to do.
                 type: string
+                description: Why it does not run, and what to do.
               observedGeneration:
-                format: int64
                 type: integer
                 minimum: 0
+                format: int64
               conditions:
                 type: array
                 items:
@@ -808,19 +824,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                   required:
                   - type
                   - status
@@ -848,8 +868,10 @@ spec:
                     name:
                       type: string
                     since:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                   required:
                   - name
                   - since
@@ -924,34 +946,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -961,6 +986,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -970,12 +996,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -986,26 +1012,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -1015,6 +1040,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -1024,12 +1050,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -1040,21 +1066,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -1076,10 +1100,8 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   model:
                     description: The name of another object in the same namespace.
                     type: object
@@ -1094,7 +1116,6 @@ spec:
                 - template
                 - model
               trainingWorkers:
-                minItems: 1
                 type: array
                 items:
                   description: A worker that trains on its own dataset.
@@ -1102,34 +1123,37 @@ spec:
                   properties:
                     template:
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                       properties:
                         metadata:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
                           properties:
                             labels:
                               type: object
+                              nullable: true
                               additionalProperties:
                                 type: string
-                              nullable: true
                             annotations:
                               type: object
+                              nullable: true
                               additionalProperties:
                                 type: string
-                              nullable: true
                             finalizers:
                               type: array
                               items:
                                 type: string
                               nullable: true
-                          x-kubernetes-preserve-unknown-fields: true
-                          nullable: true
                         spec:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             containers:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -1139,6 +1163,7 @@ spec:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         name:
                                           type: string
@@ -1148,12 +1173,12 @@ spec:
                                           nullable: true
                                       required:
                                       - name
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   ports:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         containerPort:
                                           type: integer
@@ -1164,26 +1189,25 @@ spec:
                                         protocol:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   volumeMounts:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         mountPath:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               minItems: 1
                             initContainers:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -1193,6 +1217,7 @@ spec:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         name:
                                           type: string
@@ -1202,12 +1227,12 @@ spec:
                                           nullable: true
                                       required:
                                       - name
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   ports:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         containerPort:
                                           type: integer
@@ -1218,21 +1243,19 @@ spec:
                                         protocol:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   volumeMounts:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         mountPath:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumes:
                               type: array
@@ -1254,10 +1277,8 @@ spec:
                               nullable: true
                           required:
                           - containers
-                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - spec
-                      x-kubernetes-preserve-unknown-fields: true
                     dataset:
                       description: The name of another object in the same namespace.
                       type: object
@@ -1271,6 +1292,7 @@ spec:
                   required:
                   - template
                   - dataset
+                minItems: 1
               pretrainedModel:
                 description: The name of another object in the same namespace.
                 type: object
@@ -1308,28 +1330,30 @@ spec:
             type: object
             properties:
               startTime:
+                type: string
                 format: date-time
-                type: string
+                minItems: 1
+                maxItems: 0
               active:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               failed:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               reason:
+                type: string
                 description: Why it does not run, in one word.
-                type: string
               message:
-                description: Why it does not run, and what to do.
                 type: string
+                description: Why it does not run, and what to do.
               observedGeneration:
-                format: int64
                 type: integer
                 minimum: 0
+                format: int64
               phase:
                 enum:
                 - Failed
@@ -1338,13 +1362,15 @@ spec:
                 - Succeeded
                 type: string
               succeeded:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               completionTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               conditions:
                 type: array
                 items:
@@ -1361,22 +1387,28 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                     lastProbeTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                   required:
                   - type
                   - status
@@ -1390,8 +1422,10 @@ spec:
                     name:
                       type: string
                     since:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                   required:
                   - name
                   - since
@@ -1451,6 +1485,9 @@ spec:
           spec:
             description: The data, the models and the workers of the three stages.
             type: object
+            x-kubernetes-validations:
+            - rule: has(self.credentialName) || !self.outputDir.startsWith('s3://')
+              message: credentialName is required if outputDir is in an S3 store
             properties:
               initialModel:
                 description: The name of another object in the same namespace.
@@ -1484,34 +1521,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -1521,6 +1561,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -1530,12 +1571,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -1546,26 +1587,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -1575,6 +1615,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -1584,12 +1625,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -1600,21 +1641,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -1636,10 +1675,8 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   trigger:
                     description: When training starts.
                     type: object
@@ -1679,22 +1716,22 @@ spec:
                         description: The time of day in which the stage may start.
                           It may include midnight.
                         type: object
-                        properties:
-                          start:
-                            description: A time of day, from 00:00 to 24:00.
-                            type: string
-                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
-                          end:
-                            description: A time of day, from 00:00 to 24:00.
-                            type: string
-                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
-                        required:
-                        - start
-                        - end
                         x-kubernetes-validations:
                         - rule: self.start != self.end
                           message: start and end must differ; for the whole day, use
                             00:00 and 24:00
+                        properties:
+                          start:
+                            type: string
+                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                            description: A time of day, from 00:00 to 24:00.
+                          end:
+                            type: string
+                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                            description: A time of day, from 00:00 to 24:00.
+                        required:
+                        - start
+                        - end
                       checkPeriodSeconds:
                         type: integer
                         minimum: 1
@@ -1710,34 +1747,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -1747,6 +1787,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -1756,12 +1797,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -1772,26 +1813,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -1801,6 +1841,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -1810,12 +1851,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -1826,21 +1867,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -1862,10 +1901,8 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   initialEvalModel:
                     description: The name of another object in the same namespace.
                     type: object
@@ -1884,34 +1921,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -1921,6 +1961,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -1930,12 +1971,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -1946,26 +1987,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -1975,6 +2015,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -1984,12 +2025,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -2000,21 +2041,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -2036,10 +2075,8 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   model:
                     description: The Model that the inference worker uses. With `hotUpdateEnabled`,
                       the worker loads a new one while it runs.
@@ -2052,9 +2089,9 @@ spec:
                       hotUpdateEnabled:
                         type: boolean
                       pollPeriodSeconds:
-                        format: int64
                         type: integer
                         minimum: 1
+                        format: int64
                         default: 60
                     required:
                     - name
@@ -2068,9 +2105,9 @@ spec:
                         type: object
                         properties:
                           metric:
-                            description: 'The name of a metric, or an element: `precision[0]`.'
                             type: string
                             pattern: ^[^\[\]]+(\[[0-9]+\])?$
+                            description: 'The name of a metric, or an element: `precision[0]`.'
                           operator:
                             enum:
                             - '!='
@@ -2097,22 +2134,22 @@ spec:
                         description: The time of day in which the stage may start.
                           It may include midnight.
                         type: object
-                        properties:
-                          start:
-                            description: A time of day, from 00:00 to 24:00.
-                            type: string
-                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
-                          end:
-                            description: A time of day, from 00:00 to 24:00.
-                            type: string
-                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
-                        required:
-                        - start
-                        - end
                         x-kubernetes-validations:
                         - rule: self.start != self.end
                           message: start and end must differ; for the whole day, use
                             00:00 and 24:00
+                        properties:
+                          start:
+                            type: string
+                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                            description: A time of day, from 00:00 to 24:00.
+                          end:
+                            type: string
+                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                            description: A time of day, from 00:00 to 24:00.
+                        required:
+                        - start
+                        - end
                       checkPeriodSeconds:
                         type: integer
                         minimum: 1
@@ -2148,10 +2185,10 @@ spec:
                 - trigger
                 - hardExampleMining
               outputDir:
-                description: A directory of the node, or an s3 URL.
-                pattern: ^(/+[^/]|s3://[^/])
                 type: string
                 minLength: 1
+                description: A directory of the node, or an s3 URL.
+                pattern: ^(/+[^/]|s3://[^/])
               credentialName:
                 type: string
             required:
@@ -2161,9 +2198,6 @@ spec:
             - evalSpec
             - deploySpec
             - outputDir
-            x-kubernetes-validations:
-            - rule: has(self.credentialName) || !self.outputDir.startsWith('s3://')
-              message: credentialName is required if outputDir is in an S3 store
           status:
             description: The observed state. The last condition is the current one.
             type: object
@@ -2184,19 +2218,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                     stage:
                       enum:
                       - Deploy
@@ -2210,11 +2248,15 @@ spec:
                   - status
                   - stage
               startTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               completionTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               disconnectedNodes:
                 type: array
                 items:
@@ -2225,8 +2267,10 @@ spec:
                     name:
                       type: string
                     since:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                   required:
                   - name
                   - since
@@ -2286,6 +2330,9 @@ spec:
           spec:
             description: The data and the workers of the three stages.
             type: object
+            x-kubernetes-validations:
+            - rule: has(self.credentialName) || !self.outputDir.startsWith('s3://')
+              message: credentialName is required if outputDir is in an S3 store
             properties:
               dataset:
                 description: The Dataset, and the share of its samples that is used
@@ -2309,34 +2356,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -2346,6 +2396,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -2355,12 +2406,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -2371,26 +2422,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -2400,6 +2450,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -2409,12 +2460,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -2425,21 +2476,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -2461,10 +2510,8 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   trigger:
                     description: When training starts.
                     type: object
@@ -2504,22 +2551,22 @@ spec:
                         description: The time of day in which the stage may start.
                           It may include midnight.
                         type: object
-                        properties:
-                          start:
-                            description: A time of day, from 00:00 to 24:00.
-                            type: string
-                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
-                          end:
-                            description: A time of day, from 00:00 to 24:00.
-                            type: string
-                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
-                        required:
-                        - start
-                        - end
                         x-kubernetes-validations:
                         - rule: self.start != self.end
                           message: start and end must differ; for the whole day, use
                             00:00 and 24:00
+                        properties:
+                          start:
+                            type: string
+                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                            description: A time of day, from 00:00 to 24:00.
+                          end:
+                            type: string
+                            pattern: ^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$
+                            description: A time of day, from 00:00 to 24:00.
+                        required:
+                        - start
+                        - end
                       checkPeriodSeconds:
                         type: integer
                         minimum: 1
@@ -2535,34 +2582,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -2572,6 +2622,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -2581,12 +2632,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -2597,26 +2648,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -2626,6 +2676,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -2635,12 +2686,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -2651,21 +2702,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -2687,10 +2736,8 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                 required:
                 - template
               deploySpec:
@@ -2700,34 +2747,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -2737,6 +2787,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -2746,12 +2797,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -2762,26 +2813,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -2791,6 +2841,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -2800,12 +2851,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -2816,21 +2867,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -2852,17 +2901,15 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                 required:
                 - template
               outputDir:
-                description: A directory of the node, or an s3 URL.
-                pattern: ^(/+[^/]|s3://[^/])
                 type: string
                 minLength: 1
+                description: A directory of the node, or an s3 URL.
+                pattern: ^(/+[^/]|s3://[^/])
               credentialName:
                 type: string
             required:
@@ -2871,9 +2918,6 @@ spec:
             - evalSpec
             - deploySpec
             - outputDir
-            x-kubernetes-validations:
-            - rule: has(self.credentialName) || !self.outputDir.startsWith('s3://')
-              message: credentialName is required if outputDir is in an S3 store
           status:
             description: The observed state, and what the job has learned.
             type: object
@@ -2894,19 +2938,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                     stage:
                       enum:
                       - Deploy
@@ -2920,11 +2968,15 @@ spec:
                   - status
                   - stage
               startTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               completionTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               disconnectedNodes:
                 type: array
                 items:
@@ -2935,8 +2987,10 @@ spec:
                     name:
                       type: string
                     since:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                   required:
                   - name
                   - since
@@ -3063,34 +3117,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -3100,6 +3157,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -3109,12 +3167,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -3125,26 +3183,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -3154,6 +3211,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -3163,12 +3221,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -3179,21 +3237,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -3215,14 +3271,11 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                 required:
                 - template
               trackingWorkers:
-                minItems: 1
                 type: array
                 items:
                   description: A worker, whose pods are created from a template. Raises
@@ -3231,34 +3284,37 @@ spec:
                   properties:
                     template:
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                       properties:
                         metadata:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
                           properties:
                             labels:
                               type: object
+                              nullable: true
                               additionalProperties:
                                 type: string
-                              nullable: true
                             annotations:
                               type: object
+                              nullable: true
                               additionalProperties:
                                 type: string
-                              nullable: true
                             finalizers:
                               type: array
                               items:
                                 type: string
                               nullable: true
-                          x-kubernetes-preserve-unknown-fields: true
-                          nullable: true
                         spec:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             containers:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -3268,6 +3324,7 @@ spec:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         name:
                                           type: string
@@ -3277,12 +3334,12 @@ spec:
                                           nullable: true
                                       required:
                                       - name
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   ports:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         containerPort:
                                           type: integer
@@ -3293,26 +3350,25 @@ spec:
                                         protocol:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   volumeMounts:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         mountPath:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               minItems: 1
                             initContainers:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -3322,6 +3378,7 @@ spec:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         name:
                                           type: string
@@ -3331,12 +3388,12 @@ spec:
                                           nullable: true
                                       required:
                                       - name
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   ports:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         containerPort:
                                           type: integer
@@ -3347,21 +3404,19 @@ spec:
                                         protocol:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   volumeMounts:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         mountPath:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumes:
                               type: array
@@ -3383,12 +3438,11 @@ spec:
                               nullable: true
                           required:
                           - containers
-                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - spec
-                      x-kubernetes-preserve-unknown-fields: true
                   required:
                   - template
+                minItems: 1
               reidWorkers:
                 description: A worker with the spec of a Deployment. Only `replicas`
                   and `template` are used.
@@ -3396,34 +3450,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -3433,6 +3490,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -3442,12 +3500,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -3458,26 +3516,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -3487,6 +3544,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -3496,12 +3554,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -3512,21 +3570,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -3548,15 +3604,13 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   replicas:
-                    format: int32
                     type: integer
                     minimum: 0
                     maximum: 2147483647
+                    format: int32
                   selector:
                     description: A label selector.
                     type: object
@@ -3597,22 +3651,22 @@ spec:
                           maxUnavailable:
                             x-kubernetes-int-or-string: true
                   minReadySeconds:
-                    format: int32
                     type: integer
                     minimum: 0
                     maximum: 2147483647
+                    format: int32
                   paused:
                     type: boolean
                   progressDeadlineSeconds:
-                    format: int32
                     type: integer
                     minimum: 0
                     maximum: 2147483647
+                    format: int32
                   revisionHistoryLimit:
-                    format: int32
                     type: integer
                     minimum: 0
                     maximum: 2147483647
+                    format: int32
                 required:
                 - template
             required:
@@ -3625,28 +3679,30 @@ spec:
             type: object
             properties:
               startTime:
+                type: string
                 format: date-time
-                type: string
+                minItems: 1
+                maxItems: 0
               active:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               failed:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               reason:
+                type: string
                 description: Why it does not run, in one word.
-                type: string
               message:
-                description: Why it does not run, and what to do.
                 type: string
+                description: Why it does not run, and what to do.
               observedGeneration:
-                format: int64
                 type: integer
                 minimum: 0
+                format: int64
               conditions:
                 type: array
                 items:
@@ -3663,19 +3719,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                   required:
                   - type
                   - status
@@ -3741,7 +3801,6 @@ spec:
             type: object
             properties:
               trackingWorkers:
-                minItems: 1
                 type: array
                 items:
                   description: A worker, whose pods are created from a template. Raises
@@ -3750,34 +3809,37 @@ spec:
                   properties:
                     template:
                       type: object
+                      x-kubernetes-preserve-unknown-fields: true
                       properties:
                         metadata:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                          nullable: true
                           properties:
                             labels:
                               type: object
+                              nullable: true
                               additionalProperties:
                                 type: string
-                              nullable: true
                             annotations:
                               type: object
+                              nullable: true
                               additionalProperties:
                                 type: string
-                              nullable: true
                             finalizers:
                               type: array
                               items:
                                 type: string
                               nullable: true
-                          x-kubernetes-preserve-unknown-fields: true
-                          nullable: true
                         spec:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             containers:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -3787,6 +3849,7 @@ spec:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         name:
                                           type: string
@@ -3796,12 +3859,12 @@ spec:
                                           nullable: true
                                       required:
                                       - name
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   ports:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         containerPort:
                                           type: integer
@@ -3812,26 +3875,25 @@ spec:
                                         protocol:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   volumeMounts:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         mountPath:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               minItems: 1
                             initContainers:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -3841,6 +3903,7 @@ spec:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         name:
                                           type: string
@@ -3850,12 +3913,12 @@ spec:
                                           nullable: true
                                       required:
                                       - name
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   ports:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         containerPort:
                                           type: integer
@@ -3866,21 +3929,19 @@ spec:
                                         protocol:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                   volumeMounts:
                                     type: array
                                     items:
                                       type: object
+                                      x-kubernetes-preserve-unknown-fields: true
                                       properties:
                                         mountPath:
                                           type: string
                                           nullable: true
-                                      x-kubernetes-preserve-unknown-fields: true
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumes:
                               type: array
@@ -3902,12 +3963,11 @@ spec:
                               nullable: true
                           required:
                           - containers
-                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - spec
-                      x-kubernetes-preserve-unknown-fields: true
                   required:
                   - template
+                minItems: 1
               reidWorkers:
                 description: A worker with the spec of a Deployment. Only `replicas`
                   and `template` are used.
@@ -3915,34 +3975,37 @@ spec:
                 properties:
                   template:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       metadata:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                        nullable: true
                         properties:
                           labels:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           annotations:
                             type: object
+                            nullable: true
                             additionalProperties:
                               type: string
-                            nullable: true
                           finalizers:
                             type: array
                             items:
                               type: string
                             nullable: true
-                        x-kubernetes-preserve-unknown-fields: true
-                        nullable: true
                       spec:
                         type: object
+                        x-kubernetes-preserve-unknown-fields: true
                         properties:
                           containers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -3952,6 +4015,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -3961,12 +4025,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -3977,26 +4041,25 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             minItems: 1
                           initContainers:
                             type: array
                             items:
                               type: object
+                              x-kubernetes-preserve-unknown-fields: true
                               properties:
                                 name:
                                   type: string
@@ -4006,6 +4069,7 @@ spec:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       name:
                                         type: string
@@ -4015,12 +4079,12 @@ spec:
                                         nullable: true
                                     required:
                                     - name
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 ports:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       containerPort:
                                         type: integer
@@ -4031,21 +4095,19 @@ spec:
                                       protocol:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                                 volumeMounts:
                                   type: array
                                   items:
                                     type: object
+                                    x-kubernetes-preserve-unknown-fields: true
                                     properties:
                                       mountPath:
                                         type: string
                                         nullable: true
-                                    x-kubernetes-preserve-unknown-fields: true
                                   nullable: true
                               required:
                               - name
-                              x-kubernetes-preserve-unknown-fields: true
                             nullable: true
                           volumes:
                             type: array
@@ -4067,15 +4129,13 @@ spec:
                             nullable: true
                         required:
                         - containers
-                        x-kubernetes-preserve-unknown-fields: true
                     required:
                     - spec
-                    x-kubernetes-preserve-unknown-fields: true
                   replicas:
-                    format: int32
                     type: integer
                     minimum: 0
                     maximum: 2147483647
+                    format: int32
                   selector:
                     description: A label selector.
                     type: object
@@ -4116,22 +4176,22 @@ spec:
                           maxUnavailable:
                             x-kubernetes-int-or-string: true
                   minReadySeconds:
-                    format: int32
                     type: integer
                     minimum: 0
                     maximum: 2147483647
+                    format: int32
                   paused:
                     type: boolean
                   progressDeadlineSeconds:
-                    format: int32
                     type: integer
                     minimum: 0
                     maximum: 2147483647
+                    format: int32
                   revisionHistoryLimit:
-                    format: int32
                     type: integer
                     minimum: 0
                     maximum: 2147483647
+                    format: int32
                 required:
                 - template
             required:
@@ -4143,28 +4203,30 @@ spec:
             type: object
             properties:
               startTime:
+                type: string
                 format: date-time
-                type: string
+                minItems: 1
+                maxItems: 0
               active:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               failed:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               reason:
+                type: string
                 description: Why it does not run, in one word.
-                type: string
               message:
-                description: Why it does not run, and what to do.
                 type: string
+                description: Why it does not run, and what to do.
               observedGeneration:
-                format: int64
                 type: integer
                 minimum: 0
+                format: int64
               conditions:
                 type: array
                 items:
@@ -4181,19 +4243,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                   required:
                   - type
                   - status
@@ -4261,34 +4327,37 @@ spec:
             properties:
               template:
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
                 properties:
                   metadata:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    nullable: true
                     properties:
                       labels:
                         type: object
+                        nullable: true
                         additionalProperties:
                           type: string
-                        nullable: true
                       annotations:
                         type: object
+                        nullable: true
                         additionalProperties:
                           type: string
-                        nullable: true
                       finalizers:
                         type: array
                         items:
                           type: string
                         nullable: true
-                    x-kubernetes-preserve-unknown-fields: true
-                    nullable: true
                   spec:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       containers:
                         type: array
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             name:
                               type: string
@@ -4298,6 +4367,7 @@ spec:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -4307,12 +4377,12 @@ spec:
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             ports:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   containerPort:
                                     type: integer
@@ -4323,26 +4393,25 @@ spec:
                                   protocol:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumeMounts:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   mountPath:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                           required:
                           - name
-                          x-kubernetes-preserve-unknown-fields: true
                         minItems: 1
                       initContainers:
                         type: array
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             name:
                               type: string
@@ -4352,6 +4421,7 @@ spec:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -4361,12 +4431,12 @@ spec:
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             ports:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   containerPort:
                                     type: integer
@@ -4377,21 +4447,19 @@ spec:
                                   protocol:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumeMounts:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   mountPath:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                           required:
                           - name
-                          x-kubernetes-preserve-unknown-fields: true
                         nullable: true
                       volumes:
                         type: array
@@ -4413,15 +4481,13 @@ spec:
                         nullable: true
                     required:
                     - containers
-                    x-kubernetes-preserve-unknown-fields: true
                 required:
                 - spec
-                x-kubernetes-preserve-unknown-fields: true
               replicas:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               selector:
                 description: A label selector.
                 type: object
@@ -4462,22 +4528,22 @@ spec:
                       maxUnavailable:
                         x-kubernetes-int-or-string: true
               minReadySeconds:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               paused:
                 type: boolean
               progressDeadlineSeconds:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               revisionHistoryLimit:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               model:
                 description: The name of another object in the same namespace.
                 type: object
@@ -4498,28 +4564,30 @@ spec:
             type: object
             properties:
               startTime:
+                type: string
                 format: date-time
-                type: string
+                minItems: 1
+                maxItems: 0
               active:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               failed:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               reason:
+                type: string
                 description: Why it does not run, in one word.
-                type: string
               message:
-                description: Why it does not run, and what to do.
                 type: string
+                description: Why it does not run, and what to do.
               observedGeneration:
-                format: int64
                 type: integer
                 minimum: 0
+                format: int64
               conditions:
                 type: array
                 items:
@@ -4536,19 +4604,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                   required:
                   - type
                   - status
@@ -4631,34 +4703,37 @@ spec:
             properties:
               template:
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
                 properties:
                   metadata:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    nullable: true
                     properties:
                       labels:
                         type: object
+                        nullable: true
                         additionalProperties:
                           type: string
-                        nullable: true
                       annotations:
                         type: object
+                        nullable: true
                         additionalProperties:
                           type: string
-                        nullable: true
                       finalizers:
                         type: array
                         items:
                           type: string
                         nullable: true
-                    x-kubernetes-preserve-unknown-fields: true
-                    nullable: true
                   spec:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       containers:
                         type: array
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             name:
                               type: string
@@ -4668,6 +4743,7 @@ spec:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -4677,12 +4753,12 @@ spec:
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             ports:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   containerPort:
                                     type: integer
@@ -4693,26 +4769,25 @@ spec:
                                   protocol:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumeMounts:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   mountPath:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                           required:
                           - name
-                          x-kubernetes-preserve-unknown-fields: true
                         minItems: 1
                       initContainers:
                         type: array
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             name:
                               type: string
@@ -4722,6 +4797,7 @@ spec:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -4731,12 +4807,12 @@ spec:
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             ports:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   containerPort:
                                     type: integer
@@ -4747,21 +4823,19 @@ spec:
                                   protocol:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumeMounts:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   mountPath:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                           required:
                           - name
-                          x-kubernetes-preserve-unknown-fields: true
                         nullable: true
                       volumes:
                         type: array
@@ -4783,39 +4857,37 @@ spec:
                         nullable: true
                     required:
                     - containers
-                    x-kubernetes-preserve-unknown-fields: true
                 required:
                 - spec
-                x-kubernetes-preserve-unknown-fields: true
               completions:
-                format: int32
                 type: integer
                 minimum: 1
                 maximum: 1000
+                format: int32
               parallelism:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 1000
-              backoffLimit:
                 format: int32
+              backoffLimit:
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               activeDeadlineSeconds:
-                format: int64
                 type: integer
                 minimum: 1
+                format: int64
               ttlSecondsAfterFinished:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               backoffLimitPerIndex:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               completionMode:
                 type: string
               managedBy:
@@ -4823,10 +4895,10 @@ spec:
               manualSelector:
                 type: boolean
               maxFailedIndexes:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               podFailurePolicy:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -4872,28 +4944,30 @@ spec:
             type: object
             properties:
               startTime:
+                type: string
                 format: date-time
-                type: string
+                minItems: 1
+                maxItems: 0
               active:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               failed:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               reason:
+                type: string
                 description: Why it does not run, in one word.
-                type: string
               message:
-                description: Why it does not run, and what to do.
                 type: string
+                description: Why it does not run, and what to do.
               observedGeneration:
-                format: int64
                 type: integer
                 minimum: 0
+                format: int64
               phase:
                 enum:
                 - Failed
@@ -4902,13 +4976,15 @@ spec:
                 - Succeeded
                 type: string
               succeeded:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               completionTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               conditions:
                 type: array
                 items:
@@ -4925,19 +5001,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                     data:
                       type: string
                   required:
@@ -5008,34 +5088,37 @@ spec:
             properties:
               template:
                 type: object
+                x-kubernetes-preserve-unknown-fields: true
                 properties:
                   metadata:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                    nullable: true
                     properties:
                       labels:
                         type: object
+                        nullable: true
                         additionalProperties:
                           type: string
-                        nullable: true
                       annotations:
                         type: object
+                        nullable: true
                         additionalProperties:
                           type: string
-                        nullable: true
                       finalizers:
                         type: array
                         items:
                           type: string
                         nullable: true
-                    x-kubernetes-preserve-unknown-fields: true
-                    nullable: true
                   spec:
                     type: object
+                    x-kubernetes-preserve-unknown-fields: true
                     properties:
                       containers:
                         type: array
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             name:
                               type: string
@@ -5045,6 +5128,7 @@ spec:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -5054,12 +5138,12 @@ spec:
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             ports:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   containerPort:
                                     type: integer
@@ -5070,26 +5154,25 @@ spec:
                                   protocol:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumeMounts:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   mountPath:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                           required:
                           - name
-                          x-kubernetes-preserve-unknown-fields: true
                         minItems: 1
                       initContainers:
                         type: array
                         items:
                           type: object
+                          x-kubernetes-preserve-unknown-fields: true
                           properties:
                             name:
                               type: string
@@ -5099,6 +5182,7 @@ spec:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   name:
                                     type: string
@@ -5108,12 +5192,12 @@ spec:
                                     nullable: true
                                 required:
                                 - name
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             ports:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   containerPort:
                                     type: integer
@@ -5124,21 +5208,19 @@ spec:
                                   protocol:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                             volumeMounts:
                               type: array
                               items:
                                 type: object
+                                x-kubernetes-preserve-unknown-fields: true
                                 properties:
                                   mountPath:
                                     type: string
                                     nullable: true
-                                x-kubernetes-preserve-unknown-fields: true
                               nullable: true
                           required:
                           - name
-                          x-kubernetes-preserve-unknown-fields: true
                         nullable: true
                       volumes:
                         type: array
@@ -5160,39 +5242,37 @@ spec:
                         nullable: true
                     required:
                     - containers
-                    x-kubernetes-preserve-unknown-fields: true
                 required:
                 - spec
-                x-kubernetes-preserve-unknown-fields: true
               completions:
-                format: int32
                 type: integer
                 minimum: 1
                 maximum: 1000
+                format: int32
               parallelism:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 1000
-              backoffLimit:
                 format: int32
+              backoffLimit:
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               activeDeadlineSeconds:
-                format: int64
                 type: integer
                 minimum: 1
+                format: int64
               ttlSecondsAfterFinished:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               backoffLimitPerIndex:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               completionMode:
                 type: string
               managedBy:
@@ -5200,10 +5280,10 @@ spec:
               manualSelector:
                 type: boolean
               maxFailedIndexes:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               podFailurePolicy:
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -5260,28 +5340,30 @@ spec:
             type: object
             properties:
               startTime:
+                type: string
                 format: date-time
-                type: string
+                minItems: 1
+                maxItems: 0
               active:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               failed:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               reason:
+                type: string
                 description: Why it does not run, in one word.
-                type: string
               message:
-                description: Why it does not run, and what to do.
                 type: string
+                description: Why it does not run, and what to do.
               observedGeneration:
-                format: int64
                 type: integer
                 minimum: 0
+                format: int64
               phase:
                 enum:
                 - Failed
@@ -5290,13 +5372,15 @@ spec:
                 - Succeeded
                 type: string
               succeeded:
-                format: int32
                 type: integer
                 minimum: 0
                 maximum: 2147483647
+                format: int32
               completionTime:
-                format: date-time
                 type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
               conditions:
                 type: array
                 items:
@@ -5313,19 +5397,23 @@ spec:
                       - Unknown
                       type: string
                     lastHeartbeatTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     lastTransitionTime:
-                      format: date-time
                       type: string
+                      format: date-time
+                      minItems: 1
+                      maxItems: 0
                     reason:
                       type: string
                     message:
                       type: string
                     observedGeneration:
-                      format: int64
                       type: integer
                       minimum: 0
+                      format: int64
                     data:
                       type: string
                   required:

@@ -17,8 +17,7 @@ _BASE64 = "[A-Za-z0-9+/]"
 
 
 def _string(pattern: str, format: str = "") -> Mapping[str, object]:
-    # kube-apiserver 1.34 accepts a list for a string that has a format. No list satisfies both of these limits.
-    keywords = {"format": format, "minItems": 1, "maxItems": 0} if format else {}
+    keywords = {"format": format} if format else {}
     return {"type": "string", "pattern": f"^{pattern}$", **keywords}
 
 

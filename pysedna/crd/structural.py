@@ -118,6 +118,9 @@ def _convert_constraints(schema: Json, path: str) -> None:
         if not isinstance(schema.get(flag, False), bool):  # OpenAPI v3.0 has a flag where JSON Schema has a number
             schema[limit] = stricter(schema[flag], schema.get(limit, schema[flag]))
             schema[flag] = schema[limit] == schema[flag]
+    if "format" in schema and schema.get("type") == "string":
+        # kube-apiserver 1.34 accepts a list for a string that has a format. No list satisfies both of these limits.
+        schema |= {"minItems": 1, "maxItems": 0}
     if "multipleOf" in schema and schema.get("type") == "number":
         raise TypeError(f"{path}: the API server rounds when it checks multiple_of on a float; use an integer")
     for token in _TOKEN.finditer(schema.get("pattern", "")):

@@ -93,3 +93,11 @@ def test_changes_of_every_kind_arrive_without_another_list(cluster: Cluster, nam
             resource.delete(key)
             assert seen.get(timeout=60) == ("deleted", kind)
         assert [informer.status().sources[0].lists for informer in informers] == lists
+
+
+def test_a_list_is_refused_as_a_time(cluster: Cluster, namespace: str) -> None:
+    cluster.install_crds(crds())
+    models = cluster.client.resource(API_VERSION, "Model")
+    key = models.create(sample("Model", namespace)).key
+    with pytest.raises(InvalidError, match=r"status\.updateTime"):
+        models.patch(key, {"status": {"updateTime": []}}, subresource="status")
