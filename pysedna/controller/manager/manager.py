@@ -323,18 +323,19 @@ class Manager:
         """
         return EventRecorder(component, self._events.submit)
 
-    def add(self, runnable: Runnable, *, needs_leadership: bool = True) -> None:
+    def add(self, runnable: Runnable, *, needs_leadership: bool = True, needs_caches: bool = True) -> None:
         """Add a background task that starts when all caches have synced, and stops with the manager.
 
         :param runnable: gets a thread of its own; if it raises, the manager stops
         :param needs_leadership: False runs it on every replica
+        :param needs_caches: False does not wait for all caches, so that one missing CRD does not hold it back
         :raises ManagerStopped: the manager is stopping or has stopped
         """
         valid = callable(getattr(runnable, "run", None)) and not isinstance(runnable, type)
         expect(valid, "runnable", "an object with a method run(stop)", runnable)
         group = self._leaders if needs_leadership else self._others
         with self._lock:
-            if self._held is not None and not group.stop.is_set():
+            if needs_caches and self._held is not None and not group.stop.is_set():
                 self._held.append((group, runnable))
                 return
         group.add(runnable)

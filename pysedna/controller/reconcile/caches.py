@@ -31,8 +31,10 @@ class Cache:
 
     def is_absent(self) -> bool:
         """Whether the kind is optional, and the server does not serve it."""
-        if not self.options.optional:
-            return False
+        return self.options.optional and self.is_unserved()
+
+    def is_unserved(self) -> bool:
+        """Whether the server has answered that it does not serve the kind."""
         return all(source.failure == FailureKind.NOT_FOUND.value for source in self.informer.status().sources)
 
     def is_ready(self) -> bool:

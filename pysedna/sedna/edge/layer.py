@@ -70,6 +70,7 @@ class EdgeLayer:
     ) -> None:
         self.claims = Claims(secure=tls is not None and not isinstance(identity, AnyClient))
         self._client = manager.client
+        self._controllers = manager.controllers
         self._namespaces = manager.namespaces
         self._ledger = Ledger(manager.client, namespace)
         self._service = ObjectKey(namespace, service) if service else None
@@ -80,8 +81,8 @@ class EdgeLayer:
         )
         EdgeMetrics(manager.registry, self.claims.status, reports.__len__)
         add_dataset_controller(manager, self.claims, host_paths)
-        manager.add(DisconnectionWriter(manager, self.claims, KINDS))
-        manager.add(self)
+        manager.add(DisconnectionWriter(manager, self.claims, KINDS), needs_caches=False)
+        manager.add(self, needs_caches=False)
 
     def port(self, timeout: float | None = None) -> int:
         """Return the port, and block until nodes can connect to it. Raises TimeoutError."""
@@ -89,6 +90,7 @@ class EdgeLayer:
 
     def run(self, stop: threading.Event) -> None:
         """Take over from the earlier leader, then serve until `stop` is set. Raises ListenError."""
+        self._wait_for_controllers(stop)
         while not stop.is_set():
             try:
                 # The ledger first: an object that is created later has a controller that will claim.
@@ -105,6 +107,16 @@ class EdgeLayer:
                 self.claims.restore(ledger, existing)
                 self._server.run(stop)
                 return
+
+    def _wait_for_controllers(self, stop: threading.Event) -> None:
+        """Wait until the controllers of `KINDS` can work, apart from those whose own CRD is not installed.
+
+        A node keeps its reports until it can connect, but never repeats one.
+        """
+        for controller in self._controllers():
+            if controller.kind[1] in KINDS:
+                while not (controller.is_ready() or controller.caches[0].is_unserved() or stop.is_set()):
+                    stop.wait(_POLL)
 
     def _wait_for_claims(self, stop: threading.Event) -> None:
         """Give the learning jobs that are under way time to claim their nodes.

@@ -141,7 +141,7 @@ def add_status_page(manager: Manager, *, namespaces: Sequence[str] = (), links: 
     web = StatusPage(view.snapshot)
     manager.add_page("/", web.page)
     manager.add_page("/api/state", web.state)
-    manager.add(view, needs_leadership=False)
+    manager.add(view, needs_leadership=False, needs_caches=False)
 
 
 def server_of(caches: Sequence[InformerStatus], samples: Samples, now: float) -> Server:

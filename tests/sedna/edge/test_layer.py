@@ -14,7 +14,7 @@ import trustme
 
 from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
-from pysedna.controller import Manager
+from pysedna.controller import Controller, Manager
 from pysedna.controller.reconcile.metrics import exposition
 from pysedna.sedna.edge import Key, disconnections, edge_object
 from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, Identity
@@ -22,6 +22,7 @@ from pysedna.sedna.edge.layer import EdgeLayer, own_address, point_service
 from pysedna.sedna.edge.server import EdgeServer
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import FakeClient
+from tests.sedna.jobs import make
 from tests.sedna.jobs.world import DEFINITIONS
 from tests.support.managers import RunningManager
 
@@ -95,10 +96,34 @@ def test_without_a_ledger_nodes_are_served_only_after_learning_jobs_have_claimed
     client.resource(kind).patch(job.key, {"status": {"conditions": []}}, subresource="status")
     layer = EdgeLayer(Manager(client, name="edge-test", http=None), "127.0.0.1:0", identity=AnyClient())
     stop, accepted = threading.Event(), []
+    monkeypatch.setattr(Controller, "is_ready", lambda _: True)
     monkeypatch.setattr(stop, "wait", lambda _: layer.claims.claim(Key.of(job), {"edge-0": [edge_object(job)]}))
     monkeypatch.setattr(EdgeServer, "run", lambda *_: accepted.append(layer.claims.on_report("edge-0", Key.of(job))))
     layer.run(stop)
     assert accepted == [True]
+
+
+@pytest.mark.parametrize("missing", ["LifelongLearningJob", "ReidJob"])
+def test_nodes_are_served_although_a_kind_is_not_installed(missing: str) -> None:
+    client = FakeClient(kinds=[kind for kind in DEFINITIONS if kind["spec"]["names"]["kind"] != missing])
+    manager = Manager(client, name="edge-test", http=None)
+    manager.controller("missing", (API, missing), lambda key, context: None)
+    layer = EdgeLayer(manager, "127.0.0.1:0", identity=AnyClient())
+    datasets = client.resource(API, "Dataset")
+    key = datasets.create(make.dataset("data", "/data.csv")).key
+    with (
+        RunningManager(manager),
+        LocalController(f"http://127.0.0.1:{layer.port(20)}", "edge-0", samples={"/data.csv": 12}),
+    ):
+        datasets.wait_until(key, lambda obj: obj is not None and "status" in obj, timeout=60)
+
+
+def test_nodes_are_not_served_before_their_reports_can_be_written(monkeypatch: pytest.MonkeyPatch) -> None:
+    manager = Manager(FakeClient(kinds=DEFINITIONS), name="edge-test", http=None)
+    stop = threading.Event()
+    monkeypatch.setattr(stop, "wait", lambda _: stop.set())
+    monkeypatch.setattr(EdgeServer, "run", lambda *_: pytest.fail("no cache has synced"))
+    EdgeLayer(manager, "127.0.0.1:0", identity=AnyClient()).run(stop)
 
 
 def test_a_node_counts_its_dataset_and_forgets_it_when_it_is_deleted(start_site: Callable[..., Site]) -> None:
