@@ -13,7 +13,17 @@ from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple, Protocol, TypeAlias, TypeVar, overload
 
-from informers import ApiError, Client, ConflictError, InvalidError, NotFoundError, Object, ObjectKey, Resource
+from informers import (
+    ApiError,
+    Client,
+    ConflictError,
+    InvalidError,
+    LabelSelector,
+    NotFoundError,
+    Object,
+    ObjectKey,
+    Resource,
+)
 from informers.objects.models import Kind, from_object, kind_of, to_json
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
@@ -30,7 +40,8 @@ BY_OWNER = "owner-uid"  # the name of an index
 # conflict if the object exists, and creates it otherwise.
 _ONLY_IF_ABSENT = "1"
 _RETRIES = 3
-_IMMUTABLE = re.compile(r"immutable|may not change|cannot change|updates to \w+ spec")  # the server has no code for it
+# The server has no code for it.
+_IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
 
 
 class _Model(Protocol):
@@ -151,6 +162,9 @@ class ChildSet:
         namespaces = self._kinds[kind].cache.informer.namespaces
         if key.namespace and namespaces and key.namespace not in namespaces:
             raise ValueError(f"the namespace of {kind[1]} {key} is not watched: add it to Owns(..., namespaces=)")
+        selector = str(self._kinds[kind].cache.options.labels or "")
+        if not LabelSelector.parse(selector).matches(manifest["metadata"]["labels"]):
+            raise ValueError(f"{kind[1]} {key} would not be watched: its labels must match {selector}")
         if (kind, key) in self._named:
             raise ValueError(f"{kind[1]} {key} is named twice: give each child of a kind its own metadata.name")
         self._named.add((kind, key))
@@ -176,12 +190,15 @@ class ChildSet:
         try:
             return self._send(resource, manifest, **version)
         except InvalidError as error:
-            if not _IMMUTABLE.search(str(error)):
+            if _IMMUTABLE.search(str(error)):
+                raise TemporaryError(
+                    f"an immutable field of {current.kind} {current.key} would change. Undo the change, give the child "
+                    f"another name, or delete it so that it is created again. {error}"
+                ) from error
+            if (entries := manifests.claim_replacements(current, manifest, self._controller)) is None:
                 raise
-            raise TemporaryError(
-                f"an immutable field of {current.kind} {current.key} would change. Undo the change, give the child "
-                f"another name, or delete it so that it is created again. {error}"
-            ) from error
+        claimed = resource.patch(current.key, {"metadata": {"managedFields": entries, **version}})
+        return self._send(resource, manifest, uid=claimed.uid, resourceVersion=claimed.resource_version)
 
     def _send(self, resource: Resource, manifest: Json, **preconditions: str) -> Object:
         body = {**manifest, "metadata": manifest["metadata"] | preconditions}

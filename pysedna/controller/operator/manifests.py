@@ -9,6 +9,7 @@ its fields since, because the server then takes that field from our field manage
 from __future__ import annotations
 
 import base64
+import copy
 import hashlib
 from collections.abc import Mapping
 from typing import Any
@@ -29,6 +30,7 @@ DIGEST = "pysedna.io/digest"
 
 def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool) -> Json:
     """Return `child` with its name, namespace, owner and digest, and without the fields that the server sets."""
+    child = _without_nulls(child)
     given = child.get("metadata") or {}
     if given.get("generateName") and not given.get("name"):
         raise ValueError(f"a child {child['kind']} needs a metadata.name: one with generateName cannot be found again")
@@ -52,9 +54,7 @@ def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool
     public = manifest
     if _is_secret(manifest):
         # The server does not store stringData, so it could neither notice an edit nor remove a key.
-        texts = manifest.pop("stringData", None) or {}
-        data = {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}
-        manifest["data"] = {**(manifest.get("data") or {}), **data}
+        manifest["data"] = _stored_data(manifest.get("data", {}), manifest.pop("stringData", {}))
         public = {**manifest, "data": sorted(manifest["data"])}  # a digest of the values would let readers guess them
     annotations[DIGEST] = hashlib.sha256(msgspec.json.encode(public, order="sorted")).hexdigest()[:32]
     return manifest
@@ -82,20 +82,19 @@ def owner_uids(child: Object) -> list[str]:
 def applied_fields(child: Object, controller: str) -> Mapping[str, Any] | None:
     """Return the fields that `controller` has applied and still manages, as FieldsV1; None if there are none."""
     for entry in child.metadata.get("managedFields") or ():
-        if (entry.get("manager"), entry.get("operation")) == (controller, "Apply") and not entry.get("subresource"):
+        if _is_apply_of(entry, controller):
             return entry.get("fieldsV1") or None
     return None
 
 
 def is_up_to_date(child: Object, manifest: Json, controller: str) -> bool:
     """Whether applying `manifest` would leave `child` as it is. False if that is not certain."""
-    fields = applied_fields(child, controller)
-    if fields is None or child.annotations.get(DIGEST) != manifest["metadata"]["annotations"][DIGEST]:
+    if not _was_applied(child, manifest, controller):
         return False
     stored = child.to_dict() | {"apiVersion": manifest["apiVersion"], "kind": manifest["kind"]}
     if _is_secret(manifest) and not manifest["data"].items() <= (stored.get("data") or {}).items():
         return False
-    return _is_intact(manifest, fields, stored)
+    return _is_intact(manifest, applied_fields(child, controller), stored)
 
 
 def missing_marks(child: Object, manifest: Json) -> Json:
@@ -112,6 +111,67 @@ def missing_marks(child: Object, manifest: Json) -> Json:
     return patch
 
 
+def claim_replacements(child: Object, manifest: Json, controller: str) -> list[Json] | None:
+    """Return managedFields in which `controller` has what others put in place of its fields; None if there is nothing.
+
+    To the server, an edit of a port's number removes our port and adds another. An apply would keep both, which may be
+    invalid, as are ``value`` and ``valueFrom`` together. But it removes what we manage and do not name.
+    """
+    if not _was_applied(child, manifest, controller):
+        return None
+    stored = child.to_dict()
+    entries: list[Json] = copy.deepcopy(stored["metadata"]["managedFields"])
+    ours = next(entry for entry in entries if _is_apply_of(entry, controller))
+    content = {name: value for name, value in manifest.items() if name not in ("apiVersion", "kind", "metadata")}
+    for entry in entries:
+        if entry is not ours and not entry.get("subresource"):
+            _claim(content, ours["fieldsV1"], entry.get("fieldsV1", {}), stored)
+    return entries if entries != stored["metadata"]["managedFields"] else None
+
+
+def _claim(applied: Any, ours: Json, theirs: Json, stored: Any) -> None:
+    """Move the additions of another manager to `ours`, in each map or list that has lost a part of `applied`."""
+    if isinstance(applied, dict) and isinstance(stored, dict):
+        lost = any(name not in stored and f"f:{name}" not in ours for name, value in applied.items() if value != [])
+    elif isinstance(applied, list) and isinstance(stored, list):
+        lost = sum(_part(applied, member) is not None for member in ours) < len(applied)
+    else:
+        return
+    for member in theirs.keys() - {".", "f:metadata"}:
+        if (part := _part(applied, member)) is not None:
+            below = ours.get(member, {})
+            _claim(part, below, theirs[member], _part(stored, member))
+            if below:
+                ours[member] = below
+        elif lost:
+            ours[member] = theirs.pop(member)
+
+
+def _is_apply_of(entry: Mapping[str, Any], controller: str) -> bool:
+    return (entry.get("manager"), entry.get("operation")) == (controller, "Apply") and not entry.get("subresource")
+
+
+def _was_applied(child: Object, manifest: Json, controller: str) -> bool:
+    digest = manifest["metadata"]["annotations"][DIGEST]
+    return child.annotations.get(DIGEST) == digest and applied_fields(child, controller) is not None
+
+
+def _without_nulls(value: Any) -> Any:
+    """None means "not set", as in a model. An applied null would take the field from its manager and reset it."""
+    if isinstance(value, dict):
+        return {name: _without_nulls(item) for name, item in value.items() if item is not None}
+    return [_without_nulls(item) for item in value] if isinstance(value, list) else value
+
+
+def _stored_data(data: Json, texts: Json) -> dict[str, str]:
+    """Return the data and stringData of a Secret as the server stores them: in base64 without line breaks."""
+    for name, value in (*data.items(), *texts.items()):
+        if not isinstance(value, str):
+            raise TypeError(f"the value of {name!r} in a Secret must be a string, not {type(value).__name__}")
+    encoded = {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}
+    return {name: "".join(value.splitlines()) for name, value in data.items()} | encoded
+
+
 def _is_secret(manifest: Json) -> bool:
     return (manifest["apiVersion"], manifest["kind"]) == ("v1", "Secret")
 
@@ -119,7 +179,7 @@ def _is_secret(manifest: Json) -> bool:
 def _is_intact(applied: Any, fields: Mapping[str, Any] | None, stored: Any) -> bool:
     """Whether each part of `applied` is still among our `fields`, or else has the `stored` value."""
     if fields is None:
-        return bool(applied == stored or (applied in (None, [], {}) and not stored))
+        return bool(applied == stored or (applied == [] and not stored))  # nobody manages an empty list
     if isinstance(applied, dict):
         present = stored if isinstance(stored, dict) else {}
         return all(_is_intact(value, fields.get(f"f:{name}"), present.get(name)) for name, value in applied.items())
@@ -133,12 +193,20 @@ def _is_intact(applied: Any, fields: Mapping[str, Any] | None, stored: Any) -> b
 
 def _is_item_intact(applied: list[Json], member: str, fields: Mapping[str, Any], stored: list[Json] | None) -> bool:
     """Like `_is_intact`, for the item of a list that `member` names, such as ``k:{"port":80,"protocol":"TCP"}``."""
-    key = msgspec.json.decode(member.removeprefix("k:"))
+    item = _part(applied, member)
+    return item is not None and _is_intact(item, fields, _part(stored or [], member))
 
-    def find(items: list[Json]) -> Json | None:
-        # A manifest may omit a part of the key that has a default.
-        matches = [item for item in items if all(item.get(name, value) == value for name, value in key.items())]
-        return max(matches, key=lambda item: len(item.keys() & key.keys()), default=None)
 
-    item = find(applied)
-    return item is not None and _is_intact(item, fields, find(stored or []))
+def _part(value: Json | list[Any], member: str) -> Any:
+    """Return the field or item of `value` that a member of FieldsV1 names, or None."""
+    prefix, _, text = member.partition(":")
+    if isinstance(value, dict):
+        return value.get(text) if prefix == "f" else None
+    if prefix not in ("k", "v"):
+        return None
+    key = msgspec.json.decode(text)
+    if prefix == "v":
+        return key if key in value else None
+    # A manifest may omit a part of the key that has a default.
+    matches = [item for item in value if all(item.get(name, part) == part for name, part in key.items())]
+    return max(matches, key=lambda item: len(item.keys() & key.keys()), default=None)

@@ -33,6 +33,7 @@ Json = dict[str, Any]
 APP = ("operator.example.com/v1", "App")
 MAP, SECRET, SERVICE = ("v1", "ConfigMap"), ("v1", "Secret"), ("v1", "Service")
 DEPLOYMENT, ROLE = ("apps/v1", "Deployment"), ("rbac.authorization.k8s.io/v1", "ClusterRole")
+BUDGET = ("policy/v1", "PodDisruptionBudget")
 
 
 class AppSpec(msgspec.Struct):
@@ -344,3 +345,40 @@ def test_the_status_of_a_built_in_kind_is_left_to_its_controller(world: World) -
     eventually(lambda: world.controller.status().runs)
     assert world.manager.recent_events()
     assert not [request for request in world.requests() if "deployment" in request.lower()]
+
+
+def test_a_field_that_was_replaced_by_an_incompatible_one_is_repaired(world: World) -> None:
+    deployment = workload()
+    deployment["spec"]["template"]["spec"]["containers"][0]["env"] = [{"name": "A", "value": "a"}]
+    service = child(SERVICE, spec={"clusterIP": "None", "ports": [{"port": 80}]})
+    budget = child(BUDGET, spec={"minAvailable": 1, "selector": {}})
+    world.start(applying(lambda size: [deployment, service, budget]), DEPLOYMENT, SERVICE, BUDGET)
+    world.status()
+    world.patch(DEPLOYMENT, {"spec": {"replicas": 7}})
+    variable = {"name": "A", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
+    for kind, path, value in [
+        (SERVICE, "/spec/ports/0/port", 81),
+        (DEPLOYMENT, "/spec/template/spec/containers/0/env/0", variable),
+        (BUDGET, "/spec", {"minAvailable": 1}),
+    ]:
+        spec = world.get(kind)["spec"]
+        world.patch(kind, [{"op": "replace", "path": path, "value": value}], type="json")
+        world.get(kind, lambda found, spec=spec: found["spec"] == spec)  # type: ignore[misc]
+
+
+def test_none_and_other_spellings_of_a_value_cause_no_request(world: World) -> None:
+    deployment = workload()
+    deployment["spec"] |= {"replicas": None, "strategy": {}}
+    children = [deployment, child(SECRET, data={"a": "YWJj\n", "b": None}), child(SECRET, "empty")]
+    world.start(applying(lambda size: children), DEPLOYMENT, SECRET)
+    world.status()
+    world.stop()
+    world.patch(DEPLOYMENT, {"spec": {"replicas": 7}})
+    world.start(applying(lambda size: children), DEPLOYMENT, SECRET)
+    eventually(lambda: world.controller.status().runs)
+    assert world.requests() == []
+
+
+def test_a_child_that_its_cache_would_not_select_is_refused(world: World) -> None:
+    world.start(applying(lambda size: [child(MAP)]), Owns(MAP, labels="tier=web"))
+    assert "its labels must match" in world.status()["conditions"][0]["message"]
