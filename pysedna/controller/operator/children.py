@@ -206,6 +206,11 @@ class ChildSet:
 
     def _check_owner(self, child: Object) -> None:
         if not self._is_ours(child):
+            if self.owner.uid in manifests.owner_uids(child) and self._rival(child):
+                raise OwnershipConflict(
+                    f"{child.kind} {child.key} belongs to the reconciler {self._rival(child)}: use another name. "
+                    f"If that reconciler no longer exists, remove the label {manifests.CONTROLLER}"
+                )
             other = child.controller
             whose = f" but to {other.kind} {other.name} with uid {other.uid}" if other is not None else ""
             raise OwnershipConflict(
@@ -213,8 +218,12 @@ class ChildSet:
                 f"{whose}: delete it, or use another name"
             )
 
+    def _rival(self, child: Object) -> str | None:
+        name = manifests.controller_of(child)
+        return None if name == self._controller else name
+
     def _is_ours(self, child: Object) -> bool:
-        if self.owner.uid not in manifests.owner_uids(child):
+        if self._rival(child) or self.owner.uid not in manifests.owner_uids(child):
             return False
         if child.controller is not None or not manifests.can_reference(self.owner, child.namespace):
             return True

@@ -22,7 +22,7 @@ from pysedna.controller.util.ownership import owner_reference
 
 Json = dict[str, Any]
 
-CONTROLLER = "pysedna.io/controller"  # the label that the caches select
+CONTROLLER = "pysedna.io/controller"  # the label that the caches select, and an annotation
 OWNER = "pysedna.io/owner"  # an annotation, because a key does not fit into a label
 OWNER_UID = "pysedna.io/owner-uid"
 DIGEST = "pysedna.io/digest"
@@ -35,6 +35,7 @@ def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool
     if given.get("generateName") and not given.get("name"):
         raise ValueError(f"a child {child['kind']} needs a metadata.name: one with generateName cannot be found again")
     annotations = {**(given.get("annotations") or {}), OWNER: str(owner.key), OWNER_UID: owner.uid}
+    annotations[CONTROLLER] = controller
     annotations.pop(DIGEST, None)  # a child may be built from its stored state
     metadata: Json = {
         "name": given.get("name") or owner.name,
@@ -79,6 +80,12 @@ def owner_uids(child: Object) -> list[str]:
     return [uid] if uid else []
 
 
+def controller_of(child: Object) -> str | None:
+    """Return the name of the reconciler that has marked `child`; None if there is none, or a mark was edited."""
+    name = child.labels.get(CONTROLLER)
+    return name if name == child.annotations.get(CONTROLLER) else None
+
+
 def applied_fields(child: Object, controller: str) -> Mapping[str, Any] | None:
     """Return the fields that `controller` has applied and still manages, as FieldsV1; None if there are none."""
     for entry in child.metadata.get("managedFields") or ():
@@ -101,7 +108,7 @@ def missing_marks(child: Object, manifest: Json) -> Json:
     """Return a merge patch for the metadata of `child` that restores its label and owner; empty if it has them."""
     wanted = manifest["metadata"]
     patch: Json = {}
-    for field, name in (("labels", CONTROLLER), ("annotations", OWNER), ("annotations", OWNER_UID)):
+    for field, name in (("labels", CONTROLLER), *(("annotations", name) for name in (CONTROLLER, OWNER, OWNER_UID))):
         if (child.metadata.get(field) or {}).get(name) != wanted[field][name]:
             patch.setdefault(field, {})[name] = wanted[field][name]
     if child.controller is None and "ownerReferences" in wanted:

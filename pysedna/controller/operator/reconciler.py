@@ -87,11 +87,17 @@ class ObjectReconciler:
             self._owned[kind_of(child.kind)] = OwnedKind(cache, child.update)
 
     def is_news(self, event: Event) -> bool:
-        """Drop the event of our own write of a status. If its message has a time in it, say, that would never end."""
+        """Drop the changes of a status that would start an endless loop.
+
+        Those are our own write, whose message may have a time in it, and another reconciler's answer to our failure.
+        """
         old, new = event.old, event.new
-        if old is None or (new is not None and self._replaced.get(old.key) != old.resource_version):
+        if old is None:
             return True
-        self._replaced.pop(old.key, None)
+        if new is None or self._replaced.get(old.key) == old.resource_version:
+            self._replaced.pop(old.key, None)
+        elif not (self._reported and status.only_replaces_failure(_status(old), _status(new))):
+            return True
         return new is None or _without_status(old) != _without_status(new)
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:

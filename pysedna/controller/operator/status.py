@@ -71,6 +71,14 @@ def with_report(
     return result
 
 
+def only_replaces_failure(old: Json, new: Json) -> bool:
+    """Whether `old` reports a failure, and `new` differs from it in that condition alone."""
+    before, after = _by_type(old), _by_type(new)
+    failure, replacement = before.pop(READY, {}), after.pop(READY, {})
+    same_otherwise = old | {"conditions": before} == new | {"conditions": after}
+    return failure.get("reason") in _REASONS and failure != replacement and same_otherwise
+
+
 def _by_type(status: Json) -> dict[str, Json]:
     conditions = status.get("conditions") or ()
     return {condition.get("type", ""): condition for condition in conditions if isinstance(condition, dict)}

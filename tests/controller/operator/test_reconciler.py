@@ -382,3 +382,28 @@ def test_none_and_other_spellings_of_a_value_cause_no_request(world: World) -> N
 def test_a_child_that_its_cache_would_not_select_is_refused(world: World) -> None:
     world.start(applying(lambda size: [child(MAP)]), Owns(MAP, labels="tier=web"))
     assert "its labels must match" in world.status()["conditions"][0]["message"]
+
+
+def test_two_reconcilers_fight_neither_over_a_child_nor_over_the_condition(world: World) -> None:
+    reconcile = applying(lambda size: [child(MAP)])
+    world.start(reconcile, MAP)
+    world.status()
+    before = world.get(MAP)
+    backoff = ItemExponentialFailureRateLimiter[ObjectKey](3600, 3600)
+    second = world.manager.reconciler(App, reconcile, owns=[MAP], name="second", rate_limiter=backoff)
+    assert "belongs to the reconciler app.operator.example.com" in eventually(lambda: second.status().last_error)
+    world.get(APP, lambda app: app["status"]["conditions"][0]["status"] == "True")
+    world.status(world.create(APP, "b", spec={}).name)
+    assert (second.queue.num_requeues(before.key), world.get(MAP)) == (1, before)
+
+
+def test_a_failure_of_an_object_with_the_longest_name_is_reported(world: World) -> None:
+    def reconcile(app: App, context: Context) -> None:
+        context.apply_children([child(MAP)])
+        context.client.resource(MAP).create({"metadata": {"name": app.name, "namespace": app.namespace}})
+
+    name = world.create(APP, "x" * 253, spec={}).name
+    world.start(reconcile, MAP)
+    assert "already exists" in world.status(name)["conditions"][0]["message"]
+    events = world.resource("v1", "Event")
+    eventually(lambda: name in [event["involvedObject"]["name"] for event in events.iterate(namespace=world.namespace)])
