@@ -172,7 +172,7 @@ class ObjectReconciler:
             except (InformersError, TypeError) as refusal:
                 if changes is None and isinstance(error, TerminalError):
                     raise  # otherwise there would be no further attempt
-                context.log.warning("cannot write the status: %s", refusal)
+                context.log.warning("cannot write the status: %s", redact(str(refusal), context.seen_secrets.values()))
 
     def _write_status(self, obj: Object, model: object, failure: Failure | None, context: Context) -> None:
         wanted = stored = _status(obj)

@@ -23,7 +23,7 @@ from informers import Event, InformersError, InformerStopped, ObjectKey, Registr
 from informers.cache.shared_informer import on_unsynced_read
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
-from informers.redaction import redact_record
+from informers.redaction import redact, redact_record
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
@@ -382,20 +382,20 @@ class Controller:
         if decision.verdict is Verdict.ABANDONED:
             context.log.info("reconcile interrupted: %s", error)
             return
+        secrets = context.seen_secrets.values()
+        message = redact(describe_exception(error), secrets)
         with self._lock:
             self._failures += 1
-            self._last_error = describe_exception(error)
+            self._last_error = message
         expected = isinstance(error, InformersError | TemporaryError | TerminalError) or decision.timed_out
         reference = "" if expected else self._tracebacks.reference(error)
         what = "failed and will not be retried" if decision.terminal else "failed and will be retried"
-        context.log.error(
-            "reconcile %s: %s: %s%s",
-            what,
-            type(error).__name__,
-            error,
-            reference or "",
-            exc_info=error if reference is None else None,
-        )
+        if reference is None and secrets:
+            text = "".join(traceback.format_exception(error)).rstrip()
+            if (safe := redact(text, secrets)) != text:
+                reference = f"\n{safe}"  # handlers must not get the exception
+        exc_info = error if reference is None else None
+        context.log.error("reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)
 
     def _requeue(self, key: ObjectKey, decision: Decision) -> None:
         if decision.forget:

@@ -407,3 +407,16 @@ def test_a_failure_of_an_object_with_the_longest_name_is_reported(world: World) 
     assert "already exists" in world.status(name)["conditions"][0]["message"]
     events = world.resource("v1", "Event")
     eventually(lambda: name in [event["involvedObject"]["name"] for event in events.iterate(namespace=world.namespace)])
+
+
+def test_the_values_of_secrets_are_not_logged_with_a_failure(world: World, caplog: pytest.LogCaptureFixture) -> None:
+    value = world.namespace[::-1]
+
+    def reconcile(app: App, context: Context) -> None:
+        context.apply_children([child(SECRET, stringData={"key": value})])
+        raise RuntimeError(value) from KeyError(value)
+
+    world.start(reconcile, SECRET)
+    eventually(lambda: "traceback logged before" in caplog.text)
+    assert "KeyError: '[redacted]'" in caplog.text
+    assert value not in caplog.text + world.controller.status().last_error
