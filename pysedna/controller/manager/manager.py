@@ -239,7 +239,7 @@ class Manager:
         owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
         adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned)
         options["watches"] = [*adapter.watches(), *options.get("watches", ())]
-        options["predicates"] = [adapter.is_news, *options.get("predicates", ())]
+        options["predicates"] = [adapter.observe, adapter.is_news, *options.get("predicates", ())]
         return self.controller(name, kind, adapter, **options)
 
     def controller(

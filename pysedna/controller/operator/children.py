@@ -29,6 +29,7 @@ from pysedna.controller.arguments import expect
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.operator import manifests
 from pysedna.controller.operator.manifests import Json
+from pysedna.controller.operator.strays import Strays
 from pysedna.controller.reconcile.caches import Cache, get_live
 from pysedna.controller.reconcile.seen_secrets import SeenSecrets
 from pysedna.controller.util.ownership import add_finalizer
@@ -96,7 +97,13 @@ class ChildSet:
     """The children of `owner` during one reconcile. `owner` is replaced when it gets the finalizer."""
 
     def __init__(
-        self, owner: Object, controller: str, kinds: Mapping[Kind, OwnedKind], client: Client, secrets: SeenSecrets
+        self,
+        owner: Object,
+        controller: str,
+        kinds: Mapping[Kind, OwnedKind],
+        client: Client,
+        secrets: SeenSecrets,
+        strays: Strays,
     ) -> None:
         self.owner = owner
         self.finalizer = f"pysedna.io/{controller}"
@@ -104,6 +111,8 @@ class ChildSet:
         self._kinds = kinds
         self._client = client
         self._secrets = secrets
+        self._strays = strays
+        self._known_strays = strays.of(owner)  # later ones cause another reconcile
         self._named: set[tuple[Kind, ObjectKey]] = set()
         self._applied: list[Object] = []
         self._calls: list[bool] = []  # whether each call of `apply` has succeeded
@@ -137,6 +146,8 @@ class ChildSet:
         """Delete the children that were not named, if `apply` was called and has never failed."""
         if self._calls and all(self._calls):
             self._delete(child for child in self._cached() if (_kind(child), child.key) not in self._named)
+            self._delete(self._unnamed_strays())
+            self._strays.forget(self.owner, self._known_strays)
 
     def is_loading(self) -> bool:
         """Whether a cache is about to get further children. One that cannot be filled does not count."""
@@ -144,8 +155,11 @@ class ChildSet:
         return any(not status.synced and not status.last_error for status in statuses)
 
     def delete_unreferenced(self) -> None:
-        """Delete the children that the garbage collector does not know."""
-        children = {child.uid: child for child in (*self._cached(), *self._applied)}
+        """Delete the children that the garbage collector does not know, unless it has orphaned the others."""
+        children = {child.uid: child for child in (*self._cached(), *self._unnamed_strays(), *self._applied)}
+        others = [child for child in children.values() if manifests.can_reference(self.owner, child.namespace)]
+        if others and all(child.controller is None for child in others):
+            return
         self._delete(child for child in children.values() if not manifests.can_reference(self.owner, child.namespace))
 
     def _to_json(self, child: Child) -> Json:
@@ -239,6 +253,13 @@ class ChildSet:
                 if child.controller is not None or manifests.applied_fields(child, self._controller) is not None:
                     yield child
 
+    def _unnamed_strays(self) -> Iterator[Object]:
+        for stray in self._known_strays:
+            if (stray.kind, stray.key) not in self._named and not self._kinds[stray.kind].cache.is_absent():
+                child = get_live(self._client.resource(stray.kind), stray.key)
+                if child is not None and child.uid == stray.uid:
+                    yield child
+
     def _indexed(self, cache: Cache) -> list[Object]:
         informer = cache.informer
         find = partial(informer.lister.by_index, BY_OWNER, self.owner.uid)
@@ -252,6 +273,7 @@ class ChildSet:
             if child is not None and child.deletion_timestamp is None and self._is_ours(child):
                 version = child.resource_version
                 resource.delete(child.key, uid=child.uid, resource_version=version, propagation="Background")
+                self._strays.mark_deleted(child)
 
         for child in children:
             resource = self._client.resource(_kind(child))

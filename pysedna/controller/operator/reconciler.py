@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from informers import ConflictError, Event, InformersError, MalformedObjectError, Object, ObjectKey
+from informers import ConflictError, Event, InformersError, MalformedObjectError, Object, ObjectKey, Reason
 from informers.errors import describe_exception
 from informers.objects.models import Kind, from_object, kind_of, to_json
 from informers.objects.timestamps import rfc3339
@@ -19,6 +19,7 @@ from pysedna.controller.errors import ControllerError, TerminalError
 from pysedna.controller.operator import manifests, status
 from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind, write_checked
 from pysedna.controller.operator.status import Failure, Json
+from pysedna.controller.operator.strays import Strays
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.context import Context
 from pysedna.controller.reconcile.controller import Controller, ReconcileResult, reconcile_function
@@ -30,6 +31,7 @@ from pysedna.controller.util.ownership import remove_finalizer
 Function = Callable[[Any, Context], ReconcileResult]
 
 _NAME = re.compile(r"[a-z0-9]([\w.-]{0,61}[a-z0-9])?", re.ASCII | re.IGNORECASE)  # a label value
+_ORPHAN = "orphan"  # the finalizer of --cascade=orphan; the garbage collector removes it within moments
 _MESSAGE_LIMIT = 1024
 _STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
 _LOADING = Result(requeue_after=0.1)
@@ -69,6 +71,9 @@ class ObjectReconciler:
         self._reported = status.REPORTED_FIELDS if _is_custom(kind) and _has_status(kind) else frozenset()
         self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
         self._owned: dict[Kind, OwnedKind] = {}
+        self._strays = Strays(name)
+        self._missed_changes = False  # whether an object was changed or deleted while no reconciler ran
+        self._orphaning: set[str] = set()  # the uids of the objects that are being deleted without their children
 
     def watches(self) -> list[Watch]:
         """Return a watch for each of `owns`, which sees only the children of this reconciler."""
@@ -76,7 +81,9 @@ class ObjectReconciler:
         for child in self.owns:
             labels = f"{manifests.CONTROLLER}={self.name},{child.labels or ''}".rstrip(",")
             options = child.keywords() | {"labels": labels, "managed_fields": True}
-            watches.append(Watch(child.kind, manifests.owner_keys, child.predicates, **options))
+            watches.append(
+                Watch(child.kind, manifests.owner_keys, [self._strays.observe, *child.predicates], **options)
+            )
         return watches
 
     def bind(self, controller: Controller) -> None:
@@ -85,6 +92,18 @@ class ObjectReconciler:
         for child, cache in zip(self.owns, controller.caches[1:], strict=False):
             cache.informer.add_index(BY_OWNER, manifests.owner_uids)
             self._owned[kind_of(child.kind)] = OwnedKind(cache, child.update)
+
+    def observe(self, event: Event) -> bool:
+        """Note what the cache may no longer show when the object is reconciled. A predicate that passes every event."""
+        obj = event.object
+        deleting = obj.deletion_timestamp is not None
+        if event.new is None:
+            self._orphaning.discard(obj.uid)
+        elif deleting and _ORPHAN in obj.finalizers:
+            self._orphaning.add(obj.uid)
+        if event.reason is Reason.INITIAL and self.owns:
+            self._missed_changes |= deleting or _status(obj).get("observedGeneration") not in (None, obj.generation)
+        return True
 
     def is_news(self, event: Event) -> bool:
         """Drop the changes of a status that would start an endless loop.
@@ -108,7 +127,10 @@ class ObjectReconciler:
             obj = get_live(context.client.resource(kind_of(self.kind)), key)  # the status must be written back whole
         if obj is None:
             return None
-        children = context.child_set = ChildSet(obj, self.name, self._owned, context.client, context.seen_secrets)
+        if self._missed_changes:
+            self._strays.search(context.client, (owned.cache for owned in self._owned.values()))
+        children = ChildSet(obj, self.name, self._owned, context.client, context.seen_secrets, self._strays)
+        context.child_set = children
         deleting = obj.deletion_timestamp is not None
         if deleting and children.finalizer not in obj.finalizers:
             return None
@@ -126,7 +148,8 @@ class ObjectReconciler:
             if not deleting:
                 children.prune()
             elif result is None or result.requeue_after is None:
-                children.delete_unreferenced()
+                if _ORPHAN not in obj.finalizers and obj.uid not in self._orphaning:
+                    children.delete_unreferenced()
                 self._release(children, context)
                 return None
             self._write_status(children.owner, model, None, context)

@@ -9,6 +9,7 @@ from informers.objects.models import kind_of
 from pysedna.controller import CacheOptions, OwnershipConflict
 from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind
 from pysedna.controller.operator.manifests import owner_uids
+from pysedna.controller.operator.strays import Strays
 from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.seen_secrets import SeenSecrets
 from pysedna.testing import FakeClient
@@ -25,7 +26,7 @@ def snapshot(client: FakeClient, owner: Object) -> ChildSet:
         informer = factory.informer(MAP, managed_fields=True, indexers={BY_OWNER: owner_uids})
         factory.wait_for_sync(timeout=TIMEOUT)
     kind = OwnedKind(Cache(MAP, CacheOptions(), informer), update=True)
-    return ChildSet(owner, "test", {MAP: kind}, client, SeenSecrets())
+    return ChildSet(owner, "test", {MAP: kind}, client, SeenSecrets(), Strays("test"))
 
 
 @pytest.fixture

@@ -420,3 +420,50 @@ def test_the_values_of_secrets_are_not_logged_with_a_failure(world: World, caplo
     eventually(lambda: "traceback logged before" in caplog.text)
     assert "KeyError: '[redacted]'" in caplog.text
     assert value not in caplog.text + world.controller.status().last_error
+
+
+def test_a_child_that_lost_its_label_is_deleted_when_it_is_no_longer_named(world: World) -> None:
+    def reconcile(app: App, context: Context) -> None:
+        if app.spec.size != 2:
+            context.apply_children([child(MAP, name) for name in ("a", "released") if app.spec.size == 1])
+
+    world.start(reconcile, MAP)
+    world.status()
+    world.resize(2)
+    unmarked = dict.fromkeys(["labels", "annotations", "ownerReferences"])
+    world.resource(MAP).patch(f"{world.namespace}/released", {"metadata": unmarked})
+    world.patch(MAP, {"metadata": {"labels": None}})
+    eventually(lambda: not world.controller.caches[1].informer.lister.list())
+    world.resize(3)
+    eventually(lambda: world.names(MAP) == {"released"})
+
+
+def test_a_child_that_lost_its_label_while_the_operator_was_down_is_deleted(world: World) -> None:
+    reconcile = applying(lambda size: [child(MAP)] * size)
+    world.start(reconcile, MAP)
+    world.status()
+    world.stop()
+    world.create(MAP, "copy", {"annotations": world.patch(MAP, {"metadata": {"labels": None}}).annotations})
+    world.patch(APP, {"spec": {"size": 0}})
+    world.start(reconcile, MAP)
+    world.status()
+    assert world.names(MAP) == {"copy"}
+
+
+@pytest.mark.parametrize("down", [False, True])
+def test_orphaning_keeps_the_children_without_an_owner_reference(world: World, down: bool) -> None:
+    def finalize(app: App, context: Context) -> Result | None:
+        return Result(requeue_after=3600) if "orphan" in app.metadata.finalizers else None
+
+    reconcile = applying(lambda size: [child(ROLE, world.namespace), *[child(MAP)] * down])
+    world.start(reconcile, ROLE, MAP, finalize=finalize)
+    world.status()
+    if down:
+        world.stop()
+    world.resource(APP).delete(f"{world.namespace}/a", propagation="Orphan")
+    if down:
+        world.get(APP, lambda app: "orphan" not in app.finalizers)
+        world.start(reconcile, ROLE, MAP)
+    eventually(lambda: not world.names(APP))
+    assert world.resource(ROLE).get(world.namespace)
+    world.resource(ROLE).delete(world.namespace)
