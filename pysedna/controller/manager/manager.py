@@ -237,7 +237,7 @@ class Manager:
         expect(isinstance(owns, Sequence), "owns", "a list of kinds", owns)
         name = name or default_name(kind, self.name)
         owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
-        adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned)
+        adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned, clock=self._clock)
         options["watches"] = [*adapter.watches(), *options.get("watches", ())]
         options["predicates"] = [adapter.observe, adapter.is_news, *options.get("predicates", ())]
         return self.controller(name, kind, adapter, **options)

@@ -107,6 +107,7 @@ class ChildSet:
     ) -> None:
         self.owner = owner
         self.finalizer = f"pysedna.io/{controller}"
+        self.changed: Object | None = None  # the last child that an apply has created or changed
         self._controller = controller
         self._kinds = kinds
         self._client = client
@@ -216,7 +217,10 @@ class ChildSet:
 
     def _send(self, resource: Resource, manifest: Json, **preconditions: str) -> Object:
         body = {**manifest, "metadata": manifest["metadata"] | preconditions}
-        return resource.apply(body, field_manager=self._controller, force=True)
+        stored = resource.apply(body, field_manager=self._controller, force=True)
+        if stored.resource_version != preconditions["resourceVersion"]:
+            self.changed = stored
+        return stored
 
     def _check_owner(self, child: Object) -> None:
         if not self._is_ours(child):

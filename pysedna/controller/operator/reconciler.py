@@ -18,6 +18,7 @@ from pysedna.controller.custom_resource import CustomResource
 from pysedna.controller.errors import ControllerError, TerminalError
 from pysedna.controller.operator import manifests, status
 from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind, write_checked
+from pysedna.controller.operator.loop_guard import LoopGuard
 from pysedna.controller.operator.status import Failure, Json
 from pysedna.controller.operator.strays import Strays
 from pysedna.controller.reconcile.caches import get_live
@@ -27,6 +28,7 @@ from pysedna.controller.reconcile.predicates import api_group
 from pysedna.controller.reconcile.result import Result, Verdict, decide
 from pysedna.controller.reconcile.watches import Owns, Watch
 from pysedna.controller.util.ownership import remove_finalizer
+from workqueue import Clock
 
 Function = Callable[[Any, Context], ReconcileResult]
 
@@ -60,6 +62,7 @@ class ObjectReconciler:
         *,
         finalize: Function | None,
         owns: Sequence[Owns],
+        clock: Clock,
     ) -> None:
         if not _NAME.fullmatch(name):
             raise ValueError(f"name must be a label value (at most 63 letters, digits, '-', '_' or '.'), not {name!r}")
@@ -71,6 +74,7 @@ class ObjectReconciler:
         self._reported = status.REPORTED_FIELDS if _is_custom(kind) and _has_status(kind) else frozenset()
         self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
         self._owned: dict[Kind, OwnedKind] = {}
+        self._loop_guard = LoopGuard(clock)
         self._strays = Strays(name)
         self._missed_changes = False  # whether an object was changed or deleted while no reconciler ran
         self._orphaning: set[str] = set()  # the uids of the objects that are being deleted without their children
@@ -99,6 +103,7 @@ class ObjectReconciler:
         deleting = obj.deletion_timestamp is not None
         if event.new is None:
             self._orphaning.discard(obj.uid)
+            self._loop_guard.reset(obj)
         elif deleting and _ORPHAN in obj.finalizers:
             self._orphaning.add(obj.uid)
         if event.reason is Reason.INITIAL and self.owns:
@@ -127,6 +132,8 @@ class ObjectReconciler:
             obj = get_live(context.client.resource(kind_of(self.kind)), key)  # the status must be written back whole
         if obj is None:
             return None
+        if delay := self._loop_guard.delay(obj):
+            return Result(requeue_after=delay)
         if self._missed_changes:
             self._strays.search(context.client, (owned.cache for owned in self._owned.values()))
         children = ChildSet(obj, self.name, self._owned, context.client, context.seen_secrets, self._strays)
@@ -136,7 +143,24 @@ class ObjectReconciler:
             return None
         if deleting and children.is_loading():
             return _LOADING
-        model = None
+        try:
+            return self._run(obj, children, context)
+        finally:
+            self._count_changes(obj, children.changed, context)
+
+    def _count_changes(self, obj: Object, changed: Object | None, context: Context) -> None:
+        if changed is None or obj.key not in self._controller.caches[0].informer.lister:
+            self._loop_guard.reset(obj)
+        elif self._loop_guard.count(obj):
+            message = (
+                f"{changed.kind} {changed.key} changes in every reconcile, so reconciles are slowed down. If it has a "
+                "random value or the time in it, use Owns(..., update=False). If not, another controller may change it"
+            )
+            context.log.warning("%s", message)
+            context.recorder.event(obj, "Warning", "ChildKeepsChanging", message)
+
+    def _run(self, obj: Object, children: ChildSet, context: Context) -> Result | None:
+        deleting, model = obj.deletion_timestamp is not None, None
         try:
             if not deleting and self.finalize is not None:
                 self._decode(obj)  # `finalize` could not be called for an object that has never been valid

@@ -24,6 +24,7 @@ from pysedna.controller import (
     Watch,
     crd,
 )
+from pysedna.controller.operator import loop_guard
 from pysedna.testing import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
@@ -467,3 +468,13 @@ def test_orphaning_keeps_the_children_without_an_owner_reference(world: World, d
     eventually(lambda: not world.names(APP))
     assert world.resource(ROLE).get(world.namespace)
     world.resource(ROLE).delete(world.namespace)
+
+
+def test_a_child_that_changes_in_every_reconcile_is_slowed_down(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(loop_guard, "INTERVAL", 3600)
+    numbers = map(str, itertools.count(1))
+    world.start(applying(lambda size: [child(MAP, data={"number": next(numbers)})] * size), MAP)
+    eventually(lambda: world.controller.status().runs > loop_guard.STREAK)
+    assert world.get(MAP)["data"] == {"number": str(loop_guard.STREAK)}
+    assert [event.reason for _, event in world.manager.recent_events()] == ["ChildKeepsChanging"]
+    assert world.resize(0)["size"] == 0
