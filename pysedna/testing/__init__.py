@@ -23,6 +23,7 @@ from pysedna.testing.errors import (
     SettingError,
 )
 from pysedna.testing.fake_recorder import FakeRecorder, RecordedEvent
+from pysedna.testing.reconcile import reconcile_once
 
 if TYPE_CHECKING:
     from pysedna.testing.fake_client import Action, FakeClient
@@ -55,5 +56,6 @@ __all__ = [
     "User",
     "install_binaries",
     "install_webhooks",
+    "reconcile_once",
     "self_signed",
 ]

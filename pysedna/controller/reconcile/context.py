@@ -230,7 +230,9 @@ class Context:
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
         if self.child_set is None:
-            raise ControllerError("apply_children needs a controller that was added with manager.reconciler")
+            raise ControllerError(
+                "apply_children needs manager.reconciler; in a test, use pysedna.testing.reconcile_once"
+            )
         return self.child_set.apply(children)
 
     async def apply_children_async(self, children: Iterable[Child]) -> Children:

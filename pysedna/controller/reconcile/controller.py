@@ -238,6 +238,24 @@ class Controller:
             if self._event_loop is not None:
                 self._event_loop.close()
 
+    def run_once(self, key: ObjectKey) -> Result | None:
+        """Instead of `run`, reconcile one key on this thread, and return or raise the outcome. For tests.
+
+        :param key: the object to reconcile; the caches must have synced
+        """
+        self.queue.add(key)  # the context asks it for the priority
+        context = self._context(key, threading.Event(), str(uuid.uuid4()))
+        try:
+            outcome = self._call(key, context)
+        finally:
+            context.close()
+            self.queue.shut_down()
+            if self._event_loop is not None:
+                self._event_loop.close()
+        if isinstance(outcome, Exception):
+            raise outcome
+        return outcome
+
     def _missing_kinds(self) -> set[tuple[str, str]]:
         optional = [cache for cache in self.caches if cache.options.optional]
         return {cache.kind for cache in optional if cache.is_absent() or not cache.is_ready()}

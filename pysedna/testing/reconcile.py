@@ -1,0 +1,41 @@
+"""`reconcile_once`: one reconcile of an operator, with real caches but without its workers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from informers import Client, InformersError, ObjectKey
+from informers.key import as_key
+from pysedna.controller import Manager, Result
+
+_SYNC_SECONDS = 30.0
+
+
+def reconcile_once(
+    setup: Callable[[Manager], object], client: Client, key: ObjectKey | str, *, name: str | None = None
+) -> Result | None:
+    """Reconcile one object as a newly started operator would, and return or raise what the reconcile does.
+
+    Children, status and finalizer are written as in production. Nothing is retried, and events are not written.
+
+    :param setup: adds the controller to a manager
+    :param client: such as a `FakeClient` that has the object
+    :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
+    :param name: that of the controller, if `setup` adds several
+    :raises ValueError: there is not exactly one such controller
+    """
+    manager = Manager(client, name="test", http=None)
+    setup(manager)
+    controllers = {controller.name: controller for controller in manager.controllers()}
+    found = [controller for controller in controllers.values() if name in (None, controller.name)]
+    if len(found) != 1:
+        raise ValueError(f"name must be one of {sorted(controllers)}, not {name!r}")
+    with manager.informers:
+        manager.informers.start()
+        for cache in found[0].caches:
+            try:
+                cache.informer.wait_for_sync(_SYNC_SECONDS, fail_fast=True)
+            except InformersError:
+                if not cache.is_absent():
+                    raise
+        return found[0].run_once(as_key(key))
