@@ -189,8 +189,15 @@ class ChildSet:
         key = _key(manifest)
         if not manifests.can_reference(self.owner, key.namespace):
             self.add_finalizer()
-        cached = self._kinds[_kind(manifest)].cache.informer.lister.get(key)
-        return write_checked(resource, key, cached, partial(self._write, resource, manifest))
+        cache, write = self._kinds[_kind(manifest)].cache, partial(self._write, resource, manifest)
+        cached = cache.informer.lister.get(key)
+        stored = write_checked(resource, key, cached, write)
+        if stored is cached and (cache.options.metadata_only or cache.informer.transform):
+            live = get_live(resource, key)  # the caller expects the whole child
+            if live is not None and live.resource_version == stored.resource_version:
+                return live
+            return write_checked(resource, key, live, write)
+        return stored
 
     def _write(self, resource: Resource, manifest: Json, current: Object | None) -> Object:
         if current is None:

@@ -478,3 +478,11 @@ def test_a_child_that_changes_in_every_reconcile_is_slowed_down(world: World, mo
     assert world.get(MAP)["data"] == {"number": str(loop_guard.STREAK)}
     assert [event.reason for _, event in world.manager.recent_events()] == ["ChildKeepsChanging"]
     assert world.resize(0)["size"] == 0
+
+
+def test_children_are_returned_whole_even_if_only_their_metadata_is_cached(world: World) -> None:
+    def reconcile(app: App, context: Context) -> None:
+        app.status.size = app.spec.size * len(context.apply_children([child(MAP, data={"a": "b"})])[MAP]["data"])
+
+    world.start(reconcile, Owns(MAP, metadata_only=True))
+    assert (world.status()["size"], world.resize(2)["size"]) == (1, 2)
