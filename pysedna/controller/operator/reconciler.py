@@ -260,6 +260,7 @@ class UndecodableObject(TerminalError):
 def _failure(obj: Object, error: Exception, secrets: set[str]) -> Failure:
     reason = status.RECONCILE_FAILED if obj.deletion_timestamp is None else status.FINALIZE_FAILED
     message = redact(str(error) if isinstance(error, ControllerError) else describe_exception(error), secrets)
+    message = message.encode(errors="backslashreplace").decode()  # JSON cannot carry a lone surrogate
     return Failure(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message[:_MESSAGE_LIMIT])
 
 

@@ -401,7 +401,7 @@ class Controller:
             context.log.info("reconcile interrupted: %s", error)
             return
         secrets = context.seen_secrets.values()
-        message = redact(describe_exception(error), secrets)
+        message = redact(describe_exception(error), secrets).encode(errors="backslashreplace").decode()
         with self._lock:
             self._failures += 1
             self._last_error = message

@@ -486,3 +486,11 @@ def test_children_are_returned_whole_even_if_only_their_metadata_is_cached(world
 
     world.start(reconcile, Owns(MAP, metadata_only=True))
     assert (world.status()["size"], world.resize(2)["size"]) == (1, 2)
+
+
+def test_a_message_that_is_not_valid_unicode_is_reported(world: World) -> None:
+    def reconcile(app: App, context: Context) -> None:
+        raise TemporaryError(b"file \xff".decode(errors="surrogateescape"))
+
+    world.start(reconcile)
+    assert world.status()["conditions"][0]["message"] == r"file \udcff"
