@@ -86,6 +86,7 @@ def pod_spec_problems(spec: Json, path: str) -> Iterator[FieldError]:
             if not container.get("image"):
                 yield FieldError.required(f"{where}.image")
             yield from _port_problems(container.get("ports") or [], where, "containerPort")
+            yield from _env_problems(container.get("env") or [], where)
     for index, volume in enumerate(spec.get("volumes") or []):
         name, where = volume.get("name") or "", f"{path}.volumes[{index}].name"
         if not name:
@@ -95,6 +96,13 @@ def pod_spec_problems(spec: Json, path: str) -> Iterator[FieldError]:
     if spec.get("restartPolicy") not in ("Always", "OnFailure", "Never"):
         choices = ["Always", "OnFailure", "Never"]
         yield FieldError.unsupported(f"{path}.restartPolicy", spec.get("restartPolicy"), choices)
+
+
+def _env_problems(variables: list[Json], path: str) -> Iterator[FieldError]:
+    for index, variable in enumerate(variables):
+        if variable.get("value") and variable.get("valueFrom"):
+            where = f"{path}.env[{index}].valueFrom"
+            yield FieldError.invalid(where, "", "may not be specified when `value` is not empty")
 
 
 def _port_problems(ports: list[Json], path: str, field: str) -> Iterator[FieldError]:
