@@ -87,9 +87,9 @@ spec:
                       type: string
                       pattern: ^([1-9]\d{3}|0[1-9]\d\d|00[1-9]\d|000[1-9])-\d\d-\d\dT([01]\d|2[0-3]):[0-5]\d:[0-5]\d(\.\d{1,9})?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$
                       format: date-time
+                      description: When the status last changed.
                       minItems: 1
                       maxItems: 0
-                      description: When the status last changed.
                   required:
                   - type
                   - status
