@@ -151,11 +151,26 @@ def _job(obj: Json, old: Json | None) -> Iterator[FieldError]:
     labels = (template.get("metadata") or {}).get("labels") or {}
     yield from _selection_problems(spec.get("selector") or {}, labels)
     yield from label_problems(labels, "spec.template.metadata.labels")
-    yield from pod_spec_problems(template["spec"], "spec.template.spec")
-    if template["spec"]["restartPolicy"] == "Always":
-        yield FieldError.required("spec.template.spec.restartPolicy", 'valid values: "OnFailure", "Never"')
+    yield from _job_pod_problems(template["spec"], "spec.template.spec")
     if old is not None:
         yield from _job_change_problems(spec, old["spec"])
+
+
+def _cron_job(obj: Json, old: Json | None) -> Iterator[FieldError]:
+    spec, name = obj["spec"], obj["metadata"].get("name", "")
+    if not spec.get("schedule"):
+        yield FieldError.required("spec.schedule")
+    if spec["concurrencyPolicy"] not in (policies := ["Allow", "Forbid", "Replace"]):
+        yield FieldError.unsupported("spec.concurrencyPolicy", spec["concurrencyPolicy"], policies)
+    yield from _job_pod_problems(spec["jobTemplate"]["spec"]["template"]["spec"], "spec.jobTemplate.spec.template.spec")
+    if len(name) > 52:  # the names of its Jobs are 11 characters longer, and must fit in a label
+        yield FieldError.invalid("metadata.name", name, "must be no more than 52 characters")
+
+
+def _job_pod_problems(spec: Json, path: str) -> Iterator[FieldError]:
+    yield from pod_spec_problems(spec, path)
+    if spec["restartPolicy"] == "Always":
+        yield FieldError.required(f"{path}.restartPolicy", 'valid values: "OnFailure", "Never"')
 
 
 def _job_change_problems(new: Json, old: Json) -> Iterator[FieldError]:
@@ -247,6 +262,7 @@ def _event(obj: Json, old: Json | None) -> Iterator[FieldError]:
 
 _CHECKS: dict[str, Callable[[Json, Json | None], Iterator[FieldError]]] = {
     "configmaps": _data,
+    "cronjobs.batch": _cron_job,
     "daemonsets.apps": _workload,
     "deployments.apps": _workload,
     "horizontalpodautoscalers.autoscaling": _autoscaler,

@@ -13,7 +13,7 @@ from informers.objects.views import Json
 CONTAINER = {"name": "main", "image": "busybox:1"}
 LABELS = {"app": "a"}
 TEMPLATE = {"metadata": {"labels": LABELS}, "spec": {"containers": [CONTAINER]}}
-API_VERSIONS = {"Deployment": "apps/v1"}
+API_VERSIONS = {"CronJob": "batch/v1", "Deployment": "apps/v1"}
 
 
 @pytest.fixture
@@ -197,3 +197,23 @@ def test_a_null_is_an_absent_member_and_inside_a_map_an_empty_value(create: Call
     made = create("ConfigMap", data={"a": None}, immutable=None)
     assert made["data"] == {"a": ""}
     assert "immutable" not in made
+
+
+JOB_POD = "spec.jobTemplate.spec.template.spec"
+
+
+@pytest.mark.parametrize(
+    ("name", "changes", "message"),
+    [
+        ("a", {"jobTemplate": {"spec": {"template": pod()}}}, f"{JOB_POD}.restartPolicy: Required value: valid values"),
+        ("a", {"jobTemplate": None}, f"{JOB_POD}.containers: Required value"),
+        ("a", {"schedule": ""}, "spec.schedule: Required value"),
+        ("a", {"concurrencyPolicy": "Never"}, 'supported values: "Allow", "Forbid", "Replace"'),
+        ("a" * 53, {}, "must be no more than 52 characters"),
+    ],
+)
+def test_an_invalid_cron_job_is_refused(create: Callable[..., Object], name: str, changes: Json, message: str) -> None:
+    spec = {"schedule": "@yearly", "jobTemplate": {"spec": {"template": pod(restartPolicy="Never")}}}
+    create("CronJob", "b" * 52, spec=spec)
+    with pytest.raises(ApiError, match=message):
+        create("CronJob", name, spec=spec | changes)
