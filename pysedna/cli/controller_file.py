@@ -1,11 +1,14 @@
 """`ControllerFile`: a Python file with controllers, loaded for `pysedna run` and `pysedna crds`."""
 
 import importlib.util
+import inspect
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+import click
 
 from pysedna.cli.common import Failure
 
@@ -39,16 +42,20 @@ class ControllerFile:
         setup = getattr(self._module, "setup", None)
         if not callable(setup):
             raise Failure(f"{self._path}: expected a function setup(manager) that adds the controllers to the manager")
+        if inspect.iscoroutinefunction(setup):
+            raise Failure(f"{self._path}: setup must be a plain function, even if reconcile is async")
         with self._own_traceback():
             setup(manager)
 
     def crds(self) -> list[dict[str, Any]]:
-        """Return the CustomResourceDefinitions in the variables of the file, also those in lists."""
+        """Return the CustomResourceDefinitions in the variables of the file, also those in lists. Warns if none."""
         found: dict[str, dict[str, Any]] = {}
         for value in vars(self._module).values():
             for candidate in value if isinstance(value, list | tuple) else (value,):
                 if isinstance(candidate, dict) and candidate.get("kind") == "CustomResourceDefinition":
                     found[candidate["metadata"]["name"]] = candidate
+        if not found:
+            click.echo(f"{self._path.name} defines no CRD; a custom kind needs a line like CRD = crd(MyKind)", err=True)
         return list(found.values())
 
     @contextmanager

@@ -60,7 +60,7 @@ def command(
     """Run the controllers that FILE defines until SIGTERM or Ctrl-C.
 
     FILE must have a function `setup(manager)`, which adds its controllers to the manager. The CRDs that it defines are
-    those in its variables, such as `CRD = crd(BackupPlan, "example.com/v1")`.
+    those in its variables, such as `CRD = crd(BackupPlan)`.
     """
     if local and (kubeconfig or context):
         raise click.UsageError("--local starts its own cluster and cannot be used with --kubeconfig or --context")

@@ -36,6 +36,12 @@ def test_the_manifest_of_a_new_project_has_the_crd_of_its_controller(project: Pa
     assert printed.stdout == (project / "manifests/crd.yaml").read_bytes()
 
 
+def test_a_file_without_a_crd_is_told_how_to_define_one(tmp_path: Path) -> None:
+    (tmp_path / "empty.py").touch()
+    printed = subprocess.run([*PYSEDNA, "crds", "empty.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert "CRD = crd(MyKind)" in printed.stderr
+
+
 def test_a_new_project_never_overwrites_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / "backups").mkdir()
@@ -67,6 +73,7 @@ def test_a_failing_file_shows_the_traceback_that_python_shows(tmp_path: Path, so
     ("name", "source", "message"),
     [
         ("without_setup.py", "def add(manager): ...", "expected a function setup(manager)"),
+        ("async_setup.py", "async def setup(manager): ...", "setup must be a plain function"),
         ("operator.py", "def setup(manager): ...", "rename the file, because 'operator' is also the name of"),
     ],
 )
