@@ -47,4 +47,6 @@ class ObjectKey(NamedTuple):
 
 def as_key(key: ObjectKey | str) -> ObjectKey:
     """Convert a key in either form to an `ObjectKey`. Raises ValueError as `ObjectKey.parse` does."""
-    return ObjectKey.parse(key) if isinstance(key, str) else key
+    if isinstance(key, str):
+        return ObjectKey.parse(key)
+    return ObjectKey(*key) if type(key) is tuple else key  # a plain tuple equals a key, but lacks its attributes

@@ -287,7 +287,7 @@ def key_of(obj: Mapping[str, Any], info: ResourceInfo) -> ObjectKey:
 def check_scope(info: ResourceInfo, key: ObjectKey) -> None:
     """Raise ValueError if a namespace is missing, or given for a cluster-scoped kind."""
     if info.namespaced and not key.namespace:
-        raise ValueError(f"{info.kind} {key.name!r} needs a namespace")
+        raise ValueError(f"{info.kind} {key.name!r} needs a namespace, in its metadata or in a key 'namespace/name'")
     if not info.namespaced and key.namespace:
         raise ValueError(f"{info.kind} {key.name!r} is cluster-scoped, but has namespace {key.namespace!r}")
 

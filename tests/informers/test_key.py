@@ -29,3 +29,4 @@ def test_both_forms_of_a_key_are_taken():
     key = ObjectKey("a", "b")
     assert as_key(key) is key
     assert as_key("a/b") == key
+    assert as_key(("a", "b")).namespace == "a"
