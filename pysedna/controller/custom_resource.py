@@ -112,6 +112,8 @@ class _ResourceMeta(msgspec.StructMeta):
             namespace.setdefault("status", msgspec.field(default_factory=lambda: msgspec.convert({}, status_type())))
         options.setdefault("kw_only", True)
         cls: Any = super().__new__(mcs, name, bases, namespace, **options)
+        if "api_version" in cls.__struct_fields__:
+            raise TypeError(f'{name}.api_version must not be a field: write api_version = "..." without an annotation')
         created: _ResourceMeta = cls
         return created
 

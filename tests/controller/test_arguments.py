@@ -7,10 +7,14 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from datetime import timedelta
 from typing import Any
 
+import msgspec
 import pytest
+from lightkube.models.core_v1 import Pod
 
 from informers import Object
 from pysedna.controller import (
+    Children,
+    CustomResource,
     LeaderElection,
     Manager,
     Result,
@@ -20,6 +24,7 @@ from pysedna.controller import (
     create_or_update,
     generation_changed,
     label_selector,
+    named_by,
     owner_reference,
     owners,
     remove_finalizer,
@@ -84,6 +89,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
         "reconcile: expected a function of (key, context)",
     ),
     "key as text": (lambda: controller().enqueue("ns/one"), "key: expected an ObjectKey, got 'ns/one'"),
+    "child by position": (lambda: Children([OBJ])[0], "index: expected a kind, as in children[Deployment], got 0"),
     "kind of a watch": (lambda: Watch("Pod", nothing), f"kind: expected {PAIR}"),
     "map of a watch": (lambda: Watch(POD, "ns/one"), "map: expected a function, got 'ns/one'"),
     "kind of owners": (lambda: owners("Pod"), f"kind: expected {PAIR}"),
@@ -145,3 +151,33 @@ def test_a_long_value_is_cut() -> None:
     with pytest.raises(TypeError) as caught:
         owner_reference({"data": "x" * 100_000})
     assert len(str(caught.value)) < 200
+
+
+def test_an_api_version_that_would_be_a_field_is_refused() -> None:
+    with pytest.raises(TypeError, match="without an annotation"):
+
+        class Page(CustomResource):
+            api_version: str = "example.com/v1"
+
+
+class ReportSpec(msgspec.Struct, rename="camel"):
+    secret_name: str
+
+
+class Report(CustomResource):
+    api_version = "example.com/v1"
+    spec: ReportSpec
+
+
+@pytest.mark.parametrize(
+    ("kind", "right", "wrong", "message"),
+    [
+        (Report, "spec.secretName", "spec.secret_name", "ReportSpec has no field 'secret_name' .* has secretName"),
+        (Report, ".metadata.labels.secret", ".labels.secret", "Report has no field 'labels'"),
+        (Pod, "spec.imagePullSecrets", "spec.volumes.secret.name", "SecretVolumeSource has no field 'name'"),
+    ],
+)
+def test_the_path_of_named_by_must_exist_in_the_model(kind: type, right: str, wrong: str, message: str) -> None:
+    manager().reconciler(kind, nothing, watches=[Watch(("v1", "Secret"), named_by(right))])
+    with pytest.raises(ValueError, match=message):
+        manager().reconciler(kind, nothing, watches=[Watch(("v1", "Secret"), named_by(wrong))])

@@ -77,6 +77,7 @@ class Children:
     @overload
     def __getitem__(self, index: tuple[str, str] | tuple[tuple[str, str], str]) -> Object: ...
     def __getitem__(self, index: Any) -> Any:
+        expect(isinstance(index, type | tuple), "index", "a kind, as in children[Deployment]", index)
         kind, name = index if isinstance(index, tuple) and not isinstance(index[0], str) else (index, "")
         wanted = kind_of(kind)
         found = [obj for obj in self if _kind(obj) == wanted and name in ("", obj.name, str(obj.key))]

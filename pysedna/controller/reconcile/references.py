@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import msgspec
+
 from informers import Object, ObjectKey, SharedInformer
 from informers.objects.models import from_object
 from pysedna.controller.arguments import expect
@@ -22,6 +24,8 @@ class NamedBy:
 
     def bind(self, referrers: SharedInformer, model: type[Any]) -> Callable[[Object], list[ObjectKey]]:
         """Add an index to the cache of the controller's kind, and return the mapping that reads it."""
+        if isinstance(self.field, str) and model is not Object:
+            _check_path(msgspec.inspect.type_info(model), self.field.removeprefix(".").split("."))
         lister = referrers.lister
         index = f"named_by-{len(lister.index_names())}"
         referrers.add_index(index, lambda obj: [*self._targets(obj, model)])
@@ -39,6 +43,9 @@ def named_by(field: str | Names) -> NamedBy:
     They are reconciled when it is created, changed or deleted. A name refers to the namespace of the object that has
     it, or to a cluster-scoped object. In controller-runtime, this takes a field index and a map function.
 
+    A path has the names of the manifest, not those of Python. If the controller's kind is a struct or dataclass that
+    lacks the field, adding the controller raises ValueError.
+
     >>> from pysedna.controller import Watch
     >>> secrets = Watch(("v1", "Secret"), named_by("spec.volumes.secret.secretName"))
 
@@ -48,6 +55,24 @@ def named_by(field: str | Names) -> NamedBy:
     valid = all(field.removeprefix(".").split(".")) and "[" not in field if isinstance(field, str) else callable(field)
     expect(valid, "field", 'a path without brackets such as "spec.secretName", or a function', field)
     return NamedBy(field)
+
+
+def _check_path(schema: msgspec.inspect.Type, path: Sequence[str]) -> None:
+    """Raise ValueError if a class on `path` lacks the next field. A misspelled path would silently match nothing."""
+    match schema:
+        case (
+            msgspec.inspect.Metadata(type=inner)
+            | msgspec.inspect.CollectionType(item_type=inner)
+            | msgspec.inspect.UnionType(types=[inner, msgspec.inspect.NoneType()])
+        ):
+            _check_path(inner, path)
+        case msgspec.inspect.StructType() | msgspec.inspect.DataclassType() if path:
+            fields = {field.encode_name: field.type for field in schema.fields}
+            if path[0] not in fields:
+                raise ValueError(
+                    f"named_by: {schema.cls.__name__} has no field {path[0]!r} in JSON; it has {', '.join(fields)}"
+                )
+            _check_path(fields[path[0]], path[1:])
 
 
 def _keys(value: Any, path: Sequence[str], namespace: str) -> Iterator[str]:
