@@ -145,9 +145,9 @@ class LocalCluster:
         return Path(self._plane.kubeconfig)
 
     def _start_controllers(self, client: Client) -> None:
+        from pysedna.apiserver.garbage.object_graph import ObjectGraph
         from pysedna.controller import Manager
         from pysedna.localcluster.controllers import NodeOptions, setup_cluster_nodes, setup_controllers
-        from pysedna.localcluster.controllers.object_graph import ObjectGraph
 
         # The server is on this machine and has few clients, so informers reconnect at once after an interruption.
         reconnect = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.5))

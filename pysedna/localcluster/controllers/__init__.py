@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from pysedna.apiserver.garbage.collector import GarbageCollector
+from pysedna.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.controller import Manager
 from pysedna.localcluster.controllers.deployments import setup_deployments
-from pysedna.localcluster.controllers.garbage_collector import GarbageCollector
 from pysedna.localcluster.controllers.jobs import setup_jobs
 from pysedna.localcluster.controllers.namespaces import setup_namespaces
-from pysedna.localcluster.controllers.object_graph import ObjectGraph
 from pysedna.localcluster.controllers.replicasets import setup_replica_sets
 from pysedna.localcluster.nodes.node_keeper import register_nodes
 from pysedna.localcluster.nodes.node_options import NodeOptions

@@ -9,8 +9,8 @@ from informers import Event, Lister, Object, ObjectKey
 from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, KindNotFoundError, NotFoundError
 from informers.kinds import NAMESPACE, POD, SERVICE_ACCOUNT
 from informers.objects.timestamps import unix_time
+from pysedna.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.controller import Context, Manager, Result, Watch
-from pysedna.localcluster.controllers.object_graph import ObjectGraph
 
 _FINALIZER = "kubernetes"
 _PAUSE, _LONGEST_PAUSE = 0.1, 5.0

@@ -12,9 +12,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from informers.errors import ConflictError, InformersError, KindNotFoundError, NotFoundError
-from pysedna.localcluster.controllers import ownership_rules as rules
-from pysedna.localcluster.controllers.object_graph import ObjectGraph, owner_uids
-from workqueue import ShutDown, WorkQueue
+from pysedna.apiserver.garbage import ownership_rules as rules
+from pysedna.apiserver.garbage.object_graph import ObjectGraph, owner_uids
+from workqueue import Clock, ShutDown, WorkQueue
 
 if TYPE_CHECKING:
     from informers import Client, Object, OwnerReference
@@ -36,14 +36,19 @@ class GarbageCollector:
 
     name = "garbage-collector"
 
-    def __init__(self, client: Client, graph: ObjectGraph) -> None:
+    def __init__(self, client: Client, graph: ObjectGraph, clock: Clock | None = None) -> None:
         self._client = client
         self._graph = graph
-        self._queue: WorkQueue[_Item] = WorkQueue("garbage-collector")
+        self._queue: WorkQueue[_Item] = WorkQueue("garbage-collector", clock=clock)
+        graph.subscribe(self._on_change)
+
+    def step(self) -> None:
+        """Collect the present garbage on the calling thread, instead of `run`."""
+        while len(self._queue):
+            self._process(self._queue.get())
 
     def run(self, stop: threading.Event) -> None:
         """Collect garbage until `stop` is set."""
-        self._graph.subscribe(self._on_change)
         threads = [
             threading.Thread(target=self._work, args=(stop,), name=f"gc-worker-{number}", daemon=True)
             for number in range(_WORKERS)
@@ -69,19 +74,21 @@ class GarbageCollector:
     def _work(self, stop: threading.Event) -> None:
         with suppress(ShutDown):
             while not stop.is_set():
-                item = self._queue.get()
-                process = self._process_owner if item.as_owner else self._process_dependent
-                try:
-                    process(item.uid)
-                except Exception as error:  # noqa: BLE001 - a failure with one object must not stop the collector
-                    level = logging.DEBUG if isinstance(error, ConflictError | NotFoundError) else logging.WARNING
-                    is_bug = not isinstance(error, InformersError)
-                    subject = self._graph.get(item.uid) or item.uid
-                    _log.log(level, "garbage collection of %s will be retried: %s", subject, error, exc_info=is_bug)
-                    self._queue.add_rate_limited(item)
-                else:
-                    self._queue.forget(item)
-                self._queue.done(item)
+                self._process(self._queue.get())
+
+    def _process(self, item: _Item) -> None:
+        process = self._process_owner if item.as_owner else self._process_dependent
+        try:
+            process(item.uid)
+        except Exception as error:  # noqa: BLE001 - a failure with one object must not stop the collector
+            level = logging.DEBUG if isinstance(error, ConflictError | NotFoundError) else logging.WARNING
+            is_bug = not isinstance(error, InformersError)
+            subject = self._graph.get(item.uid) or item.uid
+            _log.log(level, "garbage collection of %s will be retried: %s", subject, error, exc_info=is_bug)
+            self._queue.add_rate_limited(item)
+        else:
+            self._queue.forget(item)
+        self._queue.done(item)
 
     def _process_dependent(self, uid: str) -> None:
         obj = self._graph.get(uid)

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.localcluster.controllers.ownership_rules import (
+from pysedna.apiserver.garbage.ownership_rules import (
     FOREGROUND,
     ORPHAN,
     Delete,

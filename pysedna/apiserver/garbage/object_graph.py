@@ -81,7 +81,7 @@ class ObjectGraph:
     def _select(self, uids: Iterable[str]) -> list[Object]:
         """Return objects in a version that clients can request, which the stored version need not be."""
         with self._lock:
-            objects = [self._objects[uid] for uid in uids if uid in self._objects]
+            objects = [self._objects[uid] for uid in sorted(uids) if uid in self._objects]
         return [
             Object.from_dict({"apiVersion": kind.api_version, "kind": obj["kind"], "metadata": obj["metadata"]})
             for obj in objects

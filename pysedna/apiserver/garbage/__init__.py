@@ -1,0 +1,1 @@
+"""Garbage collection for the API server, in the embedded cluster and in simulations."""
