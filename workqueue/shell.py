@@ -230,6 +230,11 @@ class QueueShell(ABC, Generic[T]):
         with self._lock:
             return self._core.priority(item)
 
+    def next_due(self) -> float:
+        """Return when the first waiting item becomes ready, by the queue's clock; infinity if none is waiting."""
+        with self._lock:
+            return self._core.next_due()
+
     def statistics(self) -> Statistics:
         """Return a snapshot of the queue's counters and ages."""
         with self._lock:

@@ -244,6 +244,10 @@ class Registration:
                 self._thread = _HandlerThread(target=self._run, name=f"handler {self.name}", daemon=True)
                 self._thread.start()
 
+    def step(self) -> None:
+        """Deliver the pending events on the calling thread, instead of `start`."""
+        self._run(block=False)
+
     def request_stop(self, reason: str) -> None:
         """Drop pending events and let the thread end after the current call.
 
@@ -285,11 +289,13 @@ class Registration:
 
     # ---- the thread
 
-    def _run(self) -> None:
+    def _run(self, *, block: bool = True) -> None:
         while True:
             with self._condition:
                 self._in_flight = 0
                 while not self._pending and not self._stop_reason:
+                    if not block:
+                        return
                     self._condition.wait()
                 if self._stop_reason:
                     return

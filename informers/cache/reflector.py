@@ -122,6 +122,21 @@ class Reflector:
             pass
         self.stop()
 
+    def step(self) -> None:
+        """Pass on what the source has now, on the calling thread. For simulations, instead of `start`.
+
+        The source's watches must never end, and return an empty batch instead of blocking.
+        """
+        while self._stream is None:
+            match self._core.next(self._clock.now()):
+                case Wait():
+                    return
+                case RequestList() as page:
+                    self._list(page)
+                case RequestWatch() as watch:
+                    self._open(watch)
+        self._read(self._stream)
+
     def stop(self, timeout: float | None = None) -> bool:
         """Stop the threads and wait for them. Return False if one is still in a request.
 
@@ -322,13 +337,13 @@ class Reflector:
         self._notify()
         return True
 
-    def _watch(self, step: RequestWatch) -> None:
+    def _open(self, step: RequestWatch) -> WatchStream | None:
         self._begin_list(step.resource_version)
         try:
             if self._core.resumes:
                 latest = self._source.latest_version(timeout=self._request_timeout)
                 if not self._core.may_resume(self._clock.now(), latest):
-                    return
+                    return None
             self._counters.counts["watches"] += 1
             stream = self._source.watch(
                 resource_version=step.resource_version or None,
@@ -340,8 +355,14 @@ class Reflector:
             )
         except Exception as error:  # noqa: BLE001 - the core handles every failure
             self._core.on_error(self._clock.now(), error)
-            return
+            return None
         self._hold(stream)
+        return stream
+
+    def _watch(self, step: RequestWatch) -> None:
+        stream = self._open(step)
+        if stream is None:
+            return
         failure: BaseException | None = None
         usable = True
         try:

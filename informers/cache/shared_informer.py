@@ -308,6 +308,16 @@ class SharedInformer:
             pass
         self.stop()
 
+    def step(self) -> None:
+        """Update the cache and call the handlers on this thread, instead of `start`; see `Reflector.step`."""
+        for reflector in self._reflectors.values():
+            reflector.step()
+        while len(self._fifo):
+            self._fifo.pop_batch(self._process)
+        self._check_synced()
+        for registration in self._all_registrations():
+            registration.step()
+
     def stop(self, timeout: float | None = None) -> bool:
         """Stop all threads and wait for them. Return False if one is still running after `timeout` seconds. Idempotent.
 

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import inspect
+import traceback
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from contextvars import ContextVar
 from functools import wraps
+from types import FrameType
 from typing import Any, Generic, ParamSpec, TypeVar, overload
 
 from informers import Client, ObjectKey, Resource, Timeout
@@ -14,6 +18,9 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 _WAIT_SECONDS = 2.0
+
+awaiting_stack: ContextVar[list[tuple[FrameType, int]] | None] = ContextVar("awaiting_stack", default=None)
+"""The frames and lines that await the call on this thread. Recorded only after a tool has set it to a list."""
 
 
 class AsyncClient:
@@ -102,6 +109,8 @@ def on_thread(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:
         import asyncio  # here, because few controllers need it
 
+        if awaiting_stack.get() is not None:
+            awaiting_stack.set([*traceback.walk_stack(inspect.currentframe())])
         return await asyncio.to_thread(function, *args, **kwargs)
 
     return call

@@ -14,7 +14,8 @@ import threading
 import traceback
 import uuid
 from collections import OrderedDict
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol, cast
@@ -149,6 +150,8 @@ class Controller:
         self._clock = clock
         self._gate = gate
         self._workers = workers
+        self._request_threads = _REQUESTS + workers
+        self._cache_timeout = _CACHE_SECONDS
         self._timeout = timeout
         self._throttle = Throttle(min_interval) if min_interval else None
         self._own_writes = OwnWrites(self.caches)
@@ -235,8 +238,7 @@ class Controller:
             self.queue.shut_down()
             for worker in workers:
                 worker.join()
-            if self._event_loop is not None:
-                self._event_loop.close()
+            self._close_event_loop()
 
     def run_once(self, key: ObjectKey) -> Result | None:
         """Instead of `run`, reconcile one key on this thread, and return or raise the outcome. For tests.
@@ -255,6 +257,24 @@ class Controller:
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
+
+    @contextmanager
+    def stepping(self) -> Iterator[Callable[[ObjectKey], Result | Exception | None]]:
+        """Watch without workers, instead of `run`. For simulations, which also call `SharedInformer.step`.
+
+        Yields a function that processes a key from `queue` as a worker does, and returns the outcome of the reconcile.
+        It does not wait for caches, and the requests of a coroutine are sent one at a time.
+        """
+        self._cache_timeout, self._request_threads = 0.0, 1
+        with ExitStack() as stack:
+            stack.callback(self._close_event_loop)
+            for watch, informer in self._sources:
+                stack.callback(informer.add_event_handler(on_event=self._handler(watch)).remove)
+            yield partial(self._process, stop=threading.Event())
+
+    def _close_event_loop(self) -> None:
+        if self._event_loop is not None:
+            self._event_loop.close()
 
     def _missing_kinds(self) -> set[tuple[str, str]]:
         optional = [cache for cache in self.caches if cache.options.optional]
@@ -300,9 +320,9 @@ class Controller:
             finally:
                 self.queue.done(key)
 
-    def _process(self, key: ObjectKey, stop: threading.Event) -> None:
+    def _process(self, key: ObjectKey, stop: threading.Event) -> Result | Exception | None:
         if not self._may_start(key):
-            return
+            return None
         with self._lock:
             self._active += 1
             number = self._runs + self._active
@@ -330,6 +350,7 @@ class Controller:
         if debug:
             context.log.debug("reconcile took %.3f s: %s", took, decision)
         self._requeue(key, decision)
+        return outcome
 
     def _may_start(self, key: ObjectKey) -> bool:
         """Whether `key` can be reconciled now. If not, it is queued again."""
@@ -339,7 +360,7 @@ class Controller:
                 return False
         try:
             self._gate()
-            self._own_writes.wait(key, _CACHE_SECONDS)
+            self._own_writes.wait(key, self._cache_timeout)
         except (NotLeading, Cancelled, InformerStopped):
             self.queue.add_rate_limited(key)
             return False
@@ -393,7 +414,7 @@ class Controller:
 
         with self._lock:
             if self._event_loop is None:
-                self._event_loop = EventLoop(self.name, _REQUESTS + self._workers)
+                self._event_loop = EventLoop(self.name, self._request_threads)
         return self._event_loop.run(result, context)
 
     def _report(self, context: Context, error: Exception, decision: Decision) -> None:
