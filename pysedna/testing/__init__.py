@@ -13,6 +13,7 @@ from pysedna.testing.control_plane.download import install_binaries
 from pysedna.testing.control_plane.install import install_webhooks
 from pysedna.testing.control_plane.settings import Settings
 from pysedna.testing.control_plane.users import User
+from pysedna.testing.convergence.check import assert_converges
 from pysedna.testing.errors import (
     BinariesMissingError,
     ControlPlaneError,
@@ -54,6 +55,7 @@ __all__ = [
     "SettingError",
     "Settings",
     "User",
+    "assert_converges",
     "install_binaries",
     "install_webhooks",
     "reconcile_once",

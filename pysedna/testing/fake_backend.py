@@ -33,7 +33,7 @@ from pysedna.apiserver.endpoints import ApiRequest, ApiResponse, Endpoints, Targ
 from pysedna.apiserver.registry.backend import SUFFIX_ALPHABET, Registry, WriteOptions
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.representations import View
-from pysedna.apiserver.store import Watch, WatchItem, invalid
+from pysedna.apiserver.store import Event, Watch, WatchItem, invalid
 from pysedna.apiserver.store.naming import metadata_problems
 from workqueue.clock import Clock
 from workqueue.fork import after_fork
@@ -89,6 +89,7 @@ class FakeBackend:
         self.actions: list[Action] = []
         self.logs: dict[ObjectKey, str] = {}
         self.on_exec: Callable[[ObjectKey, Sequence[str]], CommandResult] = lambda pod, command: CommandResult()
+        self.listeners: list[Callable[[Event], None]] = []
         self.outage = Outage()
         self._clock = clock
         self._failures: list[_Failure] = []
@@ -97,19 +98,19 @@ class FakeBackend:
         self._uids = itertools.count(1)
         self._names = itertools.count()
         versions = [int(obj["metadata"].get("resourceVersion", index)) for index, obj in enumerate(objects, start=1)]
-        self._registry = Registry(
+        self.registry = Registry(
             state=None,
-            committed=lambda event: self.changed.notify_all(),
+            committed=self._on_commit,
             first_version=max(versions, default=1),
             now=now,
             new_uid=self._new_uid,
             new_suffix=self._new_suffix,
             standalone=True,
         )
-        self._endpoints = Endpoints(self._registry, None)
-        self.store = self._registry.store
+        self._endpoints = Endpoints(self.registry, None)
+        self.store = self.registry.store
         for definition in definitions:
-            self._registry.serve(definition)
+            self.registry.serve(definition)
         for obj, version in zip(objects, versions, strict=True):
             self._seed(obj, version)
         after_fork(self, FakeBackend._after_fork)
@@ -117,11 +118,16 @@ class FakeBackend:
     def _after_fork(self) -> None:
         self.changed = threading.Condition()
 
+    def _on_commit(self, event: Event) -> None:
+        for listener in self.listeners:
+            listener(event)
+        self.changed.notify_all()
+
     def _seed(self, obj: Json, version: int) -> None:
         """Store an initial object with the fields that a server would set, unless the test has set them."""
         served = self.kind(obj["apiVersion"], obj["kind"])
         kind = served.resource
-        obj = set_server_fields(kind, self._registry.decode(served, None, obj, None, WriteOptions()))
+        obj = set_server_fields(kind, self.registry.decode(served, None, obj, None, WriteOptions()))
         problems = [*metadata_problems(kind, obj["metadata"])]
         if problems:
             raise invalid(kind.group, kind.kind, obj["metadata"]["name"], problems)
@@ -154,7 +160,7 @@ class FakeBackend:
     def kind(self, api_version: str, name: str) -> Kind:
         """Return the served kind with this name or plural. Raises KindNotFoundError."""
         with self.changed:
-            for kind in self._registry.kinds:
+            for kind in self.registry.kinds:
                 if name in (kind.resource.kind, kind.resource.plural) and kind.api_version == api_version:
                     return kind
         raise KindNotFoundError(
@@ -196,7 +202,7 @@ class FakeBackend:
     def resources(self, timeout: float | None) -> list[ResourceInfo]:
         """See `Backend.resources`."""
         with self.changed:
-            return [_info(kind) for kind in self._registry.kinds]
+            return [_info(kind) for kind in self.registry.kinds]
 
     def call(self, request: Request, timeout: float | None) -> bytes:
         """See `Backend.call`."""
@@ -215,7 +221,7 @@ class FakeBackend:
 
     def watch(
         self, request: Request, decoder: ObjectDecoder, *, timeout: float | None, seconds: float | None
-    ) -> WatchStream:
+    ) -> FakeStream:
         """See `Backend.watch`."""
         with self.changed:
             failure = self._begin(request)
@@ -361,6 +367,16 @@ class FakeStream(WatchStream):
             event = self._decoder.event(line)
             if not isinstance(event, Malformed):
                 return event
+
+    def poll(self, up_to: float) -> list[WatchEvent]:
+        """Return the events up to a resource version, without waiting for any."""
+        with self._condition:
+            self._ready.extend(self._watch.poll())
+            items = []
+            while self._ready and self._ready[0].stored.version <= up_to:
+                items.append(self._ready.popleft())
+        events = (self._decoder.event(self._view.line(item.type, item.stored, first=False)) for item in items)
+        return [event for event in events if not isinstance(event, Malformed)]
 
     def _take(self) -> WatchItem:
         with self._condition:

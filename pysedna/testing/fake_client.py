@@ -142,6 +142,11 @@ class FakeClient(Client):
         self._fake.drop_watches(error)
 
 
+def backend_of(client: FakeClient) -> FakeBackend:
+    """Return the server behind a fake client."""
+    return client._fake
+
+
 def _kind_of(obj: Mapping[str, Any]) -> tuple[str, str]:
     api_version, kind = obj.get("apiVersion"), obj.get("kind")
     if not isinstance(api_version, str) or not isinstance(kind, str):

@@ -1,0 +1,152 @@
+"""One life of the controller's process: the production manager, informers and controllers, without their threads."""
+
+from __future__ import annotations
+
+import inspect
+import math
+import os
+import sys
+import traceback
+from collections.abc import Callable
+from contextlib import ExitStack
+from itertools import chain
+from pathlib import Path
+from types import CodeType
+from typing import Any, cast
+
+from informers import Client, ObjectKey, ReflectorConfig, WatchEvent, WatchStream
+from informers.rest.decoder import ObjectDecoder
+from informers.rest.request import Backend, Request
+from pysedna.controller import Controller, Manager
+from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.reconcile.async_client import awaiting_stack
+from pysedna.testing.convergence.scenario import Violation
+from pysedna.testing.fake_backend import FakeBackend, FakeStream
+from workqueue import Clock
+
+_LIBRARY = ("informers.", "workqueue.", "pysedna.controller.", "pysedna.testing.", "pysedna.apiserver.")
+
+
+class Crash(BaseException):
+    """The process has died. Not an `Exception`, so that it passes through the controller."""
+
+
+class Connection:
+    """The `Backend` of a process. Writes go to `write`, and watches never block."""
+
+    def __init__(self, server: FakeBackend, write: Callable[[Request], bytes]) -> None:
+        self._server = server
+        self._write = write
+        self.lag: dict[str, int] = {}
+        """For each kind whose cache lags, the last resource version that its watches deliver."""
+        self.fatal: Crash | Violation | None = None
+        """What has ended the process. Code that catches it cannot send another request."""
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._server, name)
+
+    def call(self, request: Request, timeout: float | None) -> bytes:
+        """See `Backend.call`."""
+        if self.fatal is not None:
+            raise self.fatal
+        try:
+            return self._write(request) if request.is_write else self._server.call(request, timeout)
+        except (Crash, Violation) as error:
+            self.fatal = error
+            raise
+
+    def watch(self, request: Request, decoder: ObjectDecoder, **limits: float | None) -> WatchStream:
+        """See `Backend.watch`."""
+        stream = self._server.watch(request, decoder, **limits)
+        return _PolledStream(stream, lambda: self.lag.get(request.info.kind, math.inf))
+
+
+class _PolledStream(WatchStream):
+    def __init__(self, stream: FakeStream, up_to: Callable[[], float]) -> None:
+        self._stream = stream
+        self._up_to = up_to
+
+    def read_batch(self) -> list[WatchEvent]:
+        return self._stream.poll(self._up_to())
+
+    def __next__(self) -> WatchEvent:
+        raise Violation("a reconcile waits for a watch, but nothing else runs meanwhile: return a requeue_after")
+
+    def close(self) -> None:
+        self._stream.close()
+
+
+class Process:
+    """A manager on which `setup` has run, with synced caches. Close it after use."""
+
+    def __init__(self, setup: Callable[[Manager], object], connection: Connection, clock: Clock) -> None:
+        self.connection = connection
+        self.errors: dict[tuple[str, ObjectKey], Exception] = {}
+        """By controller and key, what the last reconcile has raised."""
+        client, config = Client(cast(Backend, connection), compress=False), ReflectorConfig(watch_list=False)
+        self._manager = Manager(client, name="test", http=None, clock=clock, reflector_config=config)
+        setup(self._manager)
+        self.controllers = self._manager.controllers()
+        self._deliver()
+        self._stack = ExitStack()
+        self._workers = {
+            controller: self._stack.enter_context(controller.stepping()) for controller in self.controllers
+        }
+        self._deliver()
+
+    def _deliver(self) -> None:
+        for informer in self._manager.informers.informers():
+            informer.step()
+
+    def take(self) -> tuple[Controller, ObjectKey] | None:
+        """Deliver all events, and return a key that is ready. The controllers take turns."""
+        self._deliver()
+        for controller in self.controllers:
+            if len(controller.queue):
+                self.controllers.remove(controller)
+                self.controllers.append(controller)
+                return controller, controller.queue.get(0)
+        return None
+
+    def reconcile(self, controller: Controller, key: ObjectKey) -> Exception | None:
+        """Process a key from `take`, and return the error of the reconcile. Raises Crash or Violation."""
+        token = awaiting_stack.set([])
+        try:
+            outcome = self._workers[controller](key)
+        finally:
+            awaiting_stack.reset(token)
+            controller.queue.done(key)
+            if self.connection.fatal is not None:  # the controller may have caught or wrapped it
+                raise self.connection.fatal
+        if isinstance(outcome, Exception):
+            self.errors[controller.name, key] = outcome
+            return outcome
+        self.errors.pop((controller.name, key), None)
+        return None
+
+    def next_due(self) -> float:
+        """Return when the next retry or requeue is due; infinity if there is none."""
+        return min(controller.queue.next_due() for controller in self.controllers)
+
+    def close(self) -> None:
+        """End the threads of async controllers."""
+        self._stack.close()
+
+
+def user_line(controller: Controller, error: BaseException | None = None) -> str:
+    """Return the line of the user's code that is running, or has raised `error`; else where the reconcile begins."""
+    running = chain(traceback.walk_stack(inspect.currentframe()), awaiting_stack.get() or ())
+    for frame, line in reversed([*traceback.walk_tb(error.__traceback__)]) if error else running:
+        module = frame.f_globals.get("__name__", "")
+        if frame.f_code is Process.reconcile.__code__:
+            break
+        if not module.startswith(_LIBRARY) and module.partition(".")[0] not in sys.stdlib_module_names:
+            return _location(frame.f_code, line)
+    reconciler = controller.reconciler
+    function = reconciler.function if isinstance(reconciler, ObjectReconciler) else reconciler
+    code = getattr(getattr(function, "reconcile", function), "__code__", None)
+    return f"for {_location(code, code.co_firstlineno)}" if code else f"for {controller.name}"
+
+
+def _location(code: CodeType, line: int) -> str:
+    return f"{code.co_filename.removeprefix(f'{Path.cwd()}{os.sep}')}:{line} in {code.co_name}"

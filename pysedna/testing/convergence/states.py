@@ -1,0 +1,157 @@
+"""Compares the states of runs, apart from what may differ by chance. No I/O.
+
+What the server chooses is replaced by its meaning, such as a uid by the name of its object. What the controller
+chooses is found by experiment: a value that differs between two runs without faults matches anything.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from fnmatch import fnmatchcase
+from typing import Any
+from unittest.mock import ANY
+
+from informers.objects.views import Json
+
+State = list[tuple[str, Any]]
+"""Titles and contents, in the order of creation. Objects with generated names share a title."""
+
+EXTERNAL = "external"
+_TIME = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?")
+_UID = re.compile(r"00000000-0000-4000-8000-[0-9a-f]{12}")
+_METADATA = ("name", "namespace", "labels", "annotations", "ownerReferences", "finalizers", "deletionTimestamp")
+_UNORDERED = ("conditions", "finalizers", "ownerReferences")
+_ALLOCATED = ("Service.spec.clusterIP*", "Service.spec.*[nN]odePort", "Event")
+
+
+def title(obj: Json) -> str:
+    """Return "Kind/namespace/name", with a star for the generated part of a name."""
+    return "/".join(filter(None, (obj["kind"], obj["metadata"].get("namespace"), _name(obj))))
+
+
+def _name(obj: Json) -> str:
+    prefix = obj["metadata"].get("generateName")
+    return f"{prefix}*" if prefix else str(obj["metadata"]["name"])
+
+
+def is_ignored(path: str, ignore: Sequence[str]) -> bool:
+    """Whether a kind, or a path such as "App.status.attempts", is left out of all checks."""
+    patterns = (*ignore, *_ALLOCATED) if path.startswith(("Service.", "Event")) else ignore
+    return any(fnmatchcase(path, pattern) for pattern in patterns)
+
+
+def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -> State:
+    """Return a copy of the objects and of the outside system that can be compared with those of another run."""
+    titles = {obj["metadata"]["uid"]: title(obj) for obj in objects}
+    generated = {obj["metadata"]["name"]: _name(obj) for obj in objects if obj["metadata"].get("generateName")}
+
+    def normalize(value: Any, path: str, generation: int | None) -> Any:
+        if isinstance(value, str):
+            for name, pattern in generated.items():
+                value = value.replace(name, pattern)
+            value = _UID.sub(lambda uid: f"<uid of {titles.get(uid[0], 'a deleted object')}>", value)
+            return _TIME.sub("<time>", value)
+        if isinstance(value, Mapping):
+            fields: Json = {}
+            for key, item in value.items():
+                if not is_ignored(f"{path}.{key}", ignore):
+                    name = normalize(str(key), "", None)
+                    while name in fields:
+                        name += "'"
+                    fields[name] = normalize(item, f"{path}.{key}", generation)
+            empty: tuple[object, ...] = () if path.startswith(EXTERNAL) else (None, [], {})  # as good as absent
+            return {name: fields[name] for name in sorted(fields) if fields[name] not in empty}
+        if isinstance(value, list | tuple | set | frozenset):
+            items = [normalize(item, path, generation) for item in value]
+            return (
+                sorted(items, key=_order) if isinstance(value, set | frozenset) or path.endswith(_UNORDERED) else items
+            )
+        if generation is not None and path.endswith(".observedGeneration"):
+            return "<current>" if value == generation else "<outdated>"
+        if isinstance(value, int | float | None):
+            return value
+        return normalize(str(value), path, generation)
+
+    state = [(EXTERNAL, normalize(external, EXTERNAL, None))]
+    for obj in objects:
+        if not is_ignored(obj["kind"], ignore):
+            metadata = obj["metadata"]
+            content = obj | {"metadata": {key: metadata[key] for key in _METADATA if metadata.get(key)}}
+            state.append((title(obj), normalize(content, obj["kind"], metadata.get("generation"))))
+    return state
+
+
+def _order(item: object) -> str:
+    return repr(item.get("type", item) if isinstance(item, dict) else item)
+
+
+def generalize(first: State, second: State) -> State:
+    """Return `first` with wildcards where `second` differs. Objects with random names are paired by their order."""
+    titles = {name for name, _ in first}
+    others, pattern = list(second), []
+    for name, content in first:
+        twins = [other for other in others if other[0] == name]
+        twins += [other for other in others if other[0] not in titles and other[1]["kind"] == name.partition("/")[0]]
+        pattern.append((name, _common(content, others.pop(others.index(twins[0]))[1]) if twins else content))
+    return pattern
+
+
+class _RandomKeys(dict[str, Any]):
+    """Equals every dict of the same size."""
+
+    __hash__ = None
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, dict) and len(other) == len(self)
+
+
+def _common(first: Any, second: Any) -> Any:
+    if first == second:
+        return first
+    if isinstance(first, dict) and isinstance(second, dict):
+        if first.keys() != second.keys():
+            return _RandomKeys(first)
+        return {key: _common(first[key], second[key]) for key in first}
+    if isinstance(first, list) and isinstance(second, list):
+        if len(first) != len(second):
+            return first
+        if not all(isinstance(item, dict) for item in first):  # random values may be sorted anywhere
+            return [ANY] * len(first)
+        return [*map(_common, first, second)]
+    return ANY
+
+
+def difference(expected: State, actual: State) -> list[str]:
+    """Return the lines of a diff; none if `actual` matches."""
+    missing, extra = [], list(actual)
+    for name, pattern in expected:
+        if (ANY, pattern) in extra:
+            extra.remove((ANY, pattern))
+        else:
+            missing.append((name, pattern))
+    lines = []
+    for name, pattern in missing:
+        if (name, ANY) in extra:
+            _, content = extra.pop(extra.index((name, ANY)))
+            lines += [f"  {name}", *_changes(pattern, content, "")]
+        else:
+            lines.append(f"- {name}")
+    return lines + [f"+ {name}" for name, _ in extra]
+
+
+def _changes(expected: Any, actual: Any, path: str) -> Iterator[str]:
+    """Yield the lines for one value. An ellipsis stands for one that is absent."""
+    if actual is not ... and expected == actual:
+        return
+    if isinstance(expected, dict) and isinstance(actual, dict):
+        for key in expected | actual:
+            yield from _changes(expected.get(key, ...), actual.get(key, ...), f"{path}.{key}")
+    elif isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
+        for index, item in enumerate(expected):
+            yield from _changes(item, actual[index], f"{path}[{index}]")
+    else:
+        for sign, value in (("-", expected), ("+", actual)):
+            if value is not ...:
+                yield f"{sign}   {path.lstrip('.') or 'value'}: {json.dumps(value, default=repr)}"

@@ -1,0 +1,245 @@
+"""`assert_converges`: each fault and each check finds its mistake, and correct controllers pass."""
+
+from __future__ import annotations
+
+import re
+import secrets
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from informers import Client, ConflictError, ObjectKey, ServiceUnavailableError
+from informers.objects.views import Json
+from pysedna.controller import Context, Manager, Owns, Result, TemporaryError, Watch, owner_reference
+from pysedna.testing import FakeClient, assert_converges
+from pysedna.testing.convergence.scenario import FAULTS
+
+APP, CONFIG = ("example.com/v1", "App"), ("v1", "ConfigMap")
+Setup = Callable[[Manager], object]
+
+
+def create(client: Client) -> None:
+    client.resource(APP).create({"metadata": {"name": "a", "namespace": "default"}, "spec": {"size": 2}})
+
+
+def shrink(client: Client) -> None:
+    client.resource(APP).patch("default/a", {"spec": {"size": 1}})
+
+
+def delete(client: Client) -> None:
+    client.resource(APP).delete("default/a")
+
+
+STEPS = [create, shrink, delete]
+
+
+def config(name: str, **data: str) -> Json:
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "default"}, "data": data}
+
+
+def children(app: Json) -> list[Json]:
+    return [config(f"a-{index}", mode="on") for index in range(app["spec"]["size"])]
+
+
+def operator(function: Callable[..., Any], **options: Any) -> Setup:
+    return lambda manager: manager.reconciler(APP, function, **{"owns": [CONFIG], **options})
+
+
+def only(*faults: str) -> set[str]:
+    return FAULTS.keys() - faults
+
+
+def report(setup: Setup, steps: Any = STEPS, **options: Any) -> str:
+    with pytest.raises(AssertionError, match=r"^no convergence") as failure:
+        assert_converges(setup, steps, **options)
+    return str(failure.value)
+
+
+def correct(app: Json, context: Context) -> None:
+    context.apply_children(children(app))
+
+
+async def correct_async(app: Json, context: Context) -> None:
+    await context.apply_children_async(children(app))
+
+
+def one_guard(app: Json, context: Context) -> None:
+    if context.get(CONFIG, "default/a-0") is None:
+        context.apply_children(children(app))
+
+
+async def one_guard_async(app: Json, context: Context) -> None:
+    if context.get(CONFIG, "default/a-0") is None:
+        await context.apply_children_async(children(app))
+
+
+def swallows_errors(app: Json, context: Context) -> None:
+    with suppress(ConflictError, ServiceUnavailableError):
+        context.client.resource(APP).replace(app | {"status": {"done": True}}, subresource="status")
+
+
+def patches_blindly(app: Json, context: Context) -> None:
+    context.client.resource(CONFIG).apply(config("shared", size=str(app["spec"]["size"])), field_manager="test")
+
+
+def generates_name(manager: Manager) -> None:
+    def reconcile(key: ObjectKey, context: Context) -> None:
+        if (app := context.get(APP, key)) and not context.list(CONFIG):
+            metadata = {"generateName": "a-", "namespace": "default", "ownerReferences": [owner_reference(app)]}
+            context.client.resource(CONFIG).create({"metadata": metadata})
+
+    manager.controller("apps", APP, reconcile, owns=[CONFIG])
+
+
+def remembers_name(manager: Manager) -> None:
+    seen = set()
+
+    def reconcile(app: Json, context: Context) -> None:
+        if app["metadata"]["name"] not in seen:
+            correct(app, context)
+            seen.add(app["metadata"]["name"])
+
+    operator(reconcile)(manager)
+
+
+@pytest.mark.parametrize("function", [correct, correct_async])
+def test_a_correct_controller_passes_and_leaves_no_thread(function: Callable[..., Any]) -> None:
+    threads = set(threading.enumerate())
+    assert assert_converges(operator(function), STEPS) > 40
+    assert set(threading.enumerate()) <= threads
+
+
+@pytest.mark.parametrize(
+    ("fault", "setup", "difference"),
+    [
+        ("crash", operator(one_guard), "- ConfigMap/default/a-1"),
+        ("lost-response", generates_name, "+ ConfigMap/default/a-*"),
+        ("refused", operator(swallows_errors, predicates=[lambda event: event.old is None]), "status.done: true"),
+        ("conflict", operator(swallows_errors, predicates=[lambda event: event.old is None]), "status.done: true"),
+        ("down", remembers_name, "- ConfigMap/default/a-1"),
+        ("lag", operator(one_guard), "- ConfigMap/default/a-1"),
+        ("recreate", remembers_name, "- ConfigMap/default/a-0"),
+        ("delete-child", operator(one_guard), "- ConfigMap/default/a-1"),
+        ("edit-child", operator(one_guard), '+   data.mode: "on-edited"'),
+        ("old-leader", operator(patches_blindly), '+   data.size: "2"'),
+    ],
+)
+def test_each_fault_finds_a_mistake_that_can_be_replayed(fault: str, setup: Setup, difference: str) -> None:
+    text = report(setup, [create, shrink], skip=only(fault))
+    assert difference in text
+    (replay,) = re.findall(f'replay="({fault}:.*)"', text)
+    assert report(setup, [create, shrink], replay=replay) == text
+
+
+@pytest.mark.parametrize("function", [one_guard, one_guard_async])
+def test_the_report_names_the_step_the_write_the_line_and_the_fault(function: Callable[..., Any]) -> None:
+    text = report(operator(function))
+    assert "Step 1 (create)\n  create App/default/a\n  app.example.com reconciles default/a\n    write 1: " in text
+    line = f"test_convergence.py:{function.__code__.co_firstlineno + 2} in {function.__name__}"
+    assert f"{line})\n    FAULT: the controller crashes after write 1\n" in text
+
+
+def test_a_reconcile_sees_its_acknowledged_writes_and_generated_names_do_not_differ() -> None:
+    assert_converges(generates_name, STEPS, skip=["lost-response", "old-leader:*"])
+
+
+def test_uids_times_and_random_values_cause_no_alarm() -> None:
+    def reconcile(app: Json, context: Context) -> None:
+        uid, now = app["metadata"]["uid"], datetime.now(UTC).isoformat()
+        child = config(f"a-{uid[-4:]}", password=secrets.token_hex(), uid=uid, at=now, epoch=str(int(time.time())))
+        context.apply_children([child])
+
+    assert_converges(operator(reconcile, owns=[Owns(CONFIG, update=False)]), STEPS)
+
+
+def test_polling_is_rest_unless_it_writes() -> None:
+    def stamps(app: Json, context: Context) -> Result:
+        app["status"] = {"checked": time.time()}
+        return Result(requeue_after=300)
+
+    assert_converges(operator(lambda app, context: Result(requeue_after=1)), [create])
+    text = report(operator(stamps))
+    assert "does not come to rest" in text
+    assert len(text.splitlines()) < 30
+    assert_converges(operator(stamps), [create], quiet=60)
+
+
+def test_endless_retries_are_rest_only_if_they_are_intended() -> None:
+    def waits(app: Json, context: Context) -> None:
+        raise TemporaryError("not yet")
+
+    assert_converges(operator(waits), [create])
+    assert "keeps failing for default/a with KeyError" in report(operator(lambda app, context: app["typo"]))
+
+
+def test_nothing_may_be_left_after_deletion() -> None:
+    assert "left after deletion:\n+ ConfigMap/default/shared" in report(operator(patches_blindly))
+    assert_converges(operator(patches_blindly), [create, delete], ignore=["ConfigMap"])
+    stuck = operator(correct, finalize=lambda app, context: Result(requeue_after=5))
+    assert "+ App/default/a with the finalizers" in report(stuck)
+
+
+def test_an_outside_system_is_checked_like_the_cluster() -> None:
+    buckets: set[str] = set()
+
+    def reconcile(app: Json, context: Context) -> None:
+        buckets.add("a")
+
+    tidy = operator(reconcile, finalize=lambda app, context: buckets.clear())
+    assert_converges(tidy, STEPS, external=lambda: buckets, reset=buckets.clear)
+    with pytest.raises(ValueError, match="pass a function as reset"):
+        assert_converges(tidy, [create], external=lambda: buckets)
+    assert '+   value: ["a"]' in report(operator(reconcile), external=lambda: buckets, reset=buckets.clear)
+
+
+def test_the_invariant_is_checked_between_the_writes_of_a_reconcile() -> None:
+    def never_one(client: FakeClient) -> bool:
+        return len(client.stored(*CONFIG)) != 1
+
+    assert "the invariant does not hold" in report(operator(correct), [create], invariant=never_one)
+
+
+def test_a_step_that_responds_to_the_controller_does_not_overtake_it() -> None:
+    def approve(client: Client) -> None:
+        client.resource(CONFIG).patch("default/a-0", {"data": {"approved": "yes"}})
+
+    assert_converges(operator(correct), [create, approve])
+
+
+def test_an_optional_kind_is_absent_and_foreground_deletion_ends() -> None:
+    setup = operator(correct, watches=[Watch(("example.com/v1", "Route"), lambda route: [], optional=True)])
+    steps = [create, lambda client: client.resource(APP).delete("default/a", propagation="Foreground")]
+    assert assert_converges(setup, steps, skip=only("crash")) == 3
+
+
+def test_hypothesis_finds_and_shrinks_what_needs_two_faults() -> None:
+    def tries_twice(app: Json, context: Context) -> None:
+        for _ in range(2):
+            with suppress(ServiceUnavailableError):
+                return patches_blindly(app, context)
+        return None
+
+    text = report(operator(tries_twice), [create, shrink], skip=only("refused"), combinations=50)
+    assert 'replay="refused:1:1 refused:1:2"' in text
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"steps": []}, "at least one function"),
+        ({"setup": lambda manager: None}, "at least one controller"),
+        ({"skip": ["crush"]}, "unknown fault 'crush'"),
+        ({"quiet": 0}, "at least 1 second"),
+        ({"replay": "crash"}, "expected a fault from a report"),
+        ({"replay": "crash:1:99"}, "never gets to crash:1:99"),
+    ],
+)
+def test_arguments_that_would_check_nothing_are_refused(options: Json, message: str) -> None:
+    arguments: Json = {"setup": operator(correct), "steps": STEPS, **options}
+    with pytest.raises(ValueError, match=message):
+        assert_converges(**arguments)
