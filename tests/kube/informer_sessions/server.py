@@ -28,6 +28,7 @@ class Server:
     def __init__(self) -> None:
         self.sessions: dict[str, Session] = {}
         self.strays: list[str] = []
+        self._ended: set[str] = set()
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._run, name="session-server")
         self._listening = threading.Event()
@@ -54,6 +55,7 @@ class Server:
 
     def remove(self, path: str) -> None:
         """Forget a session."""
+        self._ended.add(path)
         del self.sessions[path]
 
     def _run(self) -> None:
@@ -112,7 +114,9 @@ class Server:
         if session is not None and rest == "/api/v1":
             return whole(_DISCOVERY | {"resources": [_RESOURCE] if session.serves() else []})
         if session is None or rest != _COLLECTION:
-            self.strays.append(target)
+            # A client that stops does not wait for answers, so its last request may be read after its session.
+            if path not in self._ended or rest not in ("/api/v1", _COLLECTION):
+                self.strays.append(target)
             return Answer(404, (b"",))
         if metadata_only:  # `latest_version`; it takes no act, so that both clients get the same script
             return whole({"kind": "List", "metadata": {"resourceVersion": str(session.world.head)}, "items": []})
