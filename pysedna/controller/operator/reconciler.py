@@ -36,6 +36,7 @@ _NAME = re.compile(r"[a-z0-9]([\w.-]{0,61}[a-z0-9])?", re.ASCII | re.IGNORECASE)
 _ORPHAN = "orphan"  # the finalizer of --cascade=orphan; the garbage collector removes it within moments
 _MESSAGE_LIMIT = 1024
 _STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
+_STALE_SECONDS = 0.25  # for the cache to show a newer status; its event usually ends the wait
 _LOADING = Result(requeue_after=0.1)
 
 
@@ -239,7 +240,7 @@ class ObjectReconciler:
             if current is None or current.uid != obj.uid:
                 return
             if _status(current) != stored:  # somebody else has written it: decide again
-                self._controller.enqueue(obj.key)
+                self._controller.enqueue(obj.key, after=_STALE_SECONDS)
                 return
             body, written = current.to_dict() | {"status": wanted}, current
             self._replaced[obj.key] = current.resource_version
