@@ -12,7 +12,7 @@ from informers.extras import needs_extra
 WITHOUT_EXTRAS = """
 import sys
 optional = "aiohttp cel_expr_python google grpc hypothesis jsonpatch jsonschema kubernetes numpy rattler rich"
-sys.modules.update(dict.fromkeys([*optional.split(), "jsonpath", "jsonpath", "pytest", "watchfiles"]))
+sys.modules.update(dict.fromkeys([*optional.split(), "jsonpath", "pytest", "time_machine", "watchfiles"]))
 """
 IMPORT_PACKAGES = """
 from informers.extras import MissingExtraError

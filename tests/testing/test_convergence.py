@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime
+from functools import partial
 from typing import Any
 
 import pytest
@@ -209,6 +210,20 @@ def test_a_step_that_responds_to_the_controller_does_not_overtake_it() -> None:
         client.resource(CONFIG).patch("default/a-0", {"data": {"approved": "yes"}})
 
     assert_converges(operator(correct), [create, approve])
+
+
+def test_an_applied_object_is_created_again_by_the_same_field_manager() -> None:
+    def apply(size: int, client: Client) -> None:
+        app = {"metadata": {"name": "a", "namespace": "default"}, "spec": {"size": size}}
+        client.resource(APP).apply(app, field_manager="user")
+
+    assert assert_converges(operator(correct), [partial(apply, 2), partial(apply, 1)], skip=only("recreate")) == 2
+
+
+def test_a_reconciler_does_not_spin_while_its_cache_lacks_the_latest_status() -> None:
+    times: list[float] = []  # simulated ones
+    assert_converges(operator(lambda app, context: times.append(time.time())), [create], replay="lost-response:1:1")
+    assert times[2] - times[1] > 0.1
 
 
 def test_an_optional_kind_is_absent_and_foreground_deletion_ends() -> None:

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 
 import time_machine
 
@@ -103,7 +104,8 @@ class _Simulation:
 
     def _play_step(self) -> None:
         step, world = self._scenario.steps[self._step - 1], self._world
-        chapter = Chapter(f"Step {self._step} ({getattr(step, '__name__', type(step).__name__)})")
+        name = getattr(step.func if isinstance(step, partial) else step, "__name__", type(step).__name__)
+        chapter = Chapter(f"Step {self._step} ({name})")
         self._run.chapters.append(chapter)
         self._writes, reactions = 0, world.reactions
         extended = self._disconnect()

@@ -57,6 +57,8 @@ class Record:
     """What the steps have written to it."""
     request: bytes = b"{}"
     """The body with which a controller has created it."""
+    applier: str = ""
+    """The field manager with which a step has applied it."""
 
     @property
     def metadata(self) -> Json:
@@ -127,6 +129,10 @@ class World:
             self._inputs.append(f"{'delete' if deleted else 'change' if old else 'create'} {title(obj)}")
             self.reactions += bool(record.creator or (old and old.get("status") != obj.get("status")))
             record.manifest = _with_changes(record.manifest, old, obj)
+            manager = self.server.actions[-1].query.get("fieldManager") if self.server.actions else None
+            for entry in json.loads(event.stored.raw)["metadata"].get("managedFields") or ():
+                if (entry.get("manager"), entry["operation"]) == (manager, "Apply"):
+                    record.applier = entry["manager"]
         if event.type == "DELETED":
             del self.records[metadata["uid"]]
             if record.creator is None:
@@ -157,8 +163,12 @@ class World:
     def create_again(self, record: Record) -> None:
         """Create a deleted object as the user had written it."""
         metadata = {name: value for name, value in record.manifest["metadata"].items() if name not in _SERVER_FIELDS}
+        resource, manifest = self.client.resource(record.kind), record.manifest | {"metadata": metadata}
         with self.as_user([]):
-            self.client.resource(record.kind).create(record.manifest | {"metadata": metadata})
+            if record.applier:  # or its next apply would conflict
+                resource.apply(manifest, field_manager=record.applier)
+            else:
+                resource.create(manifest)
 
     def children(self) -> list[Record]:
         """Return the objects that a controller could restore: it has made them for an owner, and no step wrote them."""
