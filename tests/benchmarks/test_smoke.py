@@ -38,6 +38,11 @@ def test_writes_are_measured(smoke_run: SmokeRun) -> None:
 
 
 @pytest.mark.slow
+def test_the_convergence_check_is_measured(smoke_run: SmokeRun) -> None:
+    assert len(smoke_run("convergence")["convergence"].rounds) == 2
+
+
+@pytest.mark.slow
 def test_jobs_converge_without_duplicates_after_random_changes(smoke_run: SmokeRun) -> None:
     table = smoke_run("scale")["scale"]
     assert not table.failed
