@@ -156,13 +156,14 @@ class ChildSet:
         statuses = [owned.cache.informer.status() for owned in self._kinds.values()]
         return any(not status.synced and not status.last_error for status in statuses)
 
-    def delete_unreferenced(self) -> None:
-        """Delete the children that the garbage collector does not know, unless it has orphaned the others."""
+    def delete_unreferenced(self) -> bool:
+        """Delete the children that the garbage collector does not know; return False if it has orphaned the others."""
         children = {child.uid: child for child in (*self._cached(), *self._unnamed_strays(), *self._applied)}
         others = [child for child in children.values() if manifests.can_reference(self.owner, child.namespace)]
         if others and all(child.controller is None for child in others):
-            return
+            return False
         self._delete(child for child in children.values() if not manifests.can_reference(self.owner, child.namespace))
+        return True
 
     def _to_json(self, child: Child) -> Json:
         data = to_json(child)

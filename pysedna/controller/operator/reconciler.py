@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 import time
+from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
@@ -37,6 +38,7 @@ _ORPHAN = "orphan"  # the finalizer of --cascade=orphan; the garbage collector r
 _MESSAGE_LIMIT = 1024
 _STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
 _STALE_SECONDS = 0.25  # for the cache to show a newer status; its event usually ends the wait
+_FINALIZED_LIMIT = 256  # deleted owners whose late children are still recognized
 _LOADING = Result(requeue_after=0.1)
 
 
@@ -75,6 +77,7 @@ class ObjectReconciler:
         self._reported = status.REPORTED_FIELDS if _is_custom(kind) and _has_status(kind) else frozenset()
         self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
         self._owned: dict[Kind, OwnedKind] = {}
+        self._finalized: deque[tuple[ObjectKey, Object]] = deque(maxlen=_FINALIZED_LIMIT)
         self._loop_guard = LoopGuard(clock)
         self._strays = Strays(name)
         self._missed_changes = False  # whether an object was changed or deleted while no reconciler ran
@@ -131,6 +134,7 @@ class ObjectReconciler:
         obj = cache.informer.lister.get(key)
         if obj is not None and (cache.options.metadata_only or cache.informer.transform):
             obj = get_live(context.client.resource(kind_of(self.kind)), key)  # the status must be written back whole
+        self._delete_late_children(key, obj, context)
         if obj is None:
             return None
         if delay := self._loop_guard.delay(obj):
@@ -173,8 +177,9 @@ class ObjectReconciler:
             if not deleting:
                 children.prune()
             elif result is None or result.requeue_after is None:
-                if _ORPHAN not in obj.finalizers and obj.uid not in self._orphaning:
-                    children.delete_unreferenced()
+                orphaning = _ORPHAN in obj.finalizers or obj.uid in self._orphaning
+                if not orphaning and children.delete_unreferenced():
+                    self._finalized.append((obj.key, obj))
                 self._release(children, context)
                 return None
             self._write_status(children.owner, model, None, context)
@@ -182,6 +187,16 @@ class ObjectReconciler:
             self._report(children.owner, model, error, context)
             raise
         return result
+
+    def _delete_late_children(self, key: ObjectKey, current: Object | None, context: Context) -> None:
+        """Delete children that have appeared since their owner was finalized, as after a write that timed out.
+
+        Only owners that this process has finalized count: any other may be about to be restored from a backup.
+        """
+        for owner_key, owner in self._finalized.copy():  # other workers append to it
+            if owner_key == key and (current is None or current.uid != owner.uid):
+                children = ChildSet(owner, self.name, self._owned, context.client, context.seen_secrets, self._strays)
+                children.delete_unreferenced()
 
     def _decode(self, obj: Object) -> Any:
         try:
