@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import re
 import secrets
 import threading
@@ -16,7 +17,7 @@ import pytest
 
 from informers import Client, ConflictError, ObjectKey, ServiceUnavailableError
 from informers.objects.views import Json
-from pysedna.controller import Context, Manager, Owns, Result, TemporaryError, Watch, owner_reference
+from pysedna.controller import Context, Manager, Owns, Result, TemporaryError, TerminalError, Watch, owner_reference
 from pysedna.testing import FakeClient, assert_converges
 from pysedna.testing.convergence.scenario import FAULTS
 
@@ -249,6 +250,7 @@ def test_hypothesis_finds_and_shrinks_what_needs_two_faults() -> None:
         ({"steps": []}, "at least one function"),
         ({"setup": lambda manager: None}, "at least one controller"),
         ({"skip": ["crush"]}, "unknown fault 'crush'"),
+        ({"ignore": "App.*"}, "ignore must be a list"),
         ({"quiet": 0}, "at least 1 second"),
         ({"replay": "crash"}, "expected a fault from a report"),
         ({"replay": "crash:1:99"}, "never gets to crash:1:99"),
@@ -258,3 +260,68 @@ def test_arguments_that_would_check_nothing_are_refused(options: Json, message: 
     arguments: Json = {"setup": operator(correct), "steps": STEPS, **options}
     with pytest.raises(ValueError, match=message):
         assert_converges(**arguments)
+
+
+def test_a_deleted_namespace_goes_away_with_its_content() -> None:
+    kind = ("v1", "Namespace")
+
+    def reconcile(namespace: Json, context: Context) -> None:
+        child = config("a") | {"metadata": {"name": "a", "namespace": namespace["metadata"]["name"]}}
+        context.apply_children([child])
+
+    def is_gone(client: FakeClient) -> None:
+        assert not [*client.stored(*kind), *client.stored(*CONFIG)]
+
+    assert_converges(
+        lambda manager: manager.reconciler(kind, reconcile, owns=[CONFIG]),
+        [
+            lambda client: client.resource(kind).create({"metadata": {"name": "web"}}),
+            lambda client: client.resource(kind).delete("web"),
+            is_gone,
+        ],
+    )
+
+
+def refuses_one(app: Json, context: Context) -> None:
+    if app["spec"]["size"] == 1:
+        raise TerminalError("too small")
+    correct(app, context)
+
+
+def orphan(client: Client) -> None:
+    client.resource(APP).delete("default/a", propagation="Orphan")
+
+
+def expect_children(client: FakeClient) -> None:
+    if not client.stored(*CONFIG):
+        pytest.fail("no children")
+
+
+@pytest.mark.parametrize("step", [shrink, orphan, expect_children])
+def test_a_step_may_rely_on_the_children_of_the_step_before(step: Callable[[FakeClient], None]) -> None:
+    assert_converges(operator(refuses_one), [create, step], skip=only("down", "recreate", "delete-child"))
+
+
+def test_an_initial_object_does_not_lose_the_status_that_others_have_written() -> None:
+    app = {"apiVersion": APP[0], "kind": "App", "metadata": {"name": "a", "namespace": "default"}, "status": {"a": 1}}
+    assert_converges(operator(lambda app, context: None), [shrink], objects=[app], kinds=[APP])
+
+
+def test_a_random_choice_among_few_values_is_repeatable_and_causes_no_alarm() -> None:
+    def reconcile(app: Json, context: Context) -> None:
+        app.setdefault("status", {name: random.choice("ab") for name in "uvwxyz"})
+
+    state = random.getstate()
+    assert_converges(operator(reconcile), [create])
+    assert random.getstate() == state
+
+
+def test_an_invariant_fails_with_any_false_value_but_none() -> None:
+    assert "the invariant does not hold" in report(operator(correct), invariant=lambda client: [])
+
+
+def test_a_child_in_another_namespace_that_appears_after_its_owner_is_gone_is_deleted() -> None:
+    def reconcile(app: Json, context: Context) -> None:
+        context.apply_children([config("a") | {"metadata": {"namespace": "other"}}])
+
+    assert_converges(operator(reconcile), [create, delete], replay="old-leader:1:2")

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 _CONTEXT = 8  # lines of a story around a fault, and at both ends of a step
 _COMBINED_FAULTS = 4
+_RANDOM_RUNS = 12  # without faults, so that even a choice between two values is seen to vary
 
 
 def assert_converges(
@@ -57,7 +58,8 @@ def assert_converges(
     :param steps: functions that change the cluster through the client they get
     :param objects: what the cluster contains at the start, as for `FakeClient`
     :param kinds: custom kinds as for `FakeClient`, besides those that the controllers watch
-    :param invariant: called with a client after each write of a controller; fails by raising or returning False
+    :param invariant: called with a client after each write of a controller; fails by raising, or by returning a
+        false value other than None
     :param external: returns the state of an outside system as plain data, which is checked like the cluster's
     :param reset: called before each run, to put the outside system back into its initial state
     :param ignore: kinds and fields that may differ or remain, such as "App.status.restarts"; ``*`` matches anything
@@ -73,13 +75,16 @@ def assert_converges(
     __tracebackhide__ = True
     with needs_extra("localcluster", "assert_converges"):
         from pysedna.testing.convergence.simulation import play, with_watched_kinds
-    _validate(steps, skip, quiet)
+    _validate(steps, ignore, skip, quiet)
     scenario = with_watched_kinds(Scenario(setup, steps, objects, kinds, invariant, external, reset, ignore, quiet))
     replayed = None if replay is None else play(scenario, [Fault.parse(text) for text in replay.split()])
     with _without_logging():
         reference = play(scenario)
-        if failure := _judge(reference, reference) or _generalize(reference, play(scenario, shifted=True)):
+        if failure := _judge(reference, reference):
             raise failure
+        for seed in range(_RANDOM_RUNS if reference.used_random else 1):
+            if failure := _generalize(reference, play(scenario, shifted=True, seed=seed + 1)):
+                raise failure
         if replayed is not None:
             if failure := _judge(replayed, reference):
                 raise failure
@@ -89,7 +94,7 @@ def assert_converges(
         faults = [
             fault
             for name in FAULTS
-            for fault in dict.fromkeys(reference.possible)
+            for fault in sorted(dict.fromkeys(reference.possible), key=lambda fault: fault.extended)
             if fault.name == name and not any(text == name or fnmatchcase(str(fault), text) for text in skip)
         ]
         runs = 0
@@ -107,13 +112,16 @@ def assert_converges(
     return runs
 
 
-def _validate(steps: Sequence[object], skip: Collection[str], quiet: float) -> None:
+def _validate(steps: Sequence[object], ignore: Sequence[str], skip: Collection[str], quiet: float) -> None:
     if not steps:
         raise ValueError("steps must have at least one function")
     if any(map(inspect.iscoroutinefunction, steps)):
         raise ValueError("steps must be plain functions, not async ones")
     if not 1 <= quiet < math.inf:
         raise ValueError(f"quiet must be at least 1 second and finite, not {quiet}")
+    for argument, patterns in (("ignore", ignore), ("skip", skip)):
+        if isinstance(patterns, str):  # a star among its characters would match everything
+            raise ValueError(f"{argument} must be a list of strings, not {patterns!r}")
     for text in skip:
         if not any(fnmatchcase(name, text.partition(":")[0]) for name in FAULTS):
             raise ValueError(f"skip: unknown fault {text!r}: expected {', '.join(FAULTS)}")

@@ -134,14 +134,24 @@ class Process:
 
 
 def user_line(controller: Controller, error: BaseException | None = None) -> str:
-    """Return the line of the user's code that is running, or has raised `error`; else where the reconcile begins."""
+    """Return the line of the user's code that is running, or has raised `error`; else where the reconcile begins.
+
+    The line that called it is named too, since many controllers send all their writes through one function.
+    """
+    lines = []
     running = chain(traceback.walk_stack(inspect.currentframe()), awaiting_stack.get() or ())
     for frame, line in reversed([*traceback.walk_tb(error.__traceback__)]) if error else running:
         module = frame.f_globals.get("__name__", "")
         if frame.f_code is Process.reconcile.__code__:
             break
         if not module.startswith(_LIBRARY) and module.partition(".")[0] not in sys.stdlib_module_names:
-            return _location(frame.f_code, line)
+            lines.append((frame.f_code, line))
+    if len(lines) > 1:
+        (inner, line), (caller, call) = lines[:2]
+        nearby = caller.co_filename == inner.co_filename
+        return f"{_location(inner, line)}, from {f'line {call}' if nearby else _location(caller, call)}"
+    if lines:
+        return _location(*lines[0])
     reconciler = controller.reconciler
     function = reconciler.function if isinstance(reconciler, ObjectReconciler) else reconciler
     code = getattr(getattr(function, "reconcile", function), "__code__", None)

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 
 FAULTS = {
     "crash": "the controller crashes after write {}",
-    "lost-response": "write {} is applied, but its response is lost and its event is late",
     "refused": "the server refuses write {}",
+    "lost-response": "write {} is applied, but its response is lost and its event is late",
     "conflict": "somebody else changes the object just before write {}",
     "down": "the controller is down",
     "lag": "the cache of {} lags",
@@ -91,6 +91,7 @@ class Run:
     chapters: list[Chapter] = field(default_factory=list)
     possible: list[Fault] = field(default_factory=list)
     violation: Violation | None = None
+    used_random: bool = False
 
 
 class Violation(BaseException):

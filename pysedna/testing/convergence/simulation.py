@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import json
+import random
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
 
@@ -46,9 +48,11 @@ def with_watched_kinds(scenario: Scenario) -> Scenario:
     return replace(scenario, kinds=[*map(crd, classes), *pairs, *scenario.kinds])
 
 
-def play(scenario: Scenario, faults: Sequence[Fault] = (), *, shifted: bool = False) -> Run:
+def play(scenario: Scenario, faults: Sequence[Fault] = (), *, shifted: bool = False, seed: int = 0) -> Run:
     """Play the steps. If `shifted`, all times, uids, resource versions and generated names are different."""
-    with time_machine.travel(_EPOCH + _SHIFT * shifted, tick=False) as traveller:
+    with time_machine.travel(_EPOCH + _SHIFT * shifted, tick=False) as traveller, ExitStack() as stack:
+        stack.callback(random.setstate, random.getstate())
+        random.seed(seed)
         if scenario.reset is not None:
             scenario.reset()
         return _Simulation(scenario, faults, SimulatedClock(traveller.shift), shifted).play()
@@ -73,6 +77,7 @@ class _Simulation:
         self._process = self._start()
 
     def play(self) -> Run:
+        random_state = random.getstate()
         try:
             self._finish_step()
             while self._step < len(self._scenario.steps):
@@ -82,6 +87,7 @@ class _Simulation:
             self._run.violation = violation
         finally:
             self._process.close()
+        self._run.used_random = random.getstate() != random_state
         return self._run
 
     def _tell(self, line: str) -> None:
@@ -113,20 +119,23 @@ class _Simulation:
         try:
             with world.as_user(chapter.inputs):
                 step(world.client)
-        except Exception as error:
+        except (KeyboardInterrupt, SystemExit):
+            raise
+        except BaseException as error:  # that of pytest.fail is not an Exception
             chapter.inputs.append("fail")
             raise Violation(f"the step raised {describe_exception(error)}") from error
         chapter.lines += chapter.inputs
-        if world.reactions > reactions:  # the step responds to the controller, so it cannot overtake it
-            self._run.possible = [
-                fault for fault in self._run.possible if not (fault.extended and fault.step == self._step - 1)
-            ]
         if not extended:
             self._finish_step()
         elif self._down:
-            world.collect_garbage()
+            self._collect_garbage()
         else:
             self._work(_LAG_SECONDS)
+        # A step that responds to the controller cannot overtake it. One that it refuses keeps the earlier children.
+        if world.reactions > reactions or (self._process.errors and not self._run.faults):
+            self._run.possible = [
+                fault for fault in self._run.possible if not (fault.extended and fault.step == self._step - 1)
+            ]
 
     def _disconnect(self) -> bool:
         """Inject the faults that hide a step from the controller. Return whether they hide the next one too."""
@@ -143,10 +152,11 @@ class _Simulation:
 
     def _finish_step(self) -> None:
         if self._down:
-            self._world.collect_garbage()
+            self._collect_garbage()
             self._restart()
         self._settle()
-        self._disturb_objects()
+        if not self._process.errors:  # a controller that refuses a spec cannot restore what the one before asked for
+            self._disturb_objects()
         while self._late and self._late[0][0] <= self._step:
             _, controller, request = self._late.pop(0)
             self._tell(f"the old leader's write arrives: {_describe(request)}")
@@ -164,7 +174,8 @@ class _Simulation:
         for record in () if world.reactions else self._primaries():  # nobody would repeat the reactions
             held = "deletionTimestamp" in record.metadata or record.manifest["metadata"].get("finalizers")
             if (
-                not held
+                record.repeatable
+                and not held
                 and not self._has_user_dependents(record)
                 and self._inject("recreate", states.title(record.obj))
             ):
@@ -181,6 +192,10 @@ class _Simulation:
                     self._tell(f"patch {title} with {patch}")
                     resource.patch(record.key, patch, field_manager="kubectl-edit")
                     self._settle()
+
+    def _collect_garbage(self) -> None:
+        for record in self._world.collect_garbage():
+            self._tell(f"the cluster cleans up {states.title(record.obj)}")
 
     def _recreate(self, record: Record) -> None:
         world, uid = self._world, record.metadata["uid"]
@@ -239,7 +254,7 @@ class _Simulation:
                 if counts[controller.name, key] > _RECONCILES_PER_KEY or counts.total() > _RECONCILES:
                     raise Violation(f"the controller does not come to rest: {controller.name} keeps reconciling {key}")
                 self._reconcile(controller, key)
-            self._world.collect_garbage()  # after a reconcile, which may thus see the children of a deleted owner
+            self._collect_garbage()  # after a reconcile, which may thus see the children of a deleted owner
             now = self._clock.now()
             if version != self._store.version:
                 version, changed = self._store.version, now
@@ -299,7 +314,8 @@ class _Simulation:
 
     def _check_invariant(self) -> None:
         try:
-            if self._scenario.invariant is not None and self._scenario.invariant(self._world.client) is False:
+            holds = self._scenario.invariant and self._scenario.invariant(self._world.client)
+            if holds is not None and not holds:
                 raise Violation("the invariant does not hold")
         except Exception as error:
             raise Violation(f"the invariant does not hold: {describe_exception(error)}") from error
@@ -334,6 +350,8 @@ class _Simulation:
 
 def _describe(request: Request) -> str:
     target = f"{request.info.kind}/{request.key or request.namespace}".rstrip("/")
+    if request.verb == "create" and not request.key:
+        target += f"/{json.loads(request.body or b'{}').get('metadata', {}).get('generateName', '')}*"
     return f"{request.verb} {f'the {request.subresource} of ' if request.subresource else ''}{target}"
 
 

@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 from informers import ApiError, ObjectKey
+from informers.kinds import NAMESPACE
 from informers.objects.views import Json
 from pysedna.apiserver.builtin.kinds import BUILT_IN
 from pysedna.apiserver.garbage.collector import GarbageCollector
@@ -59,6 +60,8 @@ class Record:
     """The body with which a controller has created it."""
     applier: str = ""
     """The field manager with which a step has applied it."""
+    repeatable: bool = True
+    """Whether creating it again restores it. That is not so for a namespace's content or an initial status."""
 
     @property
     def metadata(self) -> Json:
@@ -107,7 +110,9 @@ class World:
         self.server.listeners += [graph.on_commit, self._on_commit]
         for kind in self.server.registry.kinds if scenario.objects else ():
             for stored in () if kind.review else self.server.store.list(kind.resource).items:
-                self.records[stored.object["metadata"]["uid"]] = Record(stored.object, None, False, stored.object)
+                obj = stored.object
+                repeatable = not obj.get("status") and obj["kind"] != "Namespace"
+                self.records[obj["metadata"]["uid"]] = Record(obj, None, False, obj, repeatable=repeatable)
 
     @contextmanager
     def as_user(self, inputs: list[str]) -> Iterator[None]:
@@ -123,11 +128,13 @@ class World:
         metadata = obj["metadata"]
         record = self.records.setdefault(metadata["uid"], Record({}, creator, False, {}, body))
         old, record.obj = record.obj, obj
+        record.repeatable &= record.kind != NAMESPACE
         record.owned |= bool(metadata.get("ownerReferences"))
         if self._inputs is not None:
             deleted = event.type == "DELETED" or "deletionTimestamp" in metadata
             self._inputs.append(f"{'delete' if deleted else 'change' if old else 'create'} {title(obj)}")
             self.reactions += bool(record.creator or (old and old.get("status") != obj.get("status")))
+            self.reactions += "orphan" in (metadata.get("finalizers") or ())  # it keeps what has been made so far
             record.manifest = _with_changes(record.manifest, old, obj)
             manager = self.server.actions[-1].query.get("fieldManager") if self.server.actions else None
             for entry in json.loads(event.stored.raw)["metadata"].get("managedFields") or ():
@@ -138,15 +145,27 @@ class World:
             if record.creator is None:
                 self.deleted_kinds.add(record.kind)
 
-    def collect_garbage(self) -> None:
-        """Do the work of the garbage collector, and that of kubelets for terminating pods."""
-        version = None
+    def collect_garbage(self) -> list[Record]:
+        """Run the garbage collector, and finish the deletion of pods and namespaces. Return what is gone."""
+        version, before = None, dict(self.records)
         while version != self.server.store.version:
             version = self.server.store.version
             self._collector.step()
             for record in [*self.records.values()]:
                 if record.metadata.get("deletionGracePeriodSeconds"):
                     self.client.resource(record.kind).delete(record.key, grace_period=0)
+            for record in [*self.records.values()]:
+                if record.kind == NAMESPACE and "deletionTimestamp" in record.metadata:
+                    self._empty(record)
+        return [record for uid, record in before.items() if uid not in self.records]
+
+    def _empty(self, namespace: Record) -> None:
+        content = [record for record in self.records.values() if record.key.namespace == namespace.key.name]
+        for record in content:
+            if "deletionTimestamp" not in record.metadata:
+                self.client.resource(record.kind).delete(record.key, propagation="Background")
+        if not content and namespace.obj.get("spec", {}).get("finalizers"):
+            self.client.resource(NAMESPACE).replace(namespace.obj | {"spec": {}}, subresource="finalize")
 
     def shift_counters(self) -> None:
         """Use up a uid, a generated name and some resource versions."""
@@ -176,7 +195,8 @@ class World:
             record
             for record in self.records.values()
             if record.creator and not record.manifest and "deletionTimestamp" not in record.metadata
-            if record.metadata.get("ownerReferences") or OWNER_UID in record.metadata.get("annotations", ())
+            if record.metadata.get("ownerReferences")
+            or record.metadata.get("annotations", {}).get(OWNER_UID) in self.records
         ]
 
 
