@@ -20,7 +20,7 @@ from informers.testing import FakeListWatch
 from pysedna.admission import Certificate
 from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import BinariesMissingError, FakeClient
+from pysedna.testing import BinariesMissingError, FakeClient, assert_converges
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
@@ -64,7 +64,7 @@ def tutorial() -> tuple[str, str, str]:
     """The controller that the tutorial builds, the same after its optional last section, and the tests."""
     blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/start/tutorial.md").read_text(), re.DOTALL)
     tests = [block for block in blocks if "def test_" in block]
-    *program, finalizer, change = [block for block in blocks if block not in tests]
+    *program, _bug, finalizer, change = [block for block in blocks if block not in tests]
     basic = "\n\n".join(program)
     return basic, basic.replace(change.splitlines(keepends=True)[0], change) + finalizer, "\n\n".join(tests)
 
@@ -77,6 +77,37 @@ def test_the_controller_of_the_tutorial_passes_the_tests_that_are_shown_with_it(
     command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
     result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert result.returncode == 0, result.stdout
+
+
+def load_tutorial(program: str, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
+    """The names in the tutorial's tests, with `program` as their controller."""
+    controller = ModuleType("controller")
+    monkeypatch.setitem(sys.modules, "controller", controller)
+    exec(compile(program, "controller.py", "exec"), controller.__dict__)
+    tests: dict[str, Any] = {}
+    exec(tutorial()[2], tests)
+    return tests
+
+
+def test_the_bug_that_the_tutorial_plants_is_reported_as_shown(monkeypatch: pytest.MonkeyPatch) -> None:
+    page = (ROOT / "docs/start/tutorial.md").read_text()
+    *_, bug, _, change = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    first_line = change.splitlines()[0]
+    tests = load_tutorial(tutorial()[0].replace(first_line, bug + first_line), monkeypatch)
+    with pytest.raises(AssertionError) as failure:
+        tests["test_the_controller_survives_faults"]()
+    line_number = re.compile(r"\.py:\d+")
+    assert line_number.sub("", str(failure.value)) in line_number.sub("", page)
+
+
+@pytest.mark.slow
+def test_only_an_old_leader_spoils_the_inventory_of_the_tutorial(monkeypatch: pytest.MonkeyPatch) -> None:
+    tests = load_tutorial(tutorial()[1], monkeypatch)
+    metadata = {"name": "backup-inventory", "namespace": "default"}
+    inventory = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
+    steps = [tests["create_plan"], tests["change_plan"], tests["delete_plan"]]
+    with pytest.raises(AssertionError, match='replay="old-leader'):  # it is tried last
+        assert_converges(tests["setup"], steps, objects=[inventory])
 
 
 def definitions(program: str) -> dict[str, str]:

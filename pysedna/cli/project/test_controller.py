@@ -2,10 +2,11 @@ import threading
 from collections.abc import Iterator
 
 import pytest
-from informers import to_json
+from informers import Client, to_json
 from lightkube.models.apps_v1 import Deployment
 from pysedna.controller import Manager, ObjectMeta, Status
 from pysedna.localcluster import LocalCluster
+from pysedna.testing import assert_converges
 
 from controller import CRD, BackupPlan, BackupPlanSpec, deployment_of, setup
 
@@ -20,6 +21,25 @@ def test_the_deployment_follows_the_plan() -> None:
     pod = to_json(deployment_of(PLAN))["spec"]["template"]["spec"]
     assert pod["volumes"][0]["persistentVolumeClaim"] == {"claimName": "data"}
     assert {"name": "HOURS", "value": "6"} in pod["containers"][0]["env"]
+
+
+# assert_converges plays these steps many times, each time with a crash, a failed write or another fault.
+
+
+def create_plan(client: Client) -> None:
+    client.resource(BackupPlan).create(PLAN)
+
+
+def change_plan(client: Client) -> None:
+    client.resource(BackupPlan).patch(PLAN.key, {"spec": {"hours": 12}})
+
+
+def delete_plan(client: Client) -> None:
+    client.resource(BackupPlan).delete(PLAN.key)
+
+
+def test_the_controller_survives_faults() -> None:
+    assert_converges(setup, steps=[create_plan, change_plan, delete_plan], kinds=[CRD])
 
 
 # A local cluster shows how the controller works with an API server, garbage collection and pods.
