@@ -20,6 +20,7 @@ from informers.objects.views import Json
 from pysedna.controller import Context, Manager, Owns, Result, TemporaryError, TerminalError, Watch, owner_reference
 from pysedna.testing import FakeClient, assert_converges
 from pysedna.testing.convergence.scenario import FAULTS
+from pysedna.testing.convergence.states import snapshot
 
 APP, CONFIG = ("example.com/v1", "App"), ("v1", "ConfigMap")
 Setup = Callable[[Manager], object]
@@ -114,6 +115,16 @@ def test_a_correct_controller_passes_and_leaves_no_thread(function: Callable[...
     threads = set(threading.enumerate())
     assert assert_converges(operator(function), STEPS) > 40
     assert set(threading.enumerate()) <= threads
+
+
+@pytest.mark.parametrize(
+    ("condition", "differs"),
+    [({"status": "False"}, False), ({"status": "True"}, True), ({"status": "False", "reason": "Error"}, True)],
+)
+def test_only_a_cleared_condition_is_as_good_as_none(condition: Json, differs: bool) -> None:
+    app = {"kind": "App", "metadata": {"name": "a", "uid": "1"}}
+    other = app | {"status": {"conditions": [{"type": "Pending", **condition}]}}
+    assert (snapshot([app], None, ()) != snapshot([other], None, ())) == differs
 
 
 @pytest.mark.parametrize(

@@ -64,7 +64,7 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
             empty: tuple[object, ...] = () if path.startswith(EXTERNAL) else (None, [], {})  # as good as absent
             return {name: fields[name] for name in sorted(fields) if fields[name] not in empty}
         if isinstance(value, list | tuple | set | frozenset):
-            items = [normalize(item, path, generation) for item in value]
+            items = [normalize(item, path, generation) for item in value if not _is_cleared(item, path)]
             return (
                 sorted(items, key=_order) if isinstance(value, set | frozenset) or path.endswith(_UNORDERED) else items
             )
@@ -81,6 +81,13 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
             content = obj | {"metadata": {key: metadata[key] for key in _METADATA if metadata.get(key)}}
             state.append((title(obj), normalize(content, obj["kind"], metadata.get("generation"))))
     return state
+
+
+def _is_cleared(item: object, path: str) -> bool:
+    """Whether this is a condition that is False and says no more, like a Pending that only some runs go through."""
+    if not path.endswith(".status.conditions") or not isinstance(item, Mapping):
+        return False
+    return item.get("status") == "False" and not item.get("reason") and not item.get("message")
 
 
 def _order(item: object) -> str:
