@@ -76,8 +76,15 @@ def put(
     """Return the conditions with a new last one. `now`: the time as RFC 3339."""
     times = {"lastHeartbeatTime": now, "lastTransitionTime": now}
     new = {"type": type, "status": "True", "stage": stage, **times, "reason": reason, "message": redact(message)}
-    kept = [condition for condition in conditions if state([condition]) != (stage, type)]
+    kept = [without_wait(condition) for condition in conditions if state([condition]) != (stage, type)]
     return [*kept, with_data({name: value for name, value in new.items() if value}, data or {})]
+
+
+def without_wait(condition: Condition) -> Condition:
+    """Return a condition without what the job was waiting for in that state. A failure keeps its reason."""
+    if condition.get("type") == FAILED or not condition.get("reason"):
+        return condition
+    return {name: value for name, value in condition.items() if name not in ("reason", "message")}
 
 
 def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now: str) -> list[Condition] | None:

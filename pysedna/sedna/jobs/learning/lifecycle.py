@@ -291,9 +291,6 @@ def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
 def with_problem(conditions: Sequence[Condition], problem: Problem | None) -> list[Condition]:
     """The conditions, the last of which says what the job waits for. A failure keeps its own reason."""
     *before, last = conditions
-    if last.get("type") == stages.FAILED or (problem is None and not last.get("reason")):
-        return list(conditions)
-    changed = {name: value for name, value in last.items() if name not in ("reason", "message")}
-    if problem is not None:
-        changed |= {"reason": problem.reason, "message": status_message(problem.message)}
-    return [*before, changed]
+    if problem is None or last.get("type") == stages.FAILED:
+        return [*before, stages.without_wait(last)]
+    return [*before, {**last, "reason": problem.reason, "message": status_message(problem.message)}]
