@@ -9,7 +9,9 @@ from __future__ import annotations
 
 import copy
 import os
+from types import SimpleNamespace
 from typing import Any
+from unittest import mock
 
 from hypothesis import HealthCheck, Phase, settings
 from hypothesis import strategies as st
@@ -21,6 +23,7 @@ from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion, add_job_controlle
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.kinds import JOB_KINDS
+from pysedna.sedna.jobs.reconcile import controller
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 
@@ -49,6 +52,9 @@ class Machine(RuleBasedStateMachine):
         self.cluster = world.Cluster()
         self.managers: list[Any] = []
         self.foreign: dict[tuple[Any, str], Any] = {}
+        wall_clock = SimpleNamespace(time=lambda: 2e9 + sum(manager.clock.now() for manager in self.managers))
+        self._patch = mock.patch.object(controller, "time", wall_clock)  # for the pause after a pod has failed
+        self._patch.start()
 
     def begin(self, kinds: Any) -> None:
         """Create a job of each name, and start the managers of their kinds."""
@@ -105,6 +111,7 @@ class Machine(RuleBasedStateMachine):
         try:
             self.everything_settles()
         finally:
+            self._patch.stop()
             for manager in self.managers:
                 manager.kill()
 
