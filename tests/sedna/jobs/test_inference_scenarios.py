@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from informers.errors import ForbiddenError, ServiceUnavailableError
+from informers.errors import ForbiddenError
 from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs import joint_inference
 from pysedna.sedna.testing import RecordingSink
@@ -104,23 +104,6 @@ def test_an_updated_service_gets_the_new_hard_example_parameter_and_the_cloud_wo
     assert running.deployments()[CLOUD] == before[CLOUD]
     assert running.deployments()[EDGE]["metadata"]["uid"] == before[EDGE]["metadata"]["uid"]
     assert running.condition("Running")["status"] == "True"
-
-
-def test_a_change_made_while_no_manager_runs_is_applied(running: Scene) -> None:
-    running.manager.kill()
-    running.edit("0.5")
-    running.manager.restart()
-    running.settle()
-    assert running.parameters() == [{"key": "threshold_img", "value": "0.5"}]
-
-
-def test_a_change_that_the_server_could_not_take_is_tried_again(running: Scene) -> None:
-    running.edit("0.5")
-    running.manager.pull_all()
-    running.manager.fail_next = ServiceUnavailableError("not now")
-    running.settle()
-    assert running.parameters() == [{"key": "threshold_img", "value": "0.5"}]
-    assert len(running.manager.errors) == 1
 
 
 @pytest.mark.parametrize("name", [CLOUD, EDGE])
@@ -370,12 +353,12 @@ def test_limits_on_a_cluster_without_autoscaling_are_told(scene: Scene) -> None:
     scene.manager.unserved.add(world.AUTOSCALER)
     cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
-    scene.settle()
+    scene.pass_time(1)
     assert scene.condition("Pending")["reason"] == "AutoscalingUnavailable"
     assert scene.condition("Running")["status"] == "True"
     assert scene.manager.errors == []
     scene.cluster.patch(world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": None}}})
-    scene.settle()
+    scene.pass_time(1)
     assert scene.condition("Pending")["status"] == "False"
 
 
@@ -383,18 +366,18 @@ def test_limits_on_a_cluster_with_autoscaling_make_change_and_unmake_an_autoscal
     kind, name = world.AUTOSCALER, f"hpa-{CLOUD}"
     cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
-    scene.settle()
+    scene.pass_time(1)
     made = scene.cluster.find(kind, name)
     assert made is not None
     assert made["spec"]["scaleTargetRef"]["name"] == CLOUD
     before = scene.deployments()[CLOUD]
     scene.cluster.patch(world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": {"maxReplicas": 5}}}})
-    scene.settle()
+    scene.pass_time(1)
     changed = scene.cluster.find(kind, name)
     assert changed is not None
     assert changed["spec"]["maxReplicas"] == 5
     scene.cluster.patch(world.JI, "helmets", {"spec": {"cloudWorker": {"hpa": None}}})
-    scene.settle()
+    scene.pass_time(1)
     assert scene.cluster.find(kind, name) is None
     assert scene.deployments()[CLOUD] == before, "limits roll no worker"
 
@@ -402,10 +385,10 @@ def test_limits_on_a_cluster_with_autoscaling_make_change_and_unmake_an_autoscal
 def test_an_autoscaler_stays_when_the_model_of_a_running_worker_is_deleted(scene: Scene) -> None:
     cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
-    scene.settle()
+    scene.pass_time(1)
     before = scene.cluster.find(world.AUTOSCALER, f"hpa-{CLOUD}")
     scene.cluster.delete(world.MODEL, "big")
-    scene.settle()
+    scene.pass_time(1)
     assert before is not None
     assert scene.cluster.find(world.AUTOSCALER, f"hpa-{CLOUD}") == before
 

@@ -52,6 +52,7 @@ from workqueue import Clock, ItemExponentialFailureRateLimiter
 S = TypeVar("S", bound=Base)
 # The event that the cache lacks will run the job again; this is for the case that it does not come.
 _BEHIND = Result(requeue_after=1.0)
+_AUTOSCALER_SECONDS = 60.0  # between two reads of autoscalers, which are not watched
 
 
 def add_job_controller(
@@ -212,7 +213,8 @@ class JobReconciler(Generic[S]):
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
         if outcome.failures:
             raise ChildrenNotWritten(f"{job.kind} {seen.key}", outcome.failures)
-        return _BEHIND if outcome.behind else _retry(failed, writes, plan.requeue_after)
+        poll = _AUTOSCALER_SECONDS if any(worker.autoscaling is not None for worker in workers) else None
+        return _BEHIND if outcome.behind else _retry(failed, writes, plan.requeue_after, poll)
 
     def _observe(self, job: Job[S], workers: Sequence[Worker], context: Context) -> Observed:
         workload_kind = self._kind.lifecycle.workload_kind
@@ -315,9 +317,9 @@ class JobReconciler(Generic[S]):
         failed.record_success(STATUS)
 
 
-def _retry(failed: FailedWrites, writes: Sequence[Write], requeue_after: float | None = None) -> Result | None:
-    """When to run again: to repeat these writes or that of the status, or in `requeue_after` seconds."""
-    delays = [delay for delay in (failed.retry_after([*writes, STATUS]), requeue_after) if delay is not None]
+def _retry(failed: FailedWrites, writes: Sequence[Write], *waits: float | None) -> Result | None:
+    """When to run again: to repeat these writes or that of the status, or after the shortest of `waits` seconds."""
+    delays = [delay for delay in (failed.retry_after([*writes, STATUS]), *waits) if delay is not None]
     return Result(requeue_after=min(delays)) if delays else None
 
 
