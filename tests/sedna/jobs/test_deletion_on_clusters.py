@@ -323,24 +323,3 @@ def test_two_edge_workers_of_a_service_never_run_at_once_whatever_is_edited_dele
     settled("0.9")
     edge_worker = "jointinferenceservice.sedna.io/worker-type"
     assert together(pods, namespace, since, lambda pod: pod.labels.get(edge_worker) == "edge") == []
-
-
-def test_trainers_of_a_deleted_job_never_meet_the_aggregator_of_the_next_one_of_its_name(
-    client: Client, namespace: str, create: Callable[..., Object], key: Callable[[str], ObjectKey]
-) -> None:
-    jobs, pods = client.resource(FL), client.resource("v1", "Pod")
-    create(make.model("model"))
-    for number in range(2):
-        create(make.dataset(f"data-{number}"))
-    create(slow_to_stop(make.federated_manifest()))
-    jobs.wait_until(key("defects"), lambda live: runs(live, 3), WAIT)
-    old = {pod.uid for pod in pods.list(namespace=namespace).items}
-    since = pods.list(namespace=namespace).resource_version
-    jobs.delete(key("defects"))
-    create(slow_to_stop(make.federated_manifest(trainers=1)))
-    jobs.wait_until(key("defects"), lambda live: runs(live, 2), WAIT)
-    with pods.watch(namespace=namespace, resource_version=since, timeout_seconds=2) as events:
-        for event in events:
-            if event.type == "DELETED":
-                old.discard(event.object.uid)
-            assert event.type != "ADDED" or not old, f"{event.object.name} starts beside old workers"

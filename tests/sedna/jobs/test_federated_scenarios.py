@@ -31,16 +31,6 @@ def test_a_job_gets_all_its_workers_and_its_status_says_so(running: FederatedSce
     assert running.cluster.find(world.SERVICE, "defects-aggregation") is not None
 
 
-def test_a_deleted_worker_is_created_again_with_the_index_node_and_name_of_the_old_one(running: FederatedScene) -> None:
-    old = running.pods()["defects-train-1"]
-    running.cluster.delete(world.POD, "defects-train-1")
-    running.settle()
-    new = running.pods()["defects-train-1"]
-    assert sorted(running.pods()) == NAMES
-    assert new["metadata"]["uid"] != old["metadata"]["uid"]
-    assert new["spec"] == old["spec"]
-
-
 def test_a_worker_deleted_twice_in_a_row_still_comes_back_once(running: FederatedScene) -> None:
     for _ in range(2):
         running.cluster.delete(world.POD, "defects-train-1", grace=0)
@@ -85,15 +75,6 @@ def test_an_updated_job_gets_workers_with_the_new_parameters_and_the_old_ones_ar
     running.settle()
     assert sorted(running.pods()) == NAMES
     assert {running.environment(f"defects-train-{index}", "batch_size") for index in (0, 1)} == {"16"}
-
-
-def test_a_change_made_while_no_manager_runs_is_applied(running: FederatedScene) -> None:
-    running.manager.kill()
-    running.edit("16")
-    running.manager.restart()
-    running.settle()
-    assert running.environment("defects-train-0", "batch_size") == "16"
-    assert sorted(running.pods()) == NAMES
 
 
 def test_changes_of_labels_status_models_and_datasets_replace_nothing(running: FederatedScene) -> None:

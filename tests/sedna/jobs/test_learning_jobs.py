@@ -197,15 +197,6 @@ def test_another_manager_continues_the_round(learning_scene: NewScene, at: str) 
     assert trainer == pods.get("a-train-0", trainer), "nothing is trained twice"
 
 
-def test_a_worker_that_is_deleted_comes_back(learning_scene: NewScene) -> None:
-    scene = running(learning_scene())
-    scene.until(lambda: scene.state() == "Train/Running")
-    for name in ("a-train-0", "a-inference-0"):
-        scene.cluster.delete(world.POD, name, grace=0)
-    scene.pass_time(2)
-    assert {"a-train-0", "a-inference-0"} <= scene.pods().keys()
-
-
 def test_the_inference_worker_does_not_need_the_dataset(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Train/Running")

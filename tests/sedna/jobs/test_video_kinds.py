@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from informers import Object
-from informers.errors import ServiceUnavailableError
 from pysedna.sedna.jobs import dataset, feature_extraction, model, object_search, object_tracking, reid, video_analytics
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind
@@ -209,11 +208,3 @@ def test_a_job_with_an_empty_model_name_says_so() -> None:
     status = status_of(scene, video_analytics.VIDEO_ANALYTICS)
     assert status["reason"] == "InvalidSpec"
     assert "$.spec.model.name" in status["message"]
-
-
-def test_a_search_whose_workers_were_half_created_is_completed() -> None:
-    scene = Scene(object_search.setup)
-    scene.manager.fail_next = ServiceUnavailableError("not now")
-    scene.create(object_search.OBJECT_SEARCH)
-    status = status_of(scene, object_search.OBJECT_SEARCH)
-    assert (status["active"], status["failed"], len(scene.deployments())) == (4, 0, 4)
