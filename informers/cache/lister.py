@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import builtins
+import copy
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
@@ -38,6 +39,7 @@ class Lister(Generic[ModelT]):
         self._before_read = before_read
         self._indexer = indexer
         self._model: type[Any] = Object
+        self._observers: tuple[Callable[[Objects], None], ...] = ()
 
     def typed(self, model: type[T]) -> Lister[T]:
         """Return a lister of the same cache that returns models. Each read decodes new ones, which may be changed.
@@ -46,8 +48,17 @@ class Lister(Generic[ModelT]):
 
         :param model: see `Object.decode`
         """
-        lister: Lister[T] = Lister(self._indexer, self._before_read)
+        lister: Lister[Any] = copy.copy(self)
         lister._model = model
+        return lister
+
+    def with_observer(self, observer: Callable[[Objects], None]) -> Lister[ModelT]:
+        """Return a lister of the same cache that reports what is read through it.
+
+        :param observer: called with the objects that a read has found, before they are decoded
+        """
+        lister = copy.copy(self)
+        lister._observers += (observer,)
         return lister
 
     def get(self, key: ObjectKey | str) -> ModelT | None:
@@ -58,6 +69,8 @@ class Lister(Generic[ModelT]):
         key = as_key(key)
         self._before_read(key[0])
         obj = self._indexer.get(key)
+        for observer in self._observers:
+            observer([] if obj is None else [obj])
         return None if obj is None else from_object(obj, self._model)
 
     def list(
@@ -114,4 +127,6 @@ class Lister(Generic[ModelT]):
         return self._indexer.get(key) is not None
 
     def _decode(self, objects: Objects) -> builtins.list[Any]:
+        for observer in self._observers:
+            observer(objects)
         return objects if self._model is Object else [obj.decode(self._model) for obj in objects]

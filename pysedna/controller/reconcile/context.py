@@ -23,6 +23,7 @@ from pysedna.controller.operator.children import Child, Children, ChildSet
 from pysedna.controller.reconcile.async_client import AsyncClient, on_thread
 from pysedna.controller.reconcile.caches import Cache, CachedReader, CacheMiss, get_live
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
+from pysedna.controller.reconcile.seen_secrets import SECRET
 from workqueue import Clock, MonotonicClock
 
 if TYPE_CHECKING:
@@ -198,6 +199,8 @@ class Context:
         :raises LookupError: the controller does not watch the kind
         """
         lister = self._reader.cache(kind_of(kind)).informer.lister
+        if kind_of(kind) == SECRET:
+            lister = lister.with_observer(lambda objects: self.seen_secrets.add(SECRET, *objects))
         return lister.typed(kind) if isinstance(kind, type) else lister
 
     def serves(self, kind: Kind) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 
 import msgspec
 
+SECRET = ("v1", "Secret")
 _LIMIT = 10_000
 
 
@@ -21,7 +22,7 @@ class SeenSecrets:
 
     def add(self, kind: tuple[str, str], *objects: Mapping[str, Any] | bytes) -> None:
         """Remember objects, or the bodies of responses, if `kind` is Secret."""
-        if kind == ("v1", "Secret"):
+        if kind == SECRET:
             self._seen.extend(objects)
 
     def values(self) -> set[str]:

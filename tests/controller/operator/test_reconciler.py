@@ -494,3 +494,22 @@ def test_a_message_that_is_not_valid_unicode_is_reported(world: World) -> None:
 
     world.start(reconcile)
     assert world.status()["conditions"][0]["message"] == r"file \udcff"
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        lambda lister, key: lister.get(key),
+        lambda lister, key: lister.typed(Object).list(),
+        lambda lister, key: lister.by_index("namespace", key.namespace),
+    ],
+)
+def test_the_values_of_secrets_from_a_lister_are_not_reported(world: World, read: Any) -> None:
+    world.create(SECRET, stringData={"key": "hunter2"})
+
+    def reconcile(app: App, context: Context) -> None:
+        read(context.lister(SECRET), app.key)
+        raise TemporaryError("hunter2 is wrong")
+
+    world.start(reconcile, watches=[Watch(SECRET, lambda secret: [])])
+    assert world.status()["conditions"][0]["message"] == "[redacted] is wrong"
