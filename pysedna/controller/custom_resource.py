@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Mapping
 from functools import cache
@@ -14,6 +15,7 @@ from pysedna.controller.util.conditions import set_condition
 from pysedna.crd.formats import FORMATS
 
 _Time = Annotated[str, msgspec.Meta(extra_json_schema=dict(FORMATS["date-time"]))]
+_REASON = re.compile(r"[A-Za-z]([A-Za-z0-9_,:]{0,1022}[A-Za-z0-9_])?")  # as in metav1.Condition
 _BY_TYPE = msgspec.Meta(extra_json_schema={"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["type"]})
 
 
@@ -91,7 +93,12 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
         :param status: a bool is written as "True" or "False"
         :param reason: a CamelCase word for programs
         :param message: a sentence for people; credentials are removed, and it is cut at 32,768 characters
+        :raises ValueError: `reason` is not valid in a ``metav1.Condition``, for example because it has a space
         """
+        if not _REASON.fullmatch(reason):
+            raise ValueError(
+                f'reason: expected a CamelCase word of at most 1024 characters, such as "NotFound", got {reason!r}'
+            )
         current = msgspec.to_builtins(self.conditions)
         updated = set_condition(current, type, status, reason=reason, message=message, now="")
         for condition in updated:
