@@ -19,6 +19,7 @@ from informers.transport.urls import Login, split_url
 
 __all__ = ["Proxy", "environment_proxy"]
 
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _HOST_AND_PORT = re.compile(r"(\[.*\]|[^:]*):(\d*)")
 
 
@@ -32,7 +33,10 @@ class Proxy:
     @classmethod
     def parse(cls, url: str, setting: str) -> Self:
         """Parse a URL, which may contain a login. Raises a ConfigError that names `setting`."""
-        return cls(*split_url(url, setting, ("http", "https", "socks5", "socks5h")))
+        address, login = split_url(url, setting, ("http", "https", "socks5", "socks5h"))
+        if login and address.startswith("socks") and _SURROGATE.search(login.username + login.password):
+            raise ConfigError(f"{setting}: the login of a SOCKS proxy must be UTF-8")  # PySocks takes no bytes
+        return cls(address, login)
 
     @property
     def headers(self) -> dict[str, str]:

@@ -20,7 +20,7 @@ __all__ = ["Login", "split_url"]
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Login:
-    """A user name and a password."""
+    """A user name and a password. Bytes that are not UTF-8 are kept as surrogate escapes."""
 
     username: str
     password: str
@@ -28,7 +28,8 @@ class Login:
     @property
     def authorization(self) -> str:
         """The header value for basic authentication (RFC 7617)."""
-        return "Basic " + base64.b64encode(f"{self.username}:{self.password}".encode()).decode()
+        login = f"{self.username}:{self.password}".encode(errors="surrogateescape")
+        return "Basic " + base64.b64encode(login).decode()
 
 
 def split_url(url: str, setting: str, schemes: Sequence[str] = ("http", "https")) -> tuple[str, Login | None]:
@@ -39,6 +40,6 @@ def split_url(url: str, setting: str, schemes: Sequence[str] = ("http", "https")
         bare = f"{parts.scheme}://{address}{parts.path.rstrip('/')}"
         # An @ after the host ends a password with an unescaped /, ? or #.
         if parts.scheme in schemes and parse_url(bare).host and url.count("@") == parts.netloc.count("@"):
-            username, _, password = map(unquote, login.partition(":"))
+            username, _, password = (unquote(part, errors="surrogateescape") for part in login.partition(":"))
             return bare, Login(username, password) if login else None
     raise ConfigError(f"{setting}: invalid URL: expected SCHEME://HOST[:PORT] with the scheme {' or '.join(schemes)}")
