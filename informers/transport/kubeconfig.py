@@ -8,8 +8,12 @@ and chooses among a user's credentials. The fields are in `kubeconfig_schema.py`
 from __future__ import annotations
 
 import base64
+import errno
 import logging
 import os
+import shutil
+import sys
+import tempfile
 import time
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -167,9 +171,31 @@ class _File:
 
         try:
             if self.path.is_file() and self.path.read_bytes() == self.content:
-                self.path.write_bytes(yaml.dump(self.document).encode())
+                _rewrite(self.path.resolve(), yaml.dump(self.document).encode())
         except OSError as error:
             _log.warning("cannot save the new tokens in %s: %s", self.path, error.strerror)
+
+
+def _rewrite(path: Path, content: bytes) -> None:
+    """Change the content of a file, atomically if it can be replaced. Its owner and mode stay. Raises OSError."""
+    with path.open("r+b") as original:  # a read-only file must not be replaced either
+        owner = os.fstat(original.fileno())
+    try:
+        with tempfile.TemporaryDirectory(prefix=f".{path.name}.", dir=path.parent) as directory:
+            unfinished = Path(directory, path.name)
+            with unfinished.open("wb") as file:
+                file.write(content)
+                file.flush()
+                os.fsync(file.fileno())
+            if sys.platform != "win32":
+                os.chown(unfinished, owner.st_uid, owner.st_gid)
+            shutil.copymode(path, unfinished)
+            unfinished.replace(path)
+    except OSError as error:
+        if error.errno not in (errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY):
+            raise
+        # A file that is mounted into a container, for example. The old refresh token may no longer be valid.
+        path.write_bytes(content)
 
 
 @dataclass(frozen=True, slots=True, repr=False)

@@ -61,3 +61,15 @@ def test_saving_a_token_does_not_undo_what_others_have_changed(oidc, kubeconfig,
     source = KubeconfigSource(f"{path}{os.pathsep}{tmp_path / 'other'}")
     assert source.load().headers() == {"Authorization": f"Bearer {FRESH}"}
     assert (tmp_path / changed).read_text() == "changed: meanwhile"
+
+
+def test_a_kubeconfig_is_replaced_atomically_and_keeps_its_mode_and_symlink(oidc, kubeconfig, tmp_path):
+    link = tmp_path / "link"
+    link.symlink_to(kubeconfig("https://192.0.2.1", oidc()[1]))
+    link.chmod(0o640)
+    before = link.read_text()
+    with link.open() as reader:
+        KubeconfigSource(link).load()
+        assert reader.read() == before
+    assert FRESH in link.read_text()
+    assert (link.is_symlink(), link.stat().st_mode & 0o777) == (True, 0o640)
