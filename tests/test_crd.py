@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import json
 from datetime import date
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, NewType
 
 import msgspec
 import pydantic
@@ -115,6 +115,9 @@ class Pair(msgspec.Struct):
     pair: tuple[int, str]
 
 
+PairOrCount = tuple[int, str] | Annotated[int, Meta(ge=1)]
+
+
 class Either(msgspec.Struct):
     value: Part | bool
 
@@ -135,10 +138,12 @@ class Node(msgspec.Struct):
     ("type_", "message"),
     [
         (Pair, r"Pair\.pair: .* no tuples of several types"),
+        (kind_with(PairOrCount), r"Page\.spec: .* no tuples"),
+        (kind_with(list[kind_with(NewType("Size", PairOrCount))]), r"Page\.spec\[\]\.spec: .* no tuples"),
         (Either, r"Either\.value: .* does not allow a union"),
         (kind_with(dict[int, str]), r"Page\.spec: .* keys of a dict"),
         (kind_with(complex), r"Page\.spec: .* cannot validate .*complex"),
-        (kind_with(list[kind_with(Part | Pair)]), r"Page\.spec\.spec: .*union"),
+        (kind_with(list[kind_with(Part | Node)]), r"Page\.spec\.spec: .*union"),
         (kind_with(Annotated[int, Meta(ge=1)], 0), r"Page\.spec: the default 0 "),
         (kind_with(Annotated[str, Meta(pattern="^(?!kube-)")]), r"Page\.spec: the pattern has \(\?!"),
         (msgspec.defstruct("Page", [("status", Part)]), r"Page\.status: needs a default"),

@@ -6,8 +6,10 @@ drops the rules of an optional struct, and its errors do not name the field.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any, get_origin, get_type_hints
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
+from types import UnionType
+from typing import Any, ClassVar, get_origin, get_type_hints
 
 import msgspec
 from msgspec import inspect
@@ -17,6 +19,7 @@ from pysedna.crd.descriptions import class_description, field_descriptions
 from pysedna.crd.formats import FORMATS
 
 _Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
+_NO_TUPLES = "a structural schema has no tuples of several types; use a list or a struct"
 
 # Types with other constraints than these, such as a time without a zone, have no schema.
 _FIXED: Sequence[tuple[inspect.Type, Mapping[str, object]]] = (
@@ -38,11 +41,42 @@ _FIXED: Sequence[tuple[inspect.Type, Mapping[str, object]]] = (
 
 def json_schema(type_: type) -> Json:
     """Return the schema of a type. Raises TypeError with the path of a field that has none."""
+    _refuse_tuples(type_, type_.__name__, {})
     try:
         info = inspect.type_info(type_)
     except TypeError as error:
         raise TypeError(f"{type_.__name__}{_undecodable_field(type_, ())}: {error}") from None
     return _schema(info, type_.__name__, ())
+
+
+def _refuse_tuples(hint: Any, path: str, seen: dict[int, object]) -> None:
+    """Raise TypeError for a tuple of fixed length. msgspec 0.23 segfaults on its union with a constrained type."""
+    origin, arguments = get_origin(hint), getattr(hint, "__args__", ())
+    if id(hint) in seen or origin is ClassVar:
+        return
+    seen[id(hint)] = hint  # a hint need not be hashable; the reference keeps its id from being reused
+    if origin is tuple and hasattr(hint, "__args__") and ... not in arguments:
+        raise TypeError(f"{path}: {_NO_TUPLES}")
+    base = origin or hint
+    # what a `type` statement, a NewType and a TypeVar stand for
+    parts = [("", getattr(base, name, None)) for name in ("__value__", "__supertype__", "__bound__")]
+    step = "[]" if isinstance(origin, type) and issubclass(origin, Collection) else ""
+    parts += [(step, argument) for argument in arguments]
+    if isinstance(hint, type):
+        parts += _field_hints(hint)
+    elif isinstance(origin, type) and origin is not UnionType:
+        parts.append(("", origin))
+    for step, part in parts:
+        _refuse_tuples(part, path + step, seen)
+
+
+def _field_hints(cls: type) -> list[tuple[str, Any]]:
+    """Return the step to each field of a class, and its type."""
+    with suppress(NameError, TypeError):  # msgspec reports the annotations that it needs and cannot resolve
+        if issubclass(cls, msgspec.Struct):
+            return [(f".{field.encode_name}", field.type) for field in msgspec.structs.fields(cls)]
+        return [(f".{name}", hint) for name, hint in get_type_hints(cls).items()]
+    return []
 
 
 def _undecodable_field(type_: Any, seen: tuple[Any, ...]) -> str:
@@ -83,7 +117,7 @@ def _schema(info: inspect.Type, path: str, parents: tuple[type, ...]) -> Json:
                 maxProperties=info.max_length,
             )
         case inspect.TupleType() | inspect.NamedTupleType() | inspect.StructType(array_like=True):
-            raise TypeError(f"{path}: a structural schema has no tuples of several types; use a list or a struct")
+            raise TypeError(f"{path}: {_NO_TUPLES}")
         case inspect.StructType() | inspect.DataclassType() | inspect.TypedDictType():
             return _object(info, path, parents)
     return _scalar(info, path)
