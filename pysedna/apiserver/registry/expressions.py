@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
@@ -12,6 +13,17 @@ from cel_expr_python.ext import ext_optional, ext_strings
 BOOL, STRING = cel.Type.BOOL, cel.Type.STRING
 UNKNOWN = cel.Type.DYN
 """The type of a field, for example."""
+# The names that an expression begins with to use a library of Kubernetes, or an extension that is not loaded here.
+_MISSING_LIBRARY = re.compile(
+    "undeclared reference to '(isURL|url|isQuantity|quantity|isIP|ip|isCIDR|cidr|isSemver|semver|format|sets"
+    "|find|findAll|isSorted|sum|min|max)'"
+)
+
+
+def unsupported_function(error: Exception) -> str:
+    """Return the function that a real API server has and whose absence caused an error, or ""."""
+    found = _MISSING_LIBRARY.search(str(error))
+    return found[1] if found else ""
 
 
 class Expressions:
@@ -29,6 +41,8 @@ class Expressions:
         try:
             found = self._compiled(expression).return_type()
         except RuntimeError as error:
+            if function := unsupported_function(error):
+                return f"the function {function!r} is not supported by the embedded cluster; use a real API server"
             return f"compilation failed: {error}"
         if found in types:
             return ""

@@ -5,13 +5,14 @@ compiled without the types of the fields. So a misspelled field is an error when
 API server refuses the definition.
 """
 
+import logging
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, TypeAlias
 
 from informers.objects.views import Json
-from pysedna.apiserver.registry.expressions import BOOL, STRING, UNKNOWN, Expressions
+from pysedna.apiserver.registry.expressions import BOOL, STRING, UNKNOWN, Expressions, unsupported_function
 from pysedna.apiserver.store import FieldError
 
 RULES = "x-kubernetes-validations"
@@ -23,6 +24,7 @@ UNCHECKED = FieldError.invalid(
 )
 """Reported instead of evaluating rules if an object violates its schema in a way that rules do not expect."""
 
+_log = logging.getLogger(__name__)
 _SUPPORTED = frozenset({"rule", "message", "messageExpression"})
 _EACH = None  # a step to all items of a list, or to all fields of a map
 _Steps: TypeAlias = tuple[str | None, ...]
@@ -130,6 +132,9 @@ def _violation(rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
         if _EXPRESSIONS.evaluate(rule["rule"], variables) is True:
             return ""
     except RuntimeError as error:
+        if function := unsupported_function(error):  # a FakeClient does not validate the definitions it starts with
+            _log.warning("the rule %r is not checked: only a real API server has %r", rule["rule"], function)
+            return ""
         return f"{error} evaluating rule: {rule['rule']}"
     message = ""
     with suppress(RuntimeError):

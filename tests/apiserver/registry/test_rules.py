@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Annotated, Any
 
+import msgspec
 import pytest
 
+from informers import InvalidError
 from informers.objects.views import Json
+from pysedna import crd
 from pysedna.apiserver.registry.rules import RULES, UNCHECKED, definition_problems
 from pysedna.apiserver.registry.schema import StructuralSchema
+from pysedna.testing import FakeClient
 
 LIMITS = {
     "type": "object",
@@ -116,7 +120,10 @@ def test_a_rule_that_cannot_be_evaluated_refuses_the_value_and_says_why(rule: st
     [
         ({"rule": "self.a >"}, "rule", "compilation failed"),
         ({"rule": "other.a > 1"}, "rule", "undeclared reference to 'other"),
-        ({"rule": "quantity(self.a).isInteger()"}, "rule", "undeclared reference to 'quantity'"),
+        ({"rule": "quantity(self.a).isInteger()"}, "rule", "'quantity' is not supported by the embedded cluster"),
+        ({"rule": "isURL(self.a)"}, "rule", "'isURL' is not supported by the embedded cluster"),
+        ({"rule": "self.a.isSorted()"}, "rule", "'isSorted' is not supported by the embedded cluster"),
+        ({"rule": "isUrl(self.a)"}, "rule", "undeclared reference to 'isUrl'"),
         ({"rule": "1 + 1"}, "rule", "must evaluate to bool, not int"),
         ({"rule": "true", "messageExpression": "1"}, "messageExpression", "must evaluate to string, not int"),
         ({"message": "x"}, "rule", "Required value"),
@@ -132,3 +139,13 @@ def test_a_rule_that_the_cluster_could_not_apply_is_refused(rule: dict[str, str]
 def test_transition_rules_in_lists_are_refused() -> None:
     (problem,) = definition_problems({RULES: [{"rule": "self == oldSelf"}]}, "schema.items")
     assert "oldSelf is not supported in lists" in problem.message
+
+
+def test_a_fake_client_skips_only_the_rules_that_need_a_kubernetes_library(caplog):
+    url = Annotated[str, crd.rule("isURL(self)", "not a URL"), crd.rule("size(self) < 10", "too long")]
+    definition = crd.crd(msgspec.defstruct("Link", [("spec", url)]), "example.com/v1", namespaced=False)
+    links = FakeClient(kinds=[definition]).resource("example.com/v1", "Link")
+    links.create({"metadata": {"name": "a"}, "spec": "http://a"})
+    assert "the rule 'isURL(self)' is not checked" in caplog.text
+    with pytest.raises(InvalidError, match="too long"):
+        links.create({"metadata": {"name": "b"}, "spec": "http://example.com"})
