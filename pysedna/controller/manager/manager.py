@@ -135,6 +135,7 @@ class Manager:
             reflector_config=reflector_config,
         )
         self._clock = clock if clock is not None else MonotonicClock()
+        self._reconcilers: list[ObjectReconciler] = []
         self._graceful_timeout = graceful_timeout
         self._inbox: SimpleQueue[str | BaseException] = SimpleQueue()
         self._lock = threading.Lock()
@@ -237,10 +238,14 @@ class Manager:
         expect(isinstance(owns, Sequence), "owns", "a list of kinds", owns)
         name = name or default_name(kind, self.name)
         owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
-        adapter = ObjectReconciler(name, kind, reconcile, finalize=finalize, owns=owned, clock=self._clock)
+        adapter = ObjectReconciler(
+            name, kind, reconcile, finalize=finalize, owns=owned, clock=self._clock, peers=self._reconcilers
+        )
         options["watches"] = [*adapter.watches(), *options.get("watches", ())]
         options["predicates"] = [adapter.observe, adapter.is_news, *options.get("predicates", ())]
-        return self.controller(name, kind, adapter, **options)
+        controller = self.controller(name, kind, adapter, **options)
+        self._reconcilers.append(adapter)
+        return controller
 
     def controller(
         self,

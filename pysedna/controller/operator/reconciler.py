@@ -52,7 +52,8 @@ def default_name(kind: Kind, manager: str) -> str:
 class ObjectReconciler:
     """A `Reconciler` that decodes the object, calls a function, and writes what follows from it.
 
-    `kind`, `owns` and `finalize` are kept as they were declared. Call `bind` before the first reconcile.
+    `kind`, `owns` and `finalize` are kept as they were declared. Call `bind` before the first reconcile. `peers` are
+    the reconcilers of the same manager, whose failures this one does not remove.
     """
 
     _controller: Controller
@@ -66,6 +67,7 @@ class ObjectReconciler:
         finalize: Function | None,
         owns: Sequence[Owns],
         clock: Clock,
+        peers: Sequence[ObjectReconciler] = (),
     ) -> None:
         if not _NAME.fullmatch(name):
             raise ValueError(f"name must be a label value (at most 63 letters, digits, '-', '_' or '.'), not {name!r}")
@@ -76,6 +78,8 @@ class ObjectReconciler:
         self.finalize: Function | None = finalize and reconcile_function(finalize, "finalize", "object")
         self._reported = status.REPORTED_FIELDS if _is_custom(kind) and _has_status(kind) else frozenset()
         self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
+        self._peers = peers
+        self._failing: dict[ObjectKey, str] = {}  # the uids of the objects whose last reconcile failed
         self._owned: dict[Kind, OwnedKind] = {}
         self._finalized: deque[tuple[ObjectKey, Object]] = deque(maxlen=_FINALIZED_LIMIT)
         self._loop_guard = LoopGuard(clock)
@@ -106,6 +110,7 @@ class ObjectReconciler:
         obj = event.object
         deleting = obj.deletion_timestamp is not None
         if event.new is None:
+            self._failing.pop(obj.key, None)
             self._orphaning.discard(obj.uid)
             self._loop_guard.reset(obj)
         elif deleting and _ORPHAN in obj.finalizers:
@@ -136,6 +141,7 @@ class ObjectReconciler:
             obj = get_live(context.client.resource(kind_of(self.kind)), key)  # the status must be written back whole
         self._delete_late_children(key, obj, context)
         if obj is None:
+            self._failing.pop(key, None)
             return None
         if delay := self._loop_guard.delay(obj):
             return Result(requeue_after=delay)
@@ -145,6 +151,7 @@ class ObjectReconciler:
         context.child_set = children
         deleting = obj.deletion_timestamp is not None
         if deleting and children.finalizer not in obj.finalizers:
+            self._failing.pop(key, None)
             return None
         if deleting and children.is_loading():
             return _LOADING
@@ -182,6 +189,7 @@ class ObjectReconciler:
                     self._finalized.append((obj.key, obj))
                 self._release(children, context)
                 return None
+            self._failing.pop(obj.key, None)
             self._write_status(children.owner, model, None, context)
         except Exception as error:
             self._report(children.owner, model, error, context)
@@ -228,6 +236,8 @@ class ObjectReconciler:
         context.seen_secrets.add(kind_of(self.kind), obj)
         failure = _failure(obj, error, context.seen_secrets.values())
         context.recorder.event(obj, "Warning", *failure)
+        if "conditions" in self._reported:
+            self._failing[obj.key] = obj.uid
         for changes in (None,) if model is None else (model, None):  # the function's status may be what is wrong
             try:
                 self._write_status(obj, changes, failure, context)
@@ -247,7 +257,10 @@ class ObjectReconciler:
                 raise TerminalError(f"cannot write the status: {obj.kind} has no status subresource")
             return
         now = rfc3339(time.time())
-        wanted = status.with_report(wanted, stored, failure, fields=self._reported, generation=obj.generation, now=now)
+        peer_fails = any(peer._failing.get(obj.key) == obj.uid for peer in self._peers)
+        wanted = status.with_report(
+            wanted, stored, failure, fields=self._reported, generation=obj.generation, now=now, keep_failure=peer_fails
+        )
         if wanted == stored:
             return
 

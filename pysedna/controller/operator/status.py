@@ -49,20 +49,29 @@ def with_changes(stored: Any, before: Any, after: Any) -> Any:
 
 
 def with_report(
-    status: Json, stored: Json, failure: Failure | None, *, fields: Collection[str], generation: int, now: str
+    status: Json,
+    stored: Json,
+    failure: Failure | None,
+    *,
+    fields: Collection[str],
+    generation: int,
+    now: str,
+    keep_failure: bool = False,
 ) -> Json:
     """Return `status` with observedGeneration, with `failure` in place of an earlier one, and with dated conditions.
 
-    `stored` is the status on the server, and `fields` are those of `REPORTED_FIELDS` that the kind has.
+    `stored` is the status on the server, and `fields` are those of `REPORTED_FIELDS` that the kind has. With
+    `keep_failure`, a success does not remove an earlier failure.
     """
     result = dict(status)
     if "observedGeneration" in fields:
         result["observedGeneration"] = generation
     if "conditions" in fields:
         previous, conditions = _by_type(stored), _by_type(status)
+        ready = conditions.get(READY, {})
         if failure is not None:
             conditions[READY] = {"type": READY, "status": "False", **failure._asdict()}
-        elif conditions.get(READY, {}).get("reason") in _REASONS and conditions[READY] == previous.get(READY):
+        elif ready.get("reason") in _REASONS and ready == previous.get(READY) and not keep_failure:
             del conditions[READY]
         if conditions != previous:
             result["conditions"] = [

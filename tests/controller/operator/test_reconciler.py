@@ -513,3 +513,22 @@ def test_the_values_of_secrets_from_a_lister_are_not_reported(world: World, read
 
     world.start(reconcile, watches=[Watch(SECRET, lambda secret: [])])
     assert world.status()["conditions"][0]["message"] == "[redacted] is wrong"
+
+
+def test_a_success_does_not_remove_the_failure_of_another_reconciler(world: World) -> None:
+    def fail(app: App, context: Context) -> None:
+        if app.spec.size == 1:
+            raise TemporaryError("too small")
+
+    def succeed(app: App, context: Context) -> None:
+        app.status.size = 7
+
+    def spec_changed(event: Any) -> bool:
+        return event.old is None or event.old.generation != event.object.generation
+
+    world.start(fail, predicates=[spec_changed], rate_limiter=ItemExponentialFailureRateLimiter(3600, 3600))
+    conditions = world.status()["conditions"]
+    world.manager.reconciler(App, succeed, name="second")
+    assert world.get(APP, lambda app: app["status"]["size"] == 7).to_dict()["status"]["conditions"] == conditions
+    world.resize(2)
+    world.get(APP, lambda app: not app["status"]["conditions"])
