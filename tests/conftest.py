@@ -48,7 +48,7 @@ settings.load_profile("repeatable")
 
 def pytest_configure() -> None:
     """Prepare what the processes that tests start inherit: the kubectl of `make kube`, and Ctrl-C."""
-    os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), str(cache_directory(Settings.from_environment()))])
+    os.environ["PATH"] = os.pathsep.join([str(cache_directory(Settings.from_environment())), *os.get_exec_path()])
     # A shell that runs the tests in the background makes them ignore it.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)

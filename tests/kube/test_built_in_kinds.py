@@ -16,7 +16,7 @@ from pysedna.apiserver.builtin.kinds import BUILT_IN
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import BinariesMissingError, ControlPlane
 from tests.kube import built_in_types
-from tests.support.kubectl import Kubectl
+from tests.support.kubectl import Kubectl, require_kubectl
 
 pytestmark = pytest.mark.kube
 
@@ -121,6 +121,7 @@ def test_an_object_is_stored_alike(real: Client, embedded: LocalCluster, sample:
 
 
 def test_kubectl_applies_and_describes_every_sample(tmp_path: Path) -> None:
+    require_kubectl(34)  # 1.32 asks for API versions that are not served
     objects = [
         {"apiVersion": name.split()[0], "kind": name.split()[1], "metadata": {"name": "sample"}, **sample}
         for name, sample in SAMPLES.items()

@@ -2,13 +2,29 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 from tests.support.waiting import TIMEOUT
+
+
+@cache
+def _minor_version() -> int:
+    if shutil.which("kubectl") is None:
+        return 0
+    output = subprocess.check_output(["kubectl", "version", "--client"], env={"PATH": os.environ["PATH"]}, text=True)
+    return int(re.findall(r"v1\.(\d+)", output)[0])
+
+
+def require_kubectl(minor: int = 32) -> None:
+    """Skip the test unless kubectl is installed, in this minor version or a newer one."""
+    if _minor_version() < minor:
+        pytest.skip(f"needs kubectl 1.{minor} or newer; `make kube` installs it")
 
 
 class Kubectl:
@@ -19,8 +35,7 @@ class Kubectl:
     """
 
     def __init__(self, kubeconfig: str | Path, home: Path, namespace: str | None = None) -> None:
-        if shutil.which("kubectl") is None:
-            pytest.skip("kubectl is not installed; `make kube` installs it")
+        require_kubectl()
         self.command = ["kubectl", *(["--namespace", namespace] if namespace else [])]
         self.environment = {**os.environ, "KUBECONFIG": str(kubeconfig), "HOME": str(home)}
 

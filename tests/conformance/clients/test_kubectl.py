@@ -14,7 +14,7 @@ import pytest
 from informers.objects.views import Json
 from pysedna.testing import Cluster
 from tests.conformance.manifests import unscheduled_pod
-from tests.support.kubectl import Kubectl
+from tests.support.kubectl import Kubectl, require_kubectl
 
 pytestmark = [
     pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH"),
@@ -221,6 +221,7 @@ def test_rollout_is_followed_and_undone(create: Callable[[Json], Any], kubectl: 
 
 
 def test_jobs_and_autoscalers_have_their_columns(kubectl: Kubectl, deployment: Json) -> None:
+    require_kubectl(34)  # 1.32 creates autoscalers with autoscaling/v1
     kubectl("create", "job", "once", "--image=busybox:1")
     assert kubectl("get", "jobs", "--no-headers").split()[:3] == ["once", "Running", "0/1"]
     kubectl("create", "-f", "-", stdin=deployment)

@@ -9,7 +9,6 @@ import json
 import logging
 import os
 import re
-import shutil
 import socket
 import subprocess
 import traceback
@@ -18,8 +17,8 @@ from dataclasses import dataclass, field
 import pytest
 
 from informers import Client, ConfigError, DnsError, TlsError
+from tests.support.kubectl import require_kubectl
 
-KUBECTL = shutil.which("kubectl")
 SECRET = "hunter2"
 PEER = "127.0.0.1:<port>"
 REMOTE = "https://api.corp.invalid"  # only a proxy can reach it
@@ -503,9 +502,9 @@ def test_the_client_does_what_the_table_says_and_shows_no_secret(case, peer, cap
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(KUBECTL is None, reason="no kubectl on the PATH")
 def test_kubectl_does_what_the_table_says(case, peer):
-    process = subprocess.run([KUBECTL, "version"], input="", capture_output=True, text=True, check=False)
+    require_kubectl(34)  # the table has its behaviour; seven rows differ with 1.32
+    process = subprocess.run(["kubectl", "version"], input="", capture_output=True, text=True, check=False)
     expected = case.kubectl or case.expected
     if isinstance(expected, dict):
         assert peer.seen == expected, process.stderr
