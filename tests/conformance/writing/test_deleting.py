@@ -219,8 +219,8 @@ def test_a_namespace_goes_after_all_that_is_in_it(api: Api, core: str, maps: str
     ]
 
     eventually(lambda: api.get(f"{maps}/a").get("code") == 404 and api.get(f"{core}/secrets")["items"] == [])
+    eventually(lambda: api.get(f"{maps}/held")["metadata"].get("deletionTimestamp"))
     assert api.get(core)["status"]["phase"] == "Terminating"
-    assert api.get(f"{maps}/held")["metadata"]["deletionTimestamp"]
     api.merge(f"{maps}/held", {"metadata": {"finalizers": None}})
     eventually(lambda: api.get(core).get("code") == 404)
     # so that the fixture has something to delete
