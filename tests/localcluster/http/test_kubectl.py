@@ -21,7 +21,7 @@ def kubectl(kubeconfig_file: Path, tmp_path: Path) -> Kubectl:
 
 def test_what_is_not_done_is_refused_with_a_hint(api: Api, kubectl: Kubectl) -> None:
     api("POST", PODS, pod("a"))
-    assert "use a real API server" in kubectl("logs", "a", fails=True)
+    assert kubectl("logs", "a") == ""  # a pod that runs no process has an empty log
     assert "use a real API server" in kubectl("exec", "a", "--", "ls", fails=True)
 
 
