@@ -80,7 +80,7 @@ def callables(module_name: str) -> Iterator[tuple[str, Callable[..., Any], str]]
         elif inspect.isclass(value) and is_ours(value) and not issubclass(value, BaseException | enum.Enum):
             yield name, value.__init__, inspect.getdoc(value) or ""
             for method_name, method in inspect.getmembers(value, inspect.isroutine):
-                if is_ours(method) and not method_name.startswith("_"):
+                if callable(method) and is_ours(method) and not method_name.startswith("_"):
                     yield f"{name}.{method_name}", method, inspect.getdoc(method) or ""
 
 
