@@ -62,7 +62,7 @@ lint: $(VENV)/.installed-dev  ## check style, types, docstrings, and the import 
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports
-	$(BIN)/python -m pytest --quiet tests/test_docstrings.py
+	$(BIN)/python -m pytest --quiet tests/test_docstrings.py tests/type_checks
 	$(BIN)/mypy
 	$(call MYPY_FOR,darwin)
 	$(call MYPY_FOR,win32) -p workqueue -p informers -p leaderelection -p pysedna.controller -p pysedna.admission
