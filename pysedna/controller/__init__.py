@@ -1,8 +1,8 @@
 """The controller runtime: managers, controllers, and helpers for owner references, conditions, finalizers and events.
 
-You write a function `reconcile(key, context)` that compares the desired state with the observed state and applies the
-difference. `Manager` calls it when a watched object changes, retries it with backoff when it raises, and lets only one
-replica act at a time.
+You write a function `reconcile(obj, context)` that says what should exist for an object, and pass it to
+`Manager.reconciler`. `Manager` calls it when a watched object changes, retries it with backoff when it raises, and lets
+only one replica act at a time. `Manager.controller` is the level below, whose function gets only a key.
 """
 
 from informers.objects.timestamps import rfc3339

@@ -1,7 +1,7 @@
 """Applies and deletes the children of one object during one reconcile. `manifests` decides, this module sends.
 
 Each write names the version of the child that was checked, so a stale cache leads to a conflict and a live read, never
-to a change of somebody else's object. For the same reason a cache may lack objects, such as one without our label.
+to a change of another owner's object. For the same reason a cache may lack objects, such as one without our label.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Values cannot tell whether a child is up to date, because the server and its webhooks rewrite them (``0.5`` becomes
 ``500m``). Two other facts can, and both are stored in the child, so they outlast a restart. A digest shows whether the
-manifest has changed since it was applied. The managedFields show whether somebody else has changed or removed one of
+manifest has changed since it was applied. The managedFields show whether another client changed or removed one of
 its fields since, because the server then takes that field from our field manager.
 """
 

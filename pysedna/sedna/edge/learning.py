@@ -85,7 +85,7 @@ def edge_learning_job(
     fallback = [] if initial is None else [model_reference(json.loads(initial.content)["spec"])]
     starting_point = _result(TRAIN, [*base_models(conditions), *fallback])
     # A local controller does one hot update, and the next only after it has handled Train/Waiting, which takes the
-    # Dataset. So one that only relays gets the job anew for each round (kubeedge/sedna#381).
+    # Dataset. So one that only relays gets the job again for each round (kubeedge/sedna#381).
     epoch = [] if decides else [str(base.get("round", 0))]
     rehearsal = None
     if decides and current == (EVAL, WAITING):
@@ -107,7 +107,7 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
     """Return the memory that a local controller must have for this report to count.
 
     While it is cut off, it may start several trainings, each with a part of the new samples. Accepting one would lose
-    the others. It gets a waiting job anew after each interruption, and then starts one training with all of them.
+    the others. It gets a waiting job again after each interruption, and then starts one training with all of them.
     """
     return Memory.COMPLETE if reported_state(content) == (TRAIN, READY) else Memory.UNKNOWN
 
