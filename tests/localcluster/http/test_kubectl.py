@@ -20,9 +20,9 @@ def kubectl(kubeconfig_file: Path, tmp_path: Path) -> Kubectl:
 
 
 def test_what_is_not_done_is_refused_with_a_hint(api: Api, kubectl: Kubectl) -> None:
-    api("POST", PODS, pod("a"))
+    api("POST", PODS, pod("a", nodeName="n"))
     assert kubectl("logs", "a") == ""  # a pod that runs no process has an empty log
-    assert "use a real API server" in kubectl("exec", "a", "--", "ls", fails=True)
+    assert "use nodes that run pods as processes" in kubectl("exec", "a", "--", "ls", fails=True)
 
 
 def test_drain_deletes_the_pods_of_a_node(api: Api, kubectl: Kubectl) -> None:
