@@ -9,6 +9,7 @@ import json
 import logging
 import os
 import re
+import shutil
 import socket
 import subprocess
 import traceback
@@ -501,10 +502,16 @@ def test_the_client_does_what_the_table_says_and_shows_no_secret(case, peer, cap
     assert SECRET not in f"{shown} {caplog.text}"
 
 
-@pytest.mark.slow
-def test_kubectl_does_what_the_table_says(case, peer):
+@pytest.fixture(scope="module")
+def kubectl():
+    """The path of kubectl, found before a row changes the PATH."""
     require_kubectl(34)  # the table has its behaviour; seven rows differ with 1.32
-    process = subprocess.run(["kubectl", "version"], input="", capture_output=True, text=True, check=False)
+    return shutil.which("kubectl")
+
+
+@pytest.mark.slow
+def test_kubectl_does_what_the_table_says(kubectl, case, peer):
+    process = subprocess.run([kubectl, "version"], input="", capture_output=True, text=True, check=False)
     expected = case.kubectl or case.expected
     if isinstance(expected, dict):
         assert peer.seen == expected, process.stderr
