@@ -16,7 +16,6 @@ from informers.testing import FakeListWatch
 from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context, Controller, Watch
 from pysedna.controller.reconcile.metrics import ControllerMetrics
-from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.controller.reconcile.watches import own_key
 from pysedna.testing import FakeClient
 from tests.support.waiting import TIMEOUT, eventually
@@ -85,7 +84,7 @@ def test_a_key_is_postponed_while_the_cache_lacks_its_last_writes(
     error: Exception, harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wait = Mock(side_effect=[error, None])
-    monkeypatch.setattr(OwnWrites, "wait", wait)
+    monkeypatch.setattr(harness.controller._own_writes, "wait", wait)
     harness.informer.start()
     harness.assert_postponed()
     wait.assert_called_with(KEY, 1.0)
