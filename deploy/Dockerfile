@@ -6,6 +6,8 @@ RUN python -m venv --without-pip /app
 RUN python -m pip --python /app/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[edge,models,qrm,webhook]'
 
 FROM python:3.13-slim
+# `pysedna qrm` loads its BPF programs with libbpf.
+RUN apt-get update && apt-get install --yes --no-install-recommends libbpf1 && rm -rf /var/lib/apt/lists/*
 COPY --from=build /app /app
 ENV PATH=/app/bin:$PATH
 USER 65532:65532
