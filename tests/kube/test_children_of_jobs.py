@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from informers import Client, NotFoundError, Object, ObjectKey, yaml
+from informers import Client, NotFoundError, Object, ObjectKey, retry_on_conflict, yaml
 from informers.kinds import GroupVersionKind
 from informers.objects.views import Json
 from pysedna.sedna.api import crds
@@ -248,19 +248,24 @@ class Player:
         return child.controller is not None and child.controller.kind == self.jobs.info().kind
 
     def play(self) -> list[Any]:
-        """Do what is to be done until nothing is; gives it."""
+        """Reconcile until nothing is left to do, and return the actions."""
         done: list[Any] = []
-        for _ in range(5):
+
+        def reconcile() -> bool:
             plan = self.plan(self.job())
             assert plan.problem is None, plan.problem
-            if not plan.actions:
-                return done
             for action in plan.actions:
-                self.carry_out(action)
+                self.execute(action)
                 done.append(action)
+            return bool(plan.actions)
+
+        for _ in range(5):
+            # The controllers of Kubernetes write the status of a child at any time.
+            if not retry_on_conflict(reconcile, attempts=10):
+                return done
         raise AssertionError(f"it never comes to an end: {done}")
 
-    def carry_out(self, action: Create | Replace | Patch | Delete) -> None:
+    def execute(self, action: Create | Replace | Patch | Delete) -> None:
         resource = self.client.resource(action.kind)
         if isinstance(action, Delete):
             resource.delete(action.key, uid=action.uid, grace_period=0)
