@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Self
 
+from qrm.qos import priority_of
+
 __all__ = ["Pod"]
 
 _STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
@@ -23,6 +25,15 @@ class Pod:
     """The running containers, also init, sidecar and ephemeral ones: {name: ID without the runtime's prefix}."""
     node_critical: bool = False
     """Whether its priority class is `system-node-critical`."""
+    priority: int = field(init=False)
+    """The OOM priority that the pod gets on the node. It is derived from the other fields."""
+    problem: str = field(init=False)
+    """Why `priority` is not what the annotations ask for; "" if it is."""
+
+    def __post_init__(self) -> None:
+        priority, problem = priority_of(self.annotations, node_critical=self.node_critical)
+        object.__setattr__(self, "priority", priority)
+        object.__setattr__(self, "problem", problem)
 
     def __str__(self) -> str:
         return f"{self.namespace}/{self.name}"

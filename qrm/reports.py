@@ -12,7 +12,6 @@ from qrm.bpf import Kill
 from qrm.oom.order import Container
 from qrm.oom.verdict import Verdict, judge
 from qrm.pods import Pod
-from qrm.qos import priority_of
 
 __all__ = ["KillKind", "Record", "Reports"]
 
@@ -63,16 +62,14 @@ class Reports:
 
     def update(self, pods: Collection[Pod]) -> None:
         """Report the pods whose annotations have become invalid. `pods` are all pods on the node."""
-        found = {pod.uid: priority_of(pod.annotations, node_critical=pod.node_critical) for pod in pods}
         with self._lock:
-            known, self._invalid = self._invalid, {uid: problem for uid, (_, problem) in found.items() if problem}
+            known, self._invalid = self._invalid, {pod.uid: pod.problem for pod in pods if pod.problem}
             self._pods = {pod.uid: pod for pod in pods}
             present = {(pod.namespace, pod.name) for pod in pods}
             self._kills = Counter({kind: n for kind, n in self._kills.items() if (kind.namespace, kind.pod) in present})
         for pod in pods:
-            priority, problem = found[pod.uid]
-            if problem and problem != known.get(pod.uid):
-                self._warn(pod, "InvalidOOMPriority", f"{problem}; using {priority}")
+            if pod.problem and pod.problem != known.get(pod.uid):
+                self._warn(pod, "InvalidOOMPriority", f"{pod.problem}; using {pod.priority}")
 
     def on_kills(self, kills: Iterable[Kill], containers: Iterable[Container]) -> None:
         """Report kills. `containers` are those that were running before the first of them."""

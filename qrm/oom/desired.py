@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Set
 from dataclasses import dataclass
 
 from qrm.pods import Pod
-from qrm.qos import IGNORED, priority_of
+from qrm.qos import IGNORED
 
 __all__ = ["Diff", "desired_entries", "diff"]
 
@@ -18,12 +18,11 @@ def desired_entries(pods: Iterable[Pod], resolver: Callable[[str], int | None]) 
     """
     entries: dict[int, int] = {}
     for pod in pods:
-        priority, _ = priority_of(pod.annotations, node_critical=pod.node_critical)
-        if priority != IGNORED:
+        if pod.priority != IGNORED:
             for container in pod.containers.values():
                 cgroup = resolver(container)
                 if cgroup is not None:
-                    entries[cgroup] = priority
+                    entries[cgroup] = pod.priority
     return entries
 
 

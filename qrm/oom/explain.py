@@ -9,7 +9,7 @@ from typing import Any
 from informers.objects.quantity import parse_quantity
 from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
 from qrm.pods import Pod
-from qrm.qos import LAST, priority_of
+from qrm.qos import LAST
 
 __all__ = ["Explanation", "Place", "estimate_containers", "explain"]
 
@@ -100,7 +100,6 @@ def estimate_containers(pod: Mapping[str, Any], capacity: int) -> list[Container
     :param capacity: the memory of the pod's node, in bytes
     """
     known = Pod.from_object(pod)
-    priority, _ = priority_of(known.annotations, node_critical=known.node_critical)
     containers = pod["spec"]["containers"]
     found = []
     for container in containers:
@@ -113,5 +112,5 @@ def estimate_containers(pod: Mapping[str, Any], capacity: int) -> list[Container
             node_critical=known.node_critical,
         )
         name = f"{known}/{container['name']}" if len(containers) > 1 else str(known)
-        found.append(Container(name=name, priority=priority, native=native, used=request, uid=known.uid))
+        found.append(Container(name=name, priority=known.priority, native=native, used=request, uid=known.uid))
     return found

@@ -13,7 +13,6 @@ from qrm.cgroups import CgroupFinder, check_found, processes
 from qrm.errors import QrmError
 from qrm.oom.order import EXEMPT, HIGHEST, Container
 from qrm.pods import Pod
-from qrm.qos import priority_of
 
 __all__ = [
     "ContainerTracker",
@@ -44,7 +43,6 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     cgroups = finder.find(container for pod in pods for container in pod.containers.values())
     found, hidden = [], 0
     for pod in pods:
-        priority, _ = priority_of(pod.annotations, node_critical=pod.node_critical)
         for name, container in pod.containers.items():
             path = cgroups.get(container)
             if path is None:
@@ -62,7 +60,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
                 found.append(
                     Container(
                         name=f"{pod}/{name}" if len(pod.containers) > 1 else str(pod),
-                        priority=priority,
+                        priority=pod.priority,
                         native=native,
                         uid=pod.uid,
                         cgroup=path.removeprefix(finder.root),
