@@ -86,7 +86,8 @@ class Node:
                 backends[name] = tracker = adjuster = ScoreAdjuster(roots.memory)
                 self._details[name] = partial(_limits_of_scores, adjuster)
         if config.enabled and not config.backend and MAP not in backends:
-            self._details[MAP] = lambda: f"not used: {capabilities.evaluator.detail}"
+            missing = capabilities.pins if capabilities.evaluator else capabilities.evaluator
+            self._details[MAP] = lambda: f"not used: {missing.detail}"
         if tracker is None:
             backends["containers"] = tracker = ContainerTracker(roots.memory)
         self._observer = self._observe()
@@ -147,7 +148,7 @@ def _choose_backends(config: NodeConfig, capabilities: Capabilities) -> tuple[st
         return ()
     if config.backend:
         return BACKENDS[config.backend]
-    return (MAP,) if capabilities.evaluator else (SCORE_ADJ,)
+    return (MAP,) if capabilities.evaluator and capabilities.pins else (SCORE_ADJ,)
 
 
 def _limits_of_map(maps: MapInitializer) -> str:

@@ -14,7 +14,7 @@ PATH = "/validate"
 """Where the API server finds the webhook."""
 
 NAME = "pysedna-webhook"
-"""The name of the Deployment, the Service and the Secret in deploy/webhook.yaml."""
+"""The name of the Deployment, the Service and the Secret in deploy/qrm/webhook."""
 
 _CERTIFICATES = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----\n?", re.DOTALL)
 """The file may also contain the key, which everyone could read in the configuration."""

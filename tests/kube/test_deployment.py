@@ -30,9 +30,11 @@ ACCOUNT = "system:serviceaccount:kube-system:pysedna-qrm"
 
 
 def kubectl(plane: ControlPlane, home: Path, *arguments: str) -> str:
-    done = Kubectl(plane.kubeconfig, home).run(
-        *arguments, "-f", str(DEPLOY / "oom-priority.yaml"), "-f", str(DEPLOY / "webhook.yaml")
-    )
+    """Run kubectl on deploy/qrm with all its components."""
+    folder = shutil.copytree(DEPLOY / "qrm", home / "qrm", dirs_exist_ok=True)
+    kustomization = folder / "kustomization.yaml"
+    kustomization.write_text(kustomization.read_text().replace("  # - ", "  - "))
+    done = Kubectl(plane.kubeconfig, home).run(*arguments, "-k", str(folder))
     assert done.returncode == 0, done.stderr
     assert "warning" not in done.stderr.lower()
     return done.stdout

@@ -33,7 +33,7 @@ Install = Callable[[str], None]
 
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, str]:
-    """The files of a certificate for the Service in deploy/webhook.yaml and for 127.0.0.1, and of its key."""
+    """The files of a certificate for the Service in deploy/qrm/webhook and for 127.0.0.1, and of its key."""
     files = self_signed(tmp_path_factory.mktemp("certificate"), "pysedna-webhook.kube-system.svc", "127.0.0.1")
     return str(files[0]), str(files[1])
 

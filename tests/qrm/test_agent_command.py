@@ -45,7 +45,7 @@ def pods_file(path: Path, *pods: dict[str, Any]) -> str:
 
 def as_deployed() -> list[str]:
     """What starts the agent on a node, with the capabilities that it has there, as far as this process has them."""
-    documents = yaml.load_all((ROOT / "deploy" / "oom-priority.yaml").read_text())
+    documents = yaml.load_all((ROOT / "deploy/qrm/agent.yaml").read_text())
     container = next(document for document in documents if document["kind"] == "DaemonSet")["spec"]["template"]["spec"][
         "containers"
     ][0]

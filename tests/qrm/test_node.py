@@ -55,12 +55,21 @@ def test_the_backend_is_the_chosen_one_or_the_one_that_works(
     config: NodeConfig, hook: bool, expected: set[str], pods: FilePods, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     no, evaluator = Capability("anything", False), Capability("follow the map", hook, "" if hook else "no such hook")
-    monkeypatch.setattr(node, "probe", lambda path: Capabilities(no, no, evaluator, no, no))
+    monkeypatch.setattr(node, "probe", lambda path: Capabilities(no, Capability("pin", True), evaluator, no, no))
     made = Node(config, pods, no_record)
     assert {name for name in made.agent.status().problems if name not in ("pods", "containers")} == expected
     assert expected <= made.checks().keys()
     if config == NodeConfig() and not hook:
         assert made.checks()["map"]() == "not used: no such hook"
+    made.stop()
+
+
+def test_the_map_is_not_chosen_if_it_cannot_be_pinned(pods: FilePods, monkeypatch: pytest.MonkeyPatch) -> None:
+    yes, pins = Capability("anything", True), Capability("pin", False, "not a BPF file system")
+    monkeypatch.setattr(node, "probe", lambda path: Capabilities(yes, pins, yes, yes, yes))
+    made = Node(NodeConfig(), pods, no_record)
+    assert "oom-score-adj" in made.agent.status().problems
+    assert made.checks()["map"]() == "not used: not a BPF file system"
     made.stop()
 
 

@@ -1,5 +1,4 @@
 # The agent that makes the kernel of each node follow the priorities of pods (docs/qrm/oom-priority.md).
-# Replace the image, then: kubectl apply -f deploy/oom-priority.yaml
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -90,19 +89,14 @@ spec:
               add:
                 - SYS_RESOURCE # decrease oom_score_adj, which protects a pod
                 - DAC_OVERRIDE # change processes of other users
-                - BPF # notice kills at once, and use the BPF map
+                - BPF # notice kills at once
                 - PERFMON # the same
                 - SYSLOG # learn whose memory limit was reached
                 - SYS_NICE # for nice
           volumeMounts:
             - name: cgroup
               mountPath: /sys/fs/cgroup
-            - name: bpf
-              mountPath: /sys/fs/bpf
       volumes:
         - name: cgroup
           hostPath:
             path: /sys/fs/cgroup
-        - name: bpf # only used by the backend `map`
-          hostPath:
-            path: /sys/fs/bpf

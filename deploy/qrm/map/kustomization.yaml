@@ -1,0 +1,22 @@
+# Makes the agent also write the priorities to the BPF map at /sys/fs/bpf/oom_priority on each node.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+patches:
+  - target:
+      kind: DaemonSet
+      name: pysedna-qrm
+    # The runtime's default AppArmor profile denies writes below /sys/fs/bpf. With another mount path, the agent can
+    # pin the map and stay confined.
+    patch: |
+      - op: add
+        path: /spec/template/spec/volumes/-
+        value: {name: bpf, hostPath: {path: /sys/fs/bpf, type: Directory}}
+      - op: add
+        path: /spec/template/spec/containers/0/volumeMounts/-
+        value: {name: bpf, mountPath: /host/bpf}
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: --oom-priority-pinned-bpf-map-path=/host/bpf/oom_priority
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: --backend=both
