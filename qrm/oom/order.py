@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 
 from qrm.qos import IGNORED, LAST
 
-__all__ = ["Container", "EXEMPT", "HIGHEST", "adjustments", "kubelet_score_adj", "points"]
+__all__ = ["Container", "EXEMPT", "HIGHEST", "adjustments", "kubelet_score_adj", "points", "process_adjustments"]
 
 EXEMPT = -1000
 """The `oom_score_adj` of processes that the kernel never kills."""
@@ -59,7 +59,7 @@ class Container:
     """For people: `namespace/pod`, followed by `/container` if the pod has several."""
     priority: int
     native: int
-    """The `oom_score_adj` that its processes have without this package."""
+    """The `oom_score_adj` that it has without this package: the highest of its processes."""
     used: int = 0
     """Bytes of memory that its largest process uses, because the kernel kills processes."""
     uid: str = ""
@@ -92,3 +92,16 @@ def adjustments(containers: Iterable[Container]) -> dict[Container, int]:
         container: container.native + raise_by if container.priority == lowest else min(container.native, 0)
         for container in ordered
     }
+
+
+def process_adjustments(natives: Iterable[int], value: int) -> dict[int, int]:
+    """Return {native value: new value} for the processes of a container that needs the `oom_score_adj` `value`.
+
+    A container may tell the kernel which of its processes to kill first, as PostgreSQL does. So the highest value
+    becomes `value`, and the others keep their distance from it. No value is decreased below that of a Guaranteed pod,
+    to stay above the kubelet and the runtime; distances shrink there. Different values stay different, so the change
+    can be undone.
+    """
+    ascending = sorted(set(natives))
+    shift = value - max(ascending, default=value)
+    return {native: max(native + shift, min(native, _GUARANTEED + rank)) for rank, native in enumerate(ascending)}

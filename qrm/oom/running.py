@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import math
+import json
 import os
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
@@ -21,16 +21,19 @@ __all__ = [
     "machine_memory",
     "measure_memory",
     "namespace_ids",
+    "native_score_adj",
     "running_containers",
     "score_adjs",
     "start_time",
-    "stored_native",
+    "stored_natives",
 ]
 
 NATIVE = "user.qrm.oom_score_adj"
-"""The extended attribute of a container's cgroup that keeps the native `oom_score_adj` while there is another one.
+"""The extended attribute of a container's cgroup that says how to undo the changes: {present value: native value}, as
+JSON.
 
-It lasts as long as the container, so it survives a restart of the agent.
+It lasts as long as the container, so it survives a restart of the agent. The keys are values, not process IDs, because
+a child inherits the changed value of its parent. A value that is not listed is native.
 """
 
 
@@ -53,15 +56,12 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
             if not alive:
                 continue
             scores = score_adjs(alive)
-            native = stored_native(path)
-            if native is None or not scores:
-                native = _native(scores)
             with contextlib.suppress(FileNotFoundError):  # the container has just ended
                 found.append(
                     Container(
                         name=f"{pod}/{name}" if len(pod.containers) > 1 else str(pod),
                         priority=pod.priority,
-                        native=native,
+                        native=native_score_adj(path, scores),
                         uid=pod.uid,
                         cgroup=path.removeprefix(finder.root),
                         cgroup_id=os.stat(path).st_ino,
@@ -75,14 +75,10 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     return found
 
 
-def _native(scores: Mapping[int, int]) -> int:
-    """Return the value that the runtime gave to a container: that of its first process.
-
-    Later ones may have increased theirs, or have the runtime's own value for a moment, as with `kubectl exec`.
-    """
-    if len(set(scores.values())) < 2:
-        return next(iter(scores.values()), EXEMPT)
-    return scores[min(scores, key=lambda pid: (start_time(pid) or math.inf, pid))]
+def native_score_adj(cgroup: str, scores: Mapping[int, int]) -> int:
+    """Return `Container.native`, given the present values of the processes in the container's cgroup."""
+    natives = stored_natives(cgroup)
+    return max((natives.get(score, score) for score in scores.values()), default=EXEMPT)
 
 
 def score_adjs(pids: Iterable[int]) -> dict[int, int]:
@@ -94,13 +90,13 @@ def score_adjs(pids: Iterable[int]) -> dict[int, int]:
     return {pid: value for pid, value in found.items() if value != EXEMPT}
 
 
-def stored_native(cgroup: str) -> int | None:
-    """Return the value of the attribute `NATIVE`, or None if the cgroup has none."""
+def stored_natives(cgroup: str) -> dict[int, int]:
+    """Return the content of the attribute `NATIVE`; nothing if the cgroup has none, or an invalid one."""
     try:
-        value = int(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
-    except (OSError, ValueError):
-        return None
-    return value if EXEMPT < value <= HIGHEST else None
+        stored = json.loads(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
+        return {int(value): int(native) for value, native in stored.items() if EXEMPT < native <= HIGHEST}
+    except (OSError, ValueError, TypeError, AttributeError):
+        return {}
 
 
 def start_time(pid: int) -> int:

@@ -2,14 +2,24 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import os
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 
 from qrm.cgroups import CgroupFinder, check_found, processes
 from qrm.errors import QrmError
-from qrm.oom.order import Container, adjustments
-from qrm.oom.running import NATIVE, is_init, running_containers, score_adjs, start_time, stored_native
+from qrm.oom.order import Container, adjustments, process_adjustments
+from qrm.oom.running import (
+    NATIVE,
+    is_init,
+    native_score_adj,
+    running_containers,
+    score_adjs,
+    start_time,
+    stored_natives,
+)
 from qrm.pods import Pod
 
 __all__ = ["ScoreAdjuster"]
@@ -22,9 +32,9 @@ _PASSES = 5
 class ScoreAdjuster:
     """Makes the kernel kill the pods with the lowest priority first. A `Backend`.
 
-    Call `sync` every few seconds, because new processes may have other values, and `killed` at once after a kill: the
-    next priority is raised when the last container of the lowest one is gone. All processes of a container get the same
-    value. Containers get their native values back when their pods leave, and at `close`.
+    Call `sync` every few seconds, because new processes may have other values, and `on_kills` at once after a kill:
+    the next priority is raised when the last container of the lowest one is gone. The processes of a container keep
+    their order. They get their native values back when their pod leaves, and at `close`.
 
     It needs the host's process IDs, and the host's cgroups writable. It also needs CAP_SYS_RESOURCE where the container
     runtime has it, as on every real node: otherwise it can raise the containers that should be killed first, but not
@@ -35,7 +45,7 @@ class ScoreAdjuster:
 
     def __init__(self, root: str) -> None:
         self.containers: tuple[Container, ...] = ()
-        """The running containers. Pass it to `judge` as it was before `killed` was called."""
+        """The running containers. Pass it to `judge` as it was before `on_kills` was called."""
         self.refused: set[str] = set()
         """The names of containers whose value the kernel refused to decrease, because CAP_SYS_RESOURCE is missing."""
         self._finder = CgroupFinder(root)
@@ -80,32 +90,38 @@ class ScoreAdjuster:
         if not hit:  # a process that was started after the last sync
             lowest = min((container.priority for container in self._values), default=0)
             hit = [container for container in self._values if container.priority == lowest]
-        self._apply(self._forget([container for container in hit if self._has_ended(container, victims)]))
+        self._apply(self._update({container: self._survivors(container, victims) for container in hit}))
 
     def remove(self, uid: str) -> None:
         """Give the containers of the pod with this UID their native values back. An unknown UID is not an error."""
         leaving = [container for container in self.containers if container.uid == uid]
-        self._apply([*self._forget(leaving), *leaving])
+        self._apply([*self._update(dict.fromkeys(leaving)), *leaving])
 
     def close(self) -> None:
         """Give all containers their native values back."""
         containers, self.containers, self._values = self.containers, (), {}
         self._apply(containers)
 
-    def _forget(self, gone: Collection[Container]) -> list[Container]:
-        """Drop these containers. Returns the others whose values change as a result."""
-        if not gone:
+    def _update(self, changes: Mapping[Container, Container | None]) -> list[Container]:
+        """Replace these containers, or drop them for None. Returns those whose values change as a result."""
+        if not changes:
             return []
         before = self._values
-        self.containers = tuple(container for container in self.containers if container not in gone)
+        self.containers = tuple(filter(None, (changes.get(container, container) for container in self.containers)))
         self._values = adjustments(self.containers)
         return [container for container in self.containers if self._values.get(container) != before.get(container)]
 
-    def _has_ended(self, container: Container, victims: Collection[int]) -> bool:
-        left = score_adjs(processes(self._path(container)))
-        if any(pid in victims and is_init(pid, left) for pid in left.keys() | container.processes.keys()):
-            self._remember_dying(left)  # they are killed when their init process has ended
-        return left.keys() <= self._dying.keys()
+    def _survivors(self, container: Container, victims: Collection[int]) -> Container | None:
+        """Return the container as it is without `victims`; None if it ends with them."""
+        path = self._path(container)
+        scores = score_adjs(processes(path))
+        if any(pid in victims and is_init(pid, scores) for pid in scores.keys() | container.processes.keys()):
+            self._remember_dying(scores)  # they are killed when their init process has ended
+        left = self._without_dying(scores)
+        return replace(container, native=native_score_adj(path, left), processes=left) if left else None
+
+    def _without_dying(self, scores: Mapping[int, int]) -> dict[int, int]:
+        return {pid: score for pid, score in scores.items() if pid not in self._dying}
 
     def _remember_dying(self, pids: Iterable[int]) -> None:
         self._dying |= {pid: start for pid in pids if (start := start_time(pid))}
@@ -120,13 +136,11 @@ class ScoreAdjuster:
             containers, key=lambda container: self._values.get(container, container.native), reverse=True
         ):
             path, value = self._path(container), self._values.get(container)
-            if value is None and stored_native(path) is None:
-                continue  # it was never changed, and its processes may have chosen other values
+            if value is None and not stored_natives(path):
+                continue  # nothing to undo
             try:
                 scores = container.processes if container in just_read else score_adjs(processes(path))
-                everywhere = self._write(container, container.native if value is None else value, scores)
-                if value is None and everywhere:
-                    os.removexattr(path, NATIVE)  # type: ignore[attr-defined,unused-ignore]  # Linux only
+                self._write(container, value, scores)
             except FileNotFoundError:  # the container has ended
                 continue
             except (QrmError, OSError) as error:
@@ -134,33 +148,58 @@ class ScoreAdjuster:
         if problems:
             raise problems[0]
 
-    def _write(self, container: Container, value: int, scores: Mapping[int, int]) -> bool:
-        """Give the value to all processes, including those that start at the same time. Returns whether all have it.
+    def _write(self, container: Container, value: int | None, scores: Mapping[int, int]) -> None:
+        """Give a container this value, or its native values for None.
 
-        :param scores: the processes and their present values
+        :param scores: its processes and their present values
         """
-        path, aim, done = self._path(container), value, set[int]()
-        for _ in range(_PASSES):
-            wrong = [pid for pid, score in scores.items() if score != aim]
-            if not wrong:
-                return aim == value
-            if stored_native(path) is None:
-                _store_native(path, container.native)
-            if all([_set_score_adj(pid, aim) for pid in wrong]):  # noqa: C419 - it must not stop at the first
-                done.update(scores)
-            else:
-                self.refused.add(container.name)
-                if aim == container.native:
-                    break
-                aim = container.native  # the value of an earlier priority must not stay
-                done.clear()
-            scores = score_adjs(pid for pid in processes(path) if pid not in done)
-        return False
+        path = self._path(container)
+        stored = stored_natives(path)
+        natives = {pid: stored.get(score, score) for pid, score in scores.items()}
+        if value is not None:
+            if _rewrite(path, process_adjustments(self._without_dying(natives).values(), value), natives, scores):
+                return
+            self.refused.add(container.name)
+            scores = score_adjs(processes(path))  # the values of an earlier priority must not stay
+        if not _rewrite(path, {}, natives, scores):
+            self.refused.add(container.name)
 
 
-def _store_native(cgroup: str, value: int) -> None:
+def _rewrite(cgroup: str, values: Mapping[int, int], natives: Mapping[int, int], scores: Mapping[int, int]) -> bool:
+    """Change the processes of a cgroup, including those that start at the same time. Returns False if one is refused.
+
+    :param values: {native value: new value}; a process with another native value gets that
+    :param natives: {process ID: native value}, as far as they are known
+    :param scores: {process ID: present value}
+    """
+    stored = stored_natives(cgroup)
+    undo = {value: native for native, value in values.items() if value != native}
+    both, done = stored | undo, set[int]()
+    for _ in range(_PASSES):
+        wrong = []
+        for pid, score in scores.items():
+            native = natives.get(pid, both.get(score, score))
+            if (value := values.get(native, native)) != score:
+                wrong.append((value, pid))
+        if not wrong:
+            if stored != undo:
+                _store_natives(cgroup, undo)
+            break
+        if stored != both:  # first, in case this process is killed halfway
+            _store_natives(cgroup, stored := both)
+        if not all(_set_score_adj(pid, value) for value, pid in sorted(wrong)):  # the lowest is refused first
+            return False
+        done.update(scores)
+        scores = score_adjs(pid for pid in processes(cgroup) if pid not in done)
+    return True
+
+
+def _store_natives(cgroup: str, natives: Mapping[int, int]) -> None:
     try:
-        os.setxattr(cgroup, NATIVE, str(value).encode())  # type: ignore[attr-defined,unused-ignore]  # Linux only
+        if natives:
+            os.setxattr(cgroup, NATIVE, json.dumps(natives).encode())  # type: ignore[attr-defined,unused-ignore]
+        else:
+            os.removexattr(cgroup, NATIVE)  # type: ignore[attr-defined,unused-ignore]  # Linux only
     except FileNotFoundError:
         raise
     except OSError as error:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from qrm.oom.order import EXEMPT, Container, adjustments, kubelet_score_adj, points
+from qrm.oom.order import EXEMPT, Container, adjustments, kubelet_score_adj, points, process_adjustments
 from qrm.qos import IGNORED, LAST
 
 GIB = 1 << 30
@@ -105,3 +105,26 @@ def test_the_next_victim_always_has_the_lowest_priority(pods: list[tuple[int, in
         total = sum(container.used for container in values)  # whatever they use at the time
         killed = max(values, key=lambda each: points(each.used, values[each], total))
         assert killed.priority == min(container.priority for container in values)
+
+
+@pytest.mark.parametrize(
+    ("natives", "value", "expected"),
+    [
+        pytest.param([900, 900], 0, [0, 0], id="equal values stay equal"),
+        pytest.param([-997, 0], 1000, [3, 1000], id="raised"),
+        pytest.param([900, 1000], 0, [-100, 0], id="protected"),
+        pytest.param([-997, 0, 500, 1000], 0, [-997, -996, -500, 0], id="too far apart"),
+        pytest.param([-999, 900], 0, [-999, 0], id="already below a Guaranteed pod"),
+    ],
+)
+def test_processes_keep_their_distance_from_the_highest(natives: list[int], value: int, expected: list[int]) -> None:
+    values = process_adjustments(natives, value)
+    assert [values[native] for native in natives] == expected
+
+
+@given(st.sets(st.integers(-999, 1000), min_size=1), st.integers(0, 1000))
+def test_the_processes_of_a_container_keep_their_order(natives: set[int], value: int) -> None:
+    values = [new for _, new in sorted(process_adjustments(natives, value).items())]
+    assert values == sorted(set(values))
+    assert values[-1] == value
+    assert values[0] >= min(*natives, -997)

@@ -16,7 +16,7 @@ from qrm.cgroups import CgroupFinder, processes
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 from qrm.oom import running, score_adj
 from qrm.oom.order import EXEMPT
-from qrm.oom.running import ContainerTracker, stored_native
+from qrm.oom.running import ContainerTracker, stored_natives
 from qrm.oom.score_adj import ScoreAdjuster
 from qrm.qos import IGNORED
 
@@ -87,7 +87,7 @@ def test_nothing_is_written_while_there_is_only_one_priority(node: Node) -> None
     pods = [node.pod("a", 0, 300, 500), node.pod("b", 0, 700), node.pod("ignored", IGNORED, 900)]
     ScoreAdjuster(node.root).sync(pods)
     assert node.values(*pods) == [300, 500, 700, 900], "500: a process may increase its own value"
-    assert [stored_native(node.cgroup(pod)) for pod in pods] == [None, None, None]
+    assert [stored_natives(node.cgroup(pod)) for pod in pods] == [{}, {}, {}]
 
 
 def test_the_native_value_survives_a_restart_of_the_agent(node: Node) -> None:
@@ -98,7 +98,7 @@ def test_the_native_value_survives_a_restart_of_the_agent(node: Node) -> None:
     assert [container.native for container in restarted.containers] == [300, 700]
     restarted.close()
     assert node.values(low, high) == [300, 700]
-    assert [stored_native(node.cgroup(pod)) for pod in (low, high)] == [None, None]
+    assert [stored_natives(node.cgroup(pod)) for pod in (low, high)] == [{}, {}]
 
 
 def test_a_process_that_starts_during_the_pass_is_corrected_too(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -326,18 +326,59 @@ def test_a_container_that_cannot_be_restored_does_not_harm_the_others(
         raise OSError(30, "Read-only file system")
 
     monkeypatch.setattr(os, "removexattr", refuse)
-    with pytest.raises(OSError, match="Read-only file system"):
+    with pytest.raises(QrmError, match="Read-only file system"):
         adjuster.close()
     assert node.values(low, middle, high) == [300, 500, 700]
 
 
-def test_the_native_value_is_that_of_the_first_process(node: Node) -> None:
-    low, high = node.pod("low", -50, 300), node.pod("high", 150, 700)
-    for pod in (low, high):
-        node.start(pod.containers["main"], 100)  # `kubectl exec` starts it with the value of the runtime
+def test_processes_keep_their_differences_across_restarts_and_get_them_back(node: Node) -> None:
+    low, high = node.pod("low", -50, 100, 400), node.pod("high", 150, 0)
+    ScoreAdjuster(node.root).sync([low, high])  # and is killed
+    assert node.values(low) == [700, 1000]
+    node.start(low.containers["main"], 700)  # a child inherits the changed value
+    node.start(low.containers["main"], 100)  # `kubectl exec` starts it with the native one
+    restarted = ScoreAdjuster(node.root)
+    restarted.sync([low, high])
+    assert node.values(low) == [700, 1000, 700, 700]
+    restarted.close()
+    assert node.values(low) == [100, 400, 100, 100]
+
+
+def test_a_value_that_a_process_chooses_later_becomes_its_native_one(node: Node) -> None:
+    low, high = node.pod("low", -50, 100, 100), node.pod("high", 150, 0)
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, high])
-    assert [container.native for container in adjuster.containers] == [300, 700]
+    set_value(processes(node.cgroup(low))[1], 400)
+    for _ in range(2):
+        adjuster.sync([low, high])
+        assert node.values(low) == [700, 1000]
+    adjuster.close()
+    assert node.values(low) == [100, 400]
+
+
+def test_after_the_kill_of_a_worker_its_supervisor_is_next(node: Node) -> None:
+    low, high = node.pod("low", -50, 0, 900), node.pod("high", 150, 0)
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync([low, high])
+    supervisor, worker = processes(node.cgroup(low))
+    adjuster.on_kills([worker])
+    assert running.score_adjs([supervisor]) == {supervisor: 1000}
+
+
+def test_a_protected_container_is_not_flattened_with_or_without_cap_sys_resource(node: Node) -> None:
+    low, high = node.pod("low", -50, 0), node.pod("high", 150, 0, 900)
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync([low, high])
+    assert node.values(high) == ([0, 900] if adjuster.refused else [-900, 0])
+    adjuster.close()
+    assert node.values(high) == [0, 900]
+
+
+@pytest.mark.parametrize("content", [b"300", b"{", b'{"0": "x"}', b'{"0": -1000}'])
+def test_an_invalid_attribute_counts_as_missing(node: Node, content: bytes) -> None:
+    cgroup = node.cgroup(node.pod("low", -50))
+    os.setxattr(cgroup, running.NATIVE, content)  # type: ignore[attr-defined,unused-ignore]  # Linux only
+    assert stored_natives(cgroup) == {}
 
 
 @pytest.mark.parametrize("shown", ["", "0\n0\n"], ids=["cgroup v1", "cgroup v2"])
