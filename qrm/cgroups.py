@@ -15,7 +15,16 @@ from typing import NamedTuple
 
 from qrm.errors import QrmError
 
-__all__ = ["CgroupFinder", "Hierarchies", "check_found", "container_cgroups", "hierarchies", "processes", "walk"]
+__all__ = [
+    "CgroupFinder",
+    "Hierarchies",
+    "check_found",
+    "container_cgroups",
+    "hierarchies",
+    "is_oom_group",
+    "processes",
+    "walk",
+]
 
 _CONTAINER = re.compile(r"(?:(?P<kind>[a-z-]+)[-:])?(?P<id>[0-9a-f]{64})(?:\.scope)?")
 
@@ -97,6 +106,17 @@ def processes(cgroup: str) -> list[int]:
             if error.errno not in _NO_PROCESSES:
                 raise
     return found
+
+
+def is_oom_group(cgroup: str) -> bool:
+    """Return whether the kernel kills all processes of a cgroup when it kills one. Never so on cgroup v1."""
+    try:
+        with open(f"{cgroup}/memory.oom.group", "rb") as file:
+            return file.read(1) == b"1"
+    except OSError as error:
+        if error.errno not in _NO_PROCESSES:
+            raise
+        return False
 
 
 def _children(cgroup: str) -> list[str]:

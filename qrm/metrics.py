@@ -41,7 +41,7 @@ class AgentMetrics:
         ):
             yield GaugeMetricFamily(name, text, value=value)
         labels = ["namespace", "pod", "priority", "limit", "in_order"]
-        kills = CounterMetricFamily("qrm_kills", "Number of processes killed because memory ran out", labels=labels)
+        kills = CounterMetricFamily("qrm_kills", "Number of kills because memory ran out", labels=labels)
         for kind, count in status.kills.items():
             values = [kind.namespace, kind.pod, str(kind.priority), kind.limit, str(kind.in_order).lower()]
             kills.add_metric(values, count)

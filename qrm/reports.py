@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
@@ -16,6 +16,8 @@ from qrm.pods import Pod
 __all__ = ["KillKind", "Record", "Reports"]
 
 _log = logging.getLogger(__name__)
+
+_REMEMBERED = 100
 
 Record = Callable[[Mapping[str, Any], str, str, str], None]
 """Records an Event: `record(pod, "Warning", "Reason", "message")`. Must not block."""
@@ -47,6 +49,7 @@ class Reports:
         self._pods: dict[str, Pod] = {}
         self._invalid: dict[str, str] = {}
         self._kills: Counter[KillKind] = Counter()
+        self._reported: deque[tuple[int, Container]] = deque(maxlen=_REMEMBERED)  # process IDs and their containers
 
     @property
     def invalid(self) -> int:
@@ -56,7 +59,7 @@ class Reports:
 
     @property
     def kills(self) -> Mapping[KillKind, int]:
-        """How many processes of the pods were killed."""
+        """How often the kernel killed in each pod. Processes that are killed as a group count once."""
         with self._lock:
             return dict(self._kills)
 
@@ -72,10 +75,15 @@ class Reports:
                 self._warn(pod, "InvalidOOMPriority", f"{pod.problem}; using {pod.priority}")
 
     def on_kills(self, kills: Iterable[Kill], containers: Iterable[Container]) -> None:
-        """Report kills. `containers` are those that were running before the first of them."""
+        """Report kills. `containers` are those that were running before the first of them.
+
+        The kernel announces each process of a group, and sometimes each thread. Only the first is reported.
+        """
         running, ended = list(containers), set[Container]()
         for kill in kills:
             victim = judge(kill, running).victim
+            if self._is_repeat(kill, victim):
+                continue
             # A container that lost a process just before was not running any more. But several may belong to one.
             verdict = judge(kill, [container for container in running if container == victim or container not in ended])
             if verdict.victim is None:
@@ -83,6 +91,7 @@ class Reports:
                 continue
             ended.add(verdict.victim)
             with self._lock:
+                self._reported.append((kill.pid, verdict.victim))
                 pod = self._pods.get(verdict.victim.uid)
                 if pod is None:
                     continue
@@ -90,6 +99,15 @@ class Reports:
                 self._kills[kind] += 1
             reason = {"node": "; the node ran out of memory", "shared": f"; {kill.limit} reached its memory limit"}
             self._warn(pod, "OOMKilled", verdict.text + reason.get(kind.limit, ""))
+
+    def _is_repeat(self, kill: Kill, victim: Container | None) -> bool:
+        with self._lock:
+            reported = list(self._reported)
+        victim = victim or judge(kill, [container for _, container in reported]).victim  # it may no longer be running
+        return victim is not None and any(
+            container.cgroup == victim.cgroup and (container.oom_group or pid == kill.pid)
+            for pid, container in reported
+        )
 
     def _warn(self, pod: Pod, reason: str, message: str) -> None:
         _log.warning("pod %s: %s", pod, message)

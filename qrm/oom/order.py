@@ -67,6 +67,8 @@ class Container:
     cgroup: str = ""
     """The path below the root of the memory hierarchy, as in `/proc/PID/cgroup`."""
     cgroup_id: int = 0
+    oom_group: bool = False
+    """Whether the kernel kills all its processes together, as the kubelet requests on cgroup v2."""
     processes: Mapping[int, int] = field(default_factory=dict, compare=False)
     """The processes that the kernel may kill, with their present values: {process ID: oom_score_adj}."""
 

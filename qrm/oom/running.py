@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from qrm.cgroups import CgroupFinder, check_found, processes
+from qrm.cgroups import CgroupFinder, check_found, is_oom_group, processes
 from qrm.errors import QrmError
 from qrm.oom.order import EXEMPT, HIGHEST, Container
 from qrm.pods import Pod
@@ -65,6 +65,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
                         uid=pod.uid,
                         cgroup=path.removeprefix(finder.root),
                         cgroup_id=os.stat(path).st_ino,
+                        oom_group=is_oom_group(path),
                         processes=scores,
                     )
                 )
@@ -181,9 +182,13 @@ class ContainerTracker:
             check_found(containers, self._finder.find(containers))
 
     def on_kills(self, pids: Iterable[int]) -> None:
-        """Forget the containers that have no other processes."""
+        """Forget the containers that end with these processes."""
         gone = set(pids)
-        self.containers = tuple(container for container in self.containers if not gone.issuperset(container.processes))
+        self.containers = tuple(
+            container
+            for container in self.containers
+            if (gone.isdisjoint(container.processes) if container.oom_group else container.processes.keys() - gone)
+        )
 
     def remove(self, uid: str) -> None:
         """Forget the containers of a pod."""

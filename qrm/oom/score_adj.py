@@ -115,8 +115,9 @@ class ScoreAdjuster:
         """Return the container as it is without `victims`; None if it ends with them."""
         path = self._path(container)
         scores = score_adjs(processes(path))
-        if any(pid in victims and is_init(pid, scores) for pid in scores.keys() | container.processes.keys()):
-            self._remember_dying(scores)  # they are killed when their init process has ended
+        killed = [pid for pid in victims if pid in scores or pid in container.processes]
+        if any(container.oom_group or is_init(pid, scores) for pid in killed):
+            self._remember_dying(scores)  # the kernel kills them too
         left = self._without_dying(scores)
         return replace(container, native=native_score_adj(path, left), processes=left) if left else None
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -78,6 +79,28 @@ def test_several_kills_at_once_are_in_order_if_the_least_important_pod_came_firs
         KillKind("shop", "batch", 10, "node", True): 2,
         KillKind("shop", "web", 50, "node", True): 1,
     }
+
+
+@pytest.mark.parametrize("forgotten", [False, True], ids=["still listed", "already forgotten"])
+def test_processes_that_are_killed_as_a_group_are_reported_once(
+    reports: Reports, events: list[Event], caplog: pytest.LogCaptureFixture, forgotten: bool
+) -> None:
+    caplog.set_level("INFO")
+    reports.update([pod("web")])
+    web = replace(container("web", 50, 7), cgroup_id=11, oom_group=True)
+    reports.on_kills([Kill(7, cgroup_id=11, limit=web.cgroup), Kill(8, cgroup_id=11)], [web])
+    reports.on_kills([Kill(9, cgroup_id=11)], [] if forgotten else [web])
+    assert reports.kills == {KillKind("shop", "web", 50, "own", True): 1}
+    assert len(events) == len(caplog.records) == 1
+    restarted = replace(web, cgroup="/kubepods/podweb/restarted", cgroup_id=12)
+    reports.on_kills([Kill(7, cgroup_id=12, limit=restarted.cgroup)], [restarted])
+    assert len(events) == 2
+
+
+def test_a_process_that_is_announced_twice_is_reported_once(reports: Reports, events: list[Event]) -> None:
+    reports.update([pod("web")])
+    reports.on_kills([Kill(7), Kill(7)], [container("web", 50, 7)])
+    assert len(events) == 1
 
 
 def test_kills_are_counted_as_long_as_the_pod_is_on_the_node(reports: Reports) -> None:

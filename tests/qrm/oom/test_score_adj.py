@@ -180,6 +180,21 @@ def test_a_container_ends_with_its_init_process(node: Node) -> None:
         os.kill(init, signal.SIGKILL)
 
 
+@pytest.mark.parametrize("backend", [ScoreAdjuster, ContainerTracker])
+@pytest.mark.parametrize(("oom_group", "left"), [("0", 1), ("1", 0)])
+def test_a_container_that_is_killed_as_a_group_ends_with_any_process(
+    tmp_path: Path, backend: type[ScoreAdjuster | ContainerTracker], oom_group: str, left: int
+) -> None:
+    cgroup = tmp_path / ("a" * 64)
+    cgroup.mkdir()
+    (cgroup / "cgroup.procs").write_text(f"{os.getpid()}\n{os.getppid()}\n")
+    (cgroup / "memory.oom.group").write_text(f"{oom_group}\n")
+    tracker = backend(str(tmp_path))
+    tracker.sync([Pod("default", "web", "web", {}, {"main": cgroup.name})])
+    tracker.on_kills([os.getpid()])
+    assert len(tracker.containers) == left
+
+
 def test_a_container_does_not_end_with_a_container_inside_it(node: Node) -> None:
     low, high, last = node.pod("low", -50), node.pod("high", 150, 0), node.pod("last", 250, 0)
     inside = "unshare --pid --fork sh -c 'echo ready; sleep 300; :'"
