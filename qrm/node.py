@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from qrm.agent import PODS, Agent, Backend, Tracker
 from qrm.bpf import Capabilities, KillObserver, MapConfig, MapInitializer, probe
 from qrm.bpf.initializer import DEFAULT_PATH
+from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.cgroups import Hierarchies, hierarchies
 from qrm.enhancement import HandlerRegistry, Phase
 from qrm.errors import BpfError
@@ -51,6 +52,8 @@ class NodeConfig:
     """The directory in which Katalyst's manager looks for plugins; None if the memory plugin is not wanted."""
     state_dir: Path = Path("/var/lib/katalyst/qrm_advisor")
     """Where the memory plugin keeps its state."""
+    ceilings: Ceilings = DEFAULT_CEILINGS
+    """For the memory plugin, which hears of pods before the pod source does."""
 
 
 def cgroup_hierarchies() -> Hierarchies:
@@ -177,5 +180,6 @@ def _create_plugin(config: NodeConfig, cgroups: CgroupIds, remove: Callable[[str
         config.plugin_dir,
         config.state_dir / _STATE,
         handlers=handlers,
+        ceilings=config.ceilings,
         is_running=lambda uid: bool(cgroups.of_pod(uid).of_pod),
     )

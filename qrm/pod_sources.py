@@ -10,6 +10,7 @@ from typing import Any, Protocol
 
 from informers import Client, Event, SharedInformer
 from informers.kinds import POD
+from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import QrmError
 from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
@@ -42,9 +43,10 @@ class ApiPods:
     While the server cannot be reached, `pods` returns the last ones that are known.
     """
 
-    def __init__(self, client: Client, node: str) -> None:
+    def __init__(self, client: Client, node: str, ceilings: Ceilings = DEFAULT_CEILINGS) -> None:
         source = client.resource(POD).list_watch(field_selector=f"spec.nodeName={node}")
         self._node = node
+        self._ceilings = ceilings
         self._informer = SharedInformer(source, name=f"pods on {node}")
 
     def start(self, changed: Callable[[], object]) -> None:
@@ -62,7 +64,7 @@ class ApiPods:
         if not self._informer.has_synced():
             reason = self._informer.status().last_error or "the API server has not answered yet"
             raise QrmError(f"the pods on node {self._node} are not known yet: {reason}")
-        found = [Pod.from_object(pod) for pod in self._informer.lister.list()]
+        found = [Pod.from_object(pod, self._ceilings) for pod in self._informer.lister.list()]
         if not found:
             raise QrmError(f"there are no pods on node {self._node}; check its name with `kubectl get nodes`")
         return found
@@ -87,8 +89,9 @@ def _relevant(pod: Mapping[str, Any]) -> Pod:
 class FilePods:
     """The pods in a file, as written by `kubectl get pods --output json`. It is read again each time."""
 
-    def __init__(self, path: str | Path) -> None:
+    def __init__(self, path: str | Path, ceilings: Ceilings = DEFAULT_CEILINGS) -> None:
         self._path = Path(path)
+        self._ceilings = ceilings
 
     def start(self, changed: Callable[[], object]) -> None:
         """See `PodSource.start`. Later changes are noticed at the next regular synchronization."""
@@ -96,7 +99,7 @@ class FilePods:
 
     def pods(self) -> list[Pod]:
         """See `PodSource.pods`."""
-        return [Pod.from_object(pod) for pod in self.objects()]
+        return [Pod.from_object(pod, self._ceilings) for pod in self.objects()]
 
     def objects(self) -> list[dict[str, Any]]:
         """Return the pods as they are in the file.

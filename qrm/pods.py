@@ -6,10 +6,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Self
 
-from qrm.qos import priority_of
+from qrm.ceilings import DEFAULT_CEILINGS, MIRROR_KEY, Ceilings
+from qrm.qos import LAST, priority_of
 
 __all__ = ["Pod"]
 
+_SYSTEM_CLASSES = ("system-cluster-critical", "system-node-critical")
 _STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
 
@@ -25,13 +27,19 @@ class Pod:
     """The running containers, also init, sidecar and ephemeral ones: {name: ID without the runtime's prefix}."""
     node_critical: bool = False
     """Whether its priority class is `system-node-critical`."""
+    critical: bool = False
+    """Whether it is a static pod or has a system priority class."""
+    ceiling: int = LAST
+    """The highest priority that it may have."""
     priority: int = field(init=False)
     """The OOM priority that the pod gets on the node. It is derived from the other fields."""
     problem: str = field(init=False)
-    """Why `priority` is not what the annotations ask for; "" if it is."""
+    """Why `priority` is not what the pod asks for; "" if it is."""
 
     def __post_init__(self) -> None:
-        priority, problem = priority_of(self.annotations, node_critical=self.node_critical)
+        priority, problem = priority_of(
+            self.annotations, ceiling=self.ceiling, critical=self.critical, node_critical=self.node_critical
+        )
         object.__setattr__(self, "priority", priority)
         object.__setattr__(self, "problem", problem)
 
@@ -39,10 +47,11 @@ class Pod:
         return f"{self.namespace}/{self.name}"
 
     @classmethod
-    def from_object(cls, pod: Mapping[str, Any]) -> Self:
+    def from_object(cls, pod: Mapping[str, Any], ceilings: Ceilings = DEFAULT_CEILINGS) -> Self:
         """Return the `Pod` for an API object.
 
         :param pod: a v1 Pod as JSON; its status has the IDs of the containers
+        :param ceilings: the highest priority in each namespace
         """
         metadata, status = pod["metadata"], pod.get("status") or {}
         running = {
@@ -51,11 +60,15 @@ class Pod:
             for container in status.get(key) or ()
             if container.get("containerID") and "running" in (container.get("state") or {})
         }
+        namespace, annotations = metadata.get("namespace", ""), metadata.get("annotations") or {}
+        priority_class = (pod.get("spec") or {}).get("priorityClassName")
         return cls(
-            namespace=metadata.get("namespace", ""),
+            namespace=namespace,
             name=metadata["name"],
             uid=metadata["uid"],
-            annotations=metadata.get("annotations") or {},
+            annotations=annotations,
             containers=running,
-            node_critical=(pod.get("spec") or {}).get("priorityClassName") == "system-node-critical",
+            node_critical=priority_class == "system-node-critical",
+            critical=priority_class in _SYSTEM_CLASSES or MIRROR_KEY in annotations,
+            ceiling=ceilings.for_pod(namespace, annotations),
         )

@@ -1,7 +1,7 @@
 """The rules of the `oom_priority` annotation: which priorities a pod may ask for, and which one it gets.
 
-The webhook rejects what `OomPriority.parse` rejects. The agent on the node uses `priority_of`, which always returns a
-priority, because a pod may have been created while the webhook was down.
+The webhook rejects the annotations with which `priority_of` finds a problem. The agent on the node uses the priority
+that it returns all the same, because a pod may have been created while the webhook was down.
 """
 
 from __future__ import annotations
@@ -134,20 +134,34 @@ class OomPriority(int):
         return cls(level.band[0] if parsed is None else parsed)
 
 
-def priority_of(annotations: Mapping[str, str], *, node_critical: bool = False) -> tuple[OomPriority, str]:
-    """Return the priority that a pod gets on the node, and what is wrong with its annotations ("" if nothing is).
+def priority_of(
+    annotations: Mapping[str, str], *, ceiling: int = LAST, critical: bool = False, node_critical: bool = False
+) -> tuple[OomPriority, str]:
+    """Return the priority that a pod gets on the node, and why it is not the one that it asks for ("" if it is).
 
     An integer outside the band becomes the nearest one that is allowed; anything else that is invalid counts as unset.
-    Node-critical pods without a priority are ignored: with the lowest of their band, kube-proxy would be killed before
-    every dedicated pod.
+    A critical pod without a valid priority is killed last. A node-critical one is ignored instead, because the kubelet
+    protects it already. No pod gets more than its ceiling, and only the ceiling 300 allows a pod to be ignored:
+    otherwise a Guaranteed pod could keep the kubelet's protection and outlive more important pods.
 
     :param annotations: the pod's `metadata.annotations`
+    :param ceiling: the highest priority that the pod may have; see `Ceilings`
+    :param critical: whether the pod is static or has a system priority class
     :param node_critical: whether the pod's priority class is `system-node-critical`
     """
+    parsed, problem = None, ""
     try:
         parsed = OomPriority.parse(annotations)
-        if parsed is None:
-            parsed = OomPriority(IGNORED) if node_critical else OomPriority.effective(qos_level(annotations), None)
-        return parsed, ""
+        level = qos_level(annotations)
+        wanted: int = OomPriority.effective(level, parsed)
+        source = f"{PRIORITY_KEY} {parsed}" if parsed is not None else level.value if LEVEL_KEY in annotations else ""
     except InvalidOomPriority as error:
-        return OomPriority(error.fallback), str(error)
+        wanted, problem, source = error.fallback, str(error), ""
+    if parsed is None and (critical or node_critical):
+        wanted, source = IGNORED if node_critical else LAST, "protection as a critical pod"
+    needed = LAST if wanted == IGNORED else wanted
+    if needed <= ceiling:
+        return OomPriority(wanted), problem
+    if source and not problem:
+        problem = f"{source} needs a ceiling of {needed}, but the namespace has the ceiling {ceiling} (see --ceiling)"
+    return OomPriority(min(level.band[0], ceiling) if parsed == IGNORED else ceiling), problem

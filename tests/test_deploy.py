@@ -28,6 +28,7 @@ from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.identity import AnyClient
 from pysedna.sedna.edge.layer import EdgeLayer
+from qrm import Ceilings
 from tests.support.managers import RunningManager
 
 DEPLOY = Path(__file__).parents[1] / "deploy"
@@ -74,6 +75,28 @@ def test_the_manager_can_be_moved_to_another_namespace(tmp_path: Path) -> None:
     assert {obj["metadata"].get("namespace") for obj in objects if obj["kind"] not in cluster_scoped} == {"sedna"}
     subjects = [subject for obj in objects for subject in obj.get("subjects", ())]
     assert {subject["namespace"] for subject in subjects} == {"sedna"}
+
+
+def test_the_agent_and_the_webhook_get_the_same_ceilings_and_only_the_map_needs_a_mount(tmp_path: Path) -> None:
+    def pod_specs(objects: list[dict[str, Any]]) -> list[dict[str, Any]]:
+        return [obj["spec"]["template"]["spec"] for obj in objects if obj["kind"] in ("DaemonSet", "Deployment")]
+
+    [agent] = pod_specs(render(DEPLOY / "qrm"))
+    assert "bpf" not in [volume["name"] for volume in agent["volumes"]]
+
+    shutil.copytree(DEPLOY / "qrm", tmp_path, dirs_exist_ok=True)
+    kustomization = tmp_path / "kustomization.yaml"
+    kustomization.write_text(kustomization.read_text().replace("  # - ", "  - "))
+    objects = render(tmp_path)
+    [settings] = [obj for obj in objects if obj["kind"] == "ConfigMap"]
+    assert Ceilings.parse(settings["data"]["ceilings"].split()) == Ceilings()
+    containers = {spec["containers"][0]["name"]: spec["containers"][0] for spec in pod_specs(objects)}
+    for name in ("agent", "webhook"):
+        [variable] = [variable for variable in containers[name]["env"] if variable["name"] == "QRM_CEILINGS"]
+        assert variable["valueFrom"]["configMapKeyRef"]["name"] == settings["metadata"]["name"]
+    [mount] = [mount["mountPath"] for mount in containers["agent"]["volumeMounts"] if mount["name"] == "bpf"]
+    assert not mount.startswith("/sys/"), "AppArmor denies writes there"
+    assert f"--oom-priority-pinned-bpf-map-path={mount}/oom_priority" in containers["agent"]["args"]
 
 
 def test_the_network_policy_and_the_monitor_select_the_manager_and_its_port() -> None:

@@ -61,6 +61,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
+            - name: QRM_CEILINGS
+              valueFrom:
+                configMapKeyRef:
+                  name: pysedna-qrm
+                  key: ceilings
+                  optional: true
           ports:
             - name: http
               containerPort: 8080

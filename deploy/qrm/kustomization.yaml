@@ -6,6 +6,12 @@ resources:
 components:
   # - webhook # reject pods with a priority that is not allowed
   # - map # also write the priorities to a pinned BPF map
+configMapGenerator:
+  - name: pysedna-qrm
+    namespace: kube-system
+    literals:
+      # The highest priority in each namespace, for the agent and the webhook. Add entries such as shop=199.
+      - ceilings=kube-system=300 *=0
 images:
   - name: pysedna
     newName: pysedna # for example registry.example.com/pysedna

@@ -4,11 +4,12 @@ import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 from click.core import ParameterSource
 
+from pysedna.cli.ceilings import ceiling_option
 from pysedna.cli.common import (
     Failure,
     address,
@@ -21,6 +22,9 @@ from pysedna.cli.common import (
     stop_signal,
 )
 from pysedna.cli.config_file import config_option
+
+if TYPE_CHECKING:
+    from qrm.ceilings import Ceilings
 
 F = TypeVar("F", bound=Callable[..., object])
 
@@ -52,6 +56,7 @@ def _pod_options(command: F) -> F:
     "--demo", is_flag=True, is_eager=True, help="Show in 20 seconds what a priority changes, and exit. Needs root."
 )
 @_pod_options
+@ceiling_option
 @click.option(
     "--enable-oom-priority",
     type=bool,
@@ -102,6 +107,7 @@ def command(
     context: str | None,
     node_name: str | None,
     pods_file: str | None,
+    ceilings: "Ceilings",
     enable_oom_priority: bool,
     backend: str | None,
     map_path: str,
@@ -137,19 +143,20 @@ def command(
         map_path=map_path,
         plugin_dir=Path(plugin_dir) if plugin_dir else None,
         state_dir=Path(state_dir),
+        ceilings=ceilings,
     )
     registry = CollectorRegistry()
     with ExitStack() as stack, one_line_errors():
         wait = stack.enter_context(stop_signal())
         pods: PodSource
         if pods_file:
-            pods, record = FilePods(pods_file), lambda *event: None
+            pods, record = FilePods(pods_file, ceilings), lambda *event: None
         else:
             client = stack.enter_context(connect(kubeconfig, context))
             events = EventBroadcaster(client, metrics=EventMetrics(registry))
             events.start()
             stack.callback(events.stop, 2.0)
-            pods = ApiPods(client, node_name or _host_name())
+            pods = ApiPods(client, node_name or _host_name(), ceilings)
             record = EventRecorder("pysedna-qrm", events.submit).event
         node = Node(config, pods, record)
         AgentMetrics(registry, node.agent.status)
@@ -174,6 +181,7 @@ def _reject_options_before(subcommand: str, context: click.Context) -> None:
 
 @command.command("explain")
 @_pod_options
+@ceiling_option
 @click.option(
     "--memory",
     type=click.IntRange(min=1),
@@ -182,7 +190,12 @@ def _reject_options_before(subcommand: str, context: click.Context) -> None:
     help="With --pods: the memory of the node on which the pods run.",
 )
 def explain(
-    kubeconfig: str | None, context: str | None, node_name: str | None, pods_file: str | None, memory: int | None
+    kubeconfig: str | None,
+    context: str | None,
+    node_name: str | None,
+    pods_file: str | None,
+    ceilings: "Ceilings",
+    memory: int | None,
 ) -> None:
     """Print which pod the kernel would kill next, and why.
 
@@ -207,7 +220,7 @@ def explain(
                 pods = client.resource(POD).list(field_selector=f"spec.nodeName={node}").items
                 if not pods:
                     raise Failure(f"there are no pods on node {node}; choose another one with --node-name")
-        known = [Pod.from_object(pod) for pod in pods]
+        known = [Pod.from_object(pod, ceilings) for pod in pods]
         found = running_containers(known, CgroupFinder(cgroup_hierarchies().memory))
         if not found and not pods_file and any(pod.containers for pod in known):
             raise Failure(f"the pods of node {node} do not run on this machine; run this on the node, or use --pods")
@@ -216,8 +229,10 @@ def explain(
         containers = [measure_memory(container) for container in found]
         if pods_file:
             elsewhere = [pod for pod in pods if pod["metadata"]["uid"] not in here and not _has_ended(pod)]
-            containers += [container for pod in elsewhere for container in estimate_containers(pod, total)]
+            containers += [container for pod in elsewhere for container in estimate_containers(pod, total, ceilings)]
         click.echo(explanation(containers, total))
+        if problems := [f"  {pod}: {pod.problem}; using {pod.priority}" for pod in known if pod.problem]:
+            click.echo("\n".join(["", "These pods do not get the priority that they ask for:", *problems]))
 
 
 def _has_ended(pod: Mapping[str, Any]) -> bool:

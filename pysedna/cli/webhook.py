@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from pysedna.cli.ceilings import ceiling_option
 from pysedna.cli.common import (
     Failure,
     address,
@@ -18,6 +19,7 @@ from pysedna.cli.common import (
 
 if TYPE_CHECKING:
     from pysedna.admission import Handler, Request, Response
+    from qrm.ceilings import Ceilings
     from qrm.webhook import Rules
 
 _M_MMAP_THRESHOLD = -3  # see mallopt(3)
@@ -31,14 +33,7 @@ _M_MMAP_THRESHOLD = -3  # see mallopt(3)
     help="PEM file with the certificate of the webhook. It is read again when it changes.",
 )
 @click.option("--key", type=click.Path(exists=True, dir_okay=False), required=True, help="PEM file with its key.")
-@click.option(
-    "--allow-300-in",
-    "last_in",
-    metavar="NAMESPACE",
-    multiple=True,
-    show_default="all namespaces",
-    help="Allow priority 300 (killed last) only to pods in this namespace; can be repeated.",
-)
+@ceiling_option
 @click.option(
     "--https", default=":8443", metavar="[HOST]:PORT", callback=address, help="Address to serve the webhook on."
 )
@@ -67,7 +62,7 @@ _M_MMAP_THRESHOLD = -3  # see mallopt(3)
 def command(
     certificate: str,
     key: str,
-    last_in: tuple[str, ...],
+    ceilings: "Ceilings",
     https: str,
     http: str,
     print_config: bool,
@@ -75,7 +70,7 @@ def command(
     failure_policy: str,
     log_level: str,
 ) -> None:
-    """Reject pods with an invalid oom_priority.
+    """Reject pods whose oom_priority is invalid or above the ceiling of their namespace.
 
     docs/qrm/oom-priority.md describes how to install it.
     """
@@ -100,7 +95,7 @@ def command(
         return
     _limit_fragmentation()
     registry = CollectorRegistry()
-    server = AdmissionServer(https, pair, {PATH: handler(Rules(last_in or None))}, registry=registry)
+    server = AdmissionServer(https, pair, {PATH: handler(Rules(ceilings))}, registry=registry)
     health = HealthServer(http, {"healthz": {}, "readyz": {}}, registry) if http else None
     with stop_signal() as wait, one_line_errors():
         try:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers.objects.quantity import parse_quantity
+from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
 from qrm.pods import Pod
 from qrm.qos import LAST
@@ -94,12 +95,15 @@ def _table(places: Iterable[Place]) -> list[str]:
     ]
 
 
-def estimate_containers(pod: Mapping[str, Any], capacity: int) -> list[Container]:
+def estimate_containers(
+    pod: Mapping[str, Any], capacity: int, ceilings: Ceilings = DEFAULT_CEILINGS
+) -> list[Container]:
     """Return the containers of an API object. They count as using the memory that they request.
 
     :param capacity: the memory of the pod's node, in bytes
+    :param ceilings: the highest priority in each namespace
     """
-    known = Pod.from_object(pod)
+    known = Pod.from_object(pod, ceilings)
     containers = pod["spec"]["containers"]
     found = []
     for container in containers:

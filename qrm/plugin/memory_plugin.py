@@ -13,6 +13,7 @@ from typing import Any, Self
 
 import grpc
 
+from qrm.ceilings import DEFAULT_CEILINGS, MIRROR_KEY, Ceilings
 from qrm.enhancement import HandlerRegistry
 from qrm.errors import InvalidRequest, NotAllocated
 from qrm.plugin.memory import NodeMemory
@@ -46,6 +47,7 @@ class MemoryPlugin:
     :param state: the path of the state file; only one process may use it
     :param topology: the node's memory, by default what /sys says
     :param handlers: functions to call with the manager's requests
+    :param ceilings: decide in which namespaces `system_cores` counts
     :param is_running: returns whether the pod with a UID still has cgroups, in case `sync` gets an old list of pods
     """
 
@@ -56,11 +58,13 @@ class MemoryPlugin:
         *,
         topology: tuple[NumaNode, ...] | None = None,
         handlers: HandlerRegistry | None = None,
+        ceilings: Ceilings = DEFAULT_CEILINGS,
         is_running: Callable[[str], bool] = lambda uid: False,
     ) -> None:
         self.handlers = HandlerRegistry() if handlers is None else handlers
         self._lock = threading.Lock()  # held while the memory is changed; reading needs no lock
         self._memory = NodeMemory(read_topology() if topology is None else topology)
+        self._ceilings = ceilings
         self._is_running = is_running
         self._file = StateFile(state)
         self._damage = ""
@@ -106,7 +110,7 @@ class MemoryPlugin:
         :raises OSError: the state file cannot be written
         """
         # The kubelet knows a static pod by this annotation of its mirror pod, not by the mirror pod's UID.
-        there = {pod.uid for pod in pods} | {pod.annotations.get("kubernetes.io/config.mirror") for pod in pods}
+        there = {pod.uid for pod in pods} | {pod.annotations.get(MIRROR_KEY) for pod in pods}
         now = time.monotonic()
         with self._lock:
             missing = self._memory.pods.keys() - there if pods else ()
@@ -128,7 +132,7 @@ class MemoryPlugin:
         :param context: the context of the gRPC call
         """
         response = answer(request, pb.ResourceAllocationResponse())
-        wanted = memory_request(request)
+        wanted = memory_request(request, self._ceilings)
         if wanted is None:
             return response
         memory = self._change(lambda memory: memory.allocate(wanted, request.hint.nodes))
@@ -178,7 +182,7 @@ class MemoryPlugin:
         :param context: the context of the gRPC call
         """
         response = answer(request, pb.ResourceHintsResponse())
-        wanted = memory_request(request)
+        wanted = memory_request(request, self._ceilings)
         hints = response.resource_hints[RESOURCE if wanted is None else wanted.resource]
         for hint in [] if wanted is None else self._memory.hints(wanted):
             hints.hints.add(nodes=hint.nodes, preferred=hint.preferred)

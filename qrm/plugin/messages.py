@@ -9,6 +9,7 @@ from contextlib import suppress
 from typing import TypeVar
 
 from informers.objects.quantity import parse_quantity
+from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import InvalidRequest
 from qrm.plugin.memory import Allocation, NodeMemory, Request
 from qrm.plugin.placement import Placement, placement_of
@@ -24,7 +25,7 @@ _MOST_BYTES = 2**63
 Response = TypeVar("Response", pb.ResourceHintsResponse, pb.ResourceAllocationResponse)
 
 
-def memory_request(message: pb.ResourceRequest) -> Request | None:
+def memory_request(message: pb.ResourceRequest, ceilings: Ceilings = DEFAULT_CEILINGS) -> Request | None:
     """Return what a container requests, or None for containers that get no memory.
 
     Those are init containers, which end before the others start, and types that a newer resource manager may send.
@@ -42,7 +43,8 @@ def memory_request(message: pb.ResourceRequest) -> Request | None:
     [(resource, quantity)] = message.resource_requests.items()
     if not 0 <= quantity < _MOST_BYTES:  # also false for NaN
         raise InvalidRequest(f"resource_requests: expected a number of bytes for {resource}, got {quantity}")
-    placement, exclusive = placement_of(message.annotations)
+    ceiling = ceilings.for_pod(message.pod_namespace, message.annotations)
+    placement, exclusive = placement_of(message.annotations, ceiling=ceiling)
     sidecar = message.container_type == pb.SIDECAR
     together = _parse_memory(message.annotations.get(AGGREGATED_KEY, "{}"))
     if sidecar and (placement is Placement.BOUND or together):

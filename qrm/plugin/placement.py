@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from qrm.errors import InvalidRequest
-from qrm.qos import ENHANCEMENT_KEY, QoSLevel, memory_enhancement, qos_level
+from qrm.qos import ENHANCEMENT_KEY, LAST, QoSLevel, memory_enhancement, qos_level
 
 __all__ = ["Placement", "placement_of"]
 
@@ -40,12 +40,18 @@ _PLACEMENTS = {
 }
 
 
-def placement_of(annotations: Mapping[str, str]) -> tuple[Placement, bool]:
+def placement_of(annotations: Mapping[str, str], *, ceiling: int = LAST) -> tuple[Placement, bool]:
     """Return the placement of a pod's containers, and whether they use their NUMA nodes exclusively.
 
+    The memory of `system_cores` is not counted, and may be on the nodes of other pods. So a pod whose ceiling does not
+    allow that level is placed as `shared_cores`.
+
+    :param ceiling: the highest priority that the pod may have
     :raises QrmError: the annotations are invalid, or ask for something that is not supported
     """
     level, enhancement = qos_level(annotations), memory_enhancement(annotations)
+    if level is QoSLevel.SYSTEM and ceiling < level.band[0]:
+        level = QoSLevel.SHARED
     binding, exclusive = _flag(enhancement, "numa_binding"), _flag(enhancement, "numa_exclusive")
     placement = _PLACEMENTS.get((level, binding))
     if placement is None:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import InvalidOomPriority
-from qrm.qos import ENHANCEMENT_KEY, LAST, LEVEL_KEY, PRIORITY_KEY, OomPriority, memory_enhancement
+from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, PRIORITY_KEY, OomPriority, memory_enhancement, priority_of
 
 __all__ = ["Decision", "Rules"]
 
@@ -29,8 +30,8 @@ class Decision(NamedTuple):
 class Rules:
     """Which pods to admit."""
 
-    last_in: Collection[str] | None = None
-    """The namespaces whose pods may have the priority 300 (killed last); None for all."""
+    ceilings: Ceilings = DEFAULT_CEILINGS
+    """The highest priority that the annotations may ask for in each namespace."""
 
     def decide(self, pod: Mapping[str, Any] | None, old: Mapping[str, Any] | None, *, namespace: str) -> Decision:
         """Decide about a new pod, or about the change of an `old` one. Both are as in the API; a deleted pod is None.
@@ -54,10 +55,9 @@ class Rules:
             priority = OomPriority.parse(annotations)
         except InvalidOomPriority as error:
             return Decision(f"{name}: {error}", 422)
-        if priority == LAST and self.last_in is not None and namespace not in self.last_in:
-            where = ", ".join(sorted(self.last_in))
-            message = f"{PRIORITY_KEY}: {LAST} (killed last) is allowed only in these namespaces: {where}"
-            return Decision(f"{name}: {message}", 403)
+        _, problem = priority_of(annotations, ceiling=self.ceilings.for_pod(namespace, annotations))
+        if problem:
+            return Decision(f"{name}: {problem}", 403)
         if priority is None and (unknown := _unknown_keys(annotations)):
             return Decision(warnings=(f"{name}: {ENHANCEMENT_KEY}: unknown key: {', '.join(unknown)}",))
         return Decision()

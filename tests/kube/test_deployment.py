@@ -44,7 +44,7 @@ def kubectl(plane: ControlPlane, home: Path, *arguments: str) -> str:
 def deployed(control_plane: ControlPlane, tmp_path: Path) -> Iterator[ControlPlane]:
     """The control plane with the files applied."""
     said = kubectl(control_plane, tmp_path, "apply")
-    assert [line.split()[1] for line in said.splitlines()] == ["created"] * 6
+    assert [line.split()[1] for line in said.splitlines()] == ["created"] * 7
     yield control_plane
     kubectl(control_plane, tmp_path, "delete", "--wait=false")
 
@@ -83,6 +83,7 @@ def test_a_kill_on_a_node_becomes_an_event_of_the_pod(deployed: ControlPlane, ku
         run_on(client, name, name, box.start("batch", 30, -50))
         run_on(client, name, name, box.start("shop", 50, 150))
         options = ["--kubeconfig", str(kubeconfig), "--node-name", name, "--backend", "oom-score-adj", "--http", ""]
+        options += ["--ceiling", f"{name}=99"]
         with subprocess.Popen(
             [sys.executable, "-m", "pysedna", "qrm", *options], stderr=subprocess.PIPE, text=True
         ) as agent:
@@ -92,10 +93,14 @@ def test_a_kill_on_a_node_becomes_an_event_of_the_pod(deployed: ControlPlane, ku
                 box.grow("shop", 45, seconds=1)
                 events = client.resource("v1", "Event")
                 found = eventually(lambda: events.list(namespace=name, field_selector="reason=OOMKilled").items)
+                invalid = "reason=InvalidOOMPriority"
+                [limited] = eventually(lambda: events.list(namespace=name, field_selector=invalid).items)
             finally:
                 agent.terminate()
     assert [event["involvedObject"]["name"] for event in found] == ["batch"]
     assert f"the kernel killed {name}/batch (priority -50)" in found[0]["message"]
+    assert limited["involvedObject"]["name"] == "shop"
+    assert limited["message"].endswith("has the ceiling 99 (see --ceiling); using 99")
     client.resource("v1", "Namespace").delete(ObjectKey("", name))
 
 

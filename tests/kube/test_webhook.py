@@ -18,6 +18,7 @@ from informers import yaml
 from pysedna.admission import AdmissionServer, Certificate
 from pysedna.cli.webhook import handler
 from pysedna.testing import ControlPlane, self_signed
+from qrm.ceilings import Ceilings
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 from qrm.webhook import PATH, Rules
 from tests.support import objects
@@ -40,7 +41,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, str]:
 
 @pytest.fixture
 def webhook(pair: tuple[str, str]) -> Iterator[AdmissionServer]:
-    with AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: handler(Rules())}) as server:
+    with AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: handler(Rules(Ceilings(others=199)))}) as server:
         yield server
 
 
@@ -113,6 +114,9 @@ def test_kubectl_shows_why_a_pod_is_rejected(install: Install, kubectl: Kubectl,
         assert "150 is not allowed; shared_cores allows" in kubectl.output(
             "annotate", "--overwrite", "pod", "web", level
         )
+    said = kubectl.output("create", "-f", "-", stdin=pod("greedy", level="system_cores"))
+    assert "Forbidden" in said
+    assert "system_cores needs a ceiling of 200, but the namespace has the ceiling 199" in said
     patch = json.dumps({"metadata": {"annotations": {ENHANCEMENT_KEY: "5"}}})
     for options in ((), ("--subresource=status",)):
         assert "expected a JSON object, got 5" in kubectl.output("patch", "pod", "web", *options, "-p", patch)

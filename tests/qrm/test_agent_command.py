@@ -86,10 +86,10 @@ def test_the_least_important_pods_are_killed_first_and_each_kill_is_reported(tmp
         pods = [box.start(name, size, priority) for name, (size, priority) in sizes.items()]
         sleep = start_as_another_user(f"{box.root}/{pods[0].containers['main']}")
         file = pods_file(tmp_path / "pods.json", *map(api_object, pods))
-        with agent("--pods", file, "--backend", "oom-score-adj") as (process, address):
+        with agent("--pods", file, "--backend", "oom-score-adj", "--ceiling", "demo=199") as (process, address):
             assert process.stdout is not None
             next(line for line in process.stdout if "oom-score-adj: works" in line)
-            explained = CliRunner().invoke(cli, ["qrm", "explain", "--pods", file])
+            explained = CliRunner().invoke(cli, ["qrm", "explain", "--pods", file, "--ceiling", "demo=199"])
             assert re.findall(r"demo/\w+", explained.output) == ["demo/batch", "demo/cache", "demo/shop", "demo/shop"]
             with sleep:
                 assert Path(f"/proc/{sleep.pid}/oom_score_adj").read_text() == "1000\n"
@@ -117,7 +117,7 @@ def test_pods_of_another_node_are_explained_by_their_requests(tmp_path: Path) ->
     ended = api_object(Pod("prod", "ended", "3", annotations_for(-90)), "2Gi")
     ended["status"]["phase"] = "Succeeded"
     file = pods_file(tmp_path / "pods.json", api_object(shop, "4Gi"), api_object(batch, "1Gi"), ended)
-    result = CliRunner().invoke(cli, ["qrm", "explain", "--pods", file, "--memory", "64"])
+    result = CliRunner().invoke(cli, ["qrm", "explain", "--ceiling", "prod=199", "--pods", file, "--memory", "64"])
     assert result.exit_code == 0, result.output
     assert re.findall(r"prod/(\w+) +priority +(\S+) +(\d+) MiB", result.output) == [
         ("batch", "-50", "1024"),
@@ -125,10 +125,19 @@ def test_pods_of_another_node_are_explained_by_their_requests(tmp_path: Path) ->
     ]
 
 
+def test_explain_applies_the_ceilings_of_the_environment_and_lists_the_pods_above_them(tmp_path: Path) -> None:
+    file = pods_file(tmp_path / "pods.json", api_object(Pod("prod", "shop", "1", annotations_for(150))))
+    result = CliRunner().invoke(cli, ["qrm", "explain", "--pods", file], env={"QRM_CEILINGS": "a=1 prod=99"})
+    assert "1. prod/shop  priority 99" in result.output
+    assert "prod/shop: oom_priority 150 needs a ceiling of 150, but the namespace has the ceiling 99" in result.output
+    result = CliRunner().invoke(cli, ["qrm", "explain", "--pods", file, "--ceiling", "prod"])
+    assert (result.exit_code, "expected NAMESPACE=PRIORITY" in result.output) == (2, True)
+
+
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("demo: true", "line 1: demo is not a known key; allowed: backend, context,"),
+        ("demo: true", "line 1: demo is not a known key; allowed: backend, ceiling,"),
         ("websocket: {port: 1}", "websocket.port is not a known key"),
         ("backend: cgroup", "'cgroup' is not one of 'map', 'oom-score-adj', 'both'"),
     ],

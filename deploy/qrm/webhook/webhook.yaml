@@ -32,6 +32,13 @@ spec:
             - --certificate=/certificate/tls.crt
             - --key=/certificate/tls.key
             - --http=:8080
+          env:
+            - name: QRM_CEILINGS
+              valueFrom:
+                configMapKeyRef:
+                  name: pysedna-qrm
+                  key: ceilings
+                  optional: true
           ports:
             - name: https
               containerPort: 8443

@@ -19,6 +19,7 @@ from pysedna.apiserver.registry.admission.responses import CallError, read
 from pysedna.apiserver.registry.admission.webhooks import apply_patch
 from pysedna.cli.webhook import command, handler
 from pysedna.testing import self_signed
+from qrm.ceilings import Ceilings
 from qrm.qos import ENHANCEMENT_KEY
 from qrm.webhook import PATH, Rules
 from tests.localcluster.api import Api
@@ -177,7 +178,7 @@ def test_the_printed_configuration_of_pysedna_webhook_can_be_tried(api: Api, tmp
     secret, configuration = yaml.load_all(CliRunner().invoke(command, options).output)
     configuration["webhooks"][0]["timeoutSeconds"] = 30  # the machine may be busy
     body, pods = pod(), "/api/v1/namespaces/default/pods"
-    with AdmissionServer("127.0.0.1:0", Certificate(*files), {PATH: handler(Rules())}) as server:
+    with AdmissionServer("127.0.0.1:0", Certificate(*files), {PATH: handler(Rules(Ceilings(others=199)))}) as server:
         kube_system = "/api/v1/namespaces/kube-system"
         behind = {**service(server.port), "metadata": {"name": "pysedna-webhook"}}
         assert api("POST", f"{kube_system}/services", behind).status == 201

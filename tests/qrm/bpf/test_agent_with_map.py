@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from qrm.bpf import HashMap
+from qrm.ceilings import Ceilings
 from qrm.demo.sandbox import annotations_for
 from qrm.node import Node, NodeConfig
 from qrm.pod_sources import FilePods
@@ -26,7 +27,8 @@ def test_the_priority_of_a_pod_is_in_the_pinned_map(bpffs: str, cgroup: Callable
     pod = {"kind": "Pod", "metadata": metadata, "spec": spec, "status": {"containerStatuses": [state]}}
     (tmp_path / "pods.json").write_text(json.dumps(pod))
     path = f"{bpffs}/oom_priority"
-    node = Node(NodeConfig(backend="map", map_path=path), FilePods(tmp_path / "pods.json"), lambda *event: None)
+    pods = FilePods(tmp_path / "pods.json", Ceilings({"shop": 199}))
+    node = Node(NodeConfig(backend="map", map_path=path), pods, lambda *event: None)
     node.start()
     try:
         while node.agent.status().problems["map"]:  # pytest's time limit ends this

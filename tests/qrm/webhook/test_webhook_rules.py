@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from qrm import priority_of
+from qrm import Ceilings, priority_of
+from qrm.ceilings import MIRROR_KEY
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 from qrm.webhook import Decision, Rules
 
@@ -24,7 +25,7 @@ def pod(annotations: Annotations, name: str = "web-0") -> dict[str, Any]:
 
 
 def decide(new: Any, old: Any = None, *, namespace: str = "shop", rules: Rules | None = None) -> Decision:
-    return (rules or Rules()).decide(new, old, namespace=namespace)
+    return (rules or Rules(Ceilings(others=300))).decide(new, old, namespace=namespace)
 
 
 @pytest.mark.parametrize("level", ["shared_cores", "system_cores", "gold"])
@@ -58,15 +59,13 @@ def test_an_update_is_checked_if_it_changes_the_level_or_the_priority(
     assert (decide(pod(new), pod(old)) == Decision()) is allowed
 
 
-@pytest.mark.parametrize("level", ["reclaimed_cores", "shared_cores", "dedicated_cores", "system_cores"])
-def test_every_level_may_ask_to_be_killed_last_unless_it_is_restricted(level: str) -> None:
-    assert decide(pod(priority(300, level))) == Decision()
-    restricted = Rules(last_in=("kube-system", "bank"))
-    assert decide(pod(priority(300, level)), namespace="bank", rules=restricted) == Decision()
-    assert decide(pod(priority(300, level)), rules=restricted) == Decision(
-        "pod shop/web-0: oom_priority: 300 (killed last) is allowed only in these namespaces: bank, kube-system", 403
-    )
-    assert decide(pod(priority(-300, level)), rules=restricted) == Decision()
+@pytest.mark.parametrize("annotations", [priority(1), priority(300), priority(-300), {LEVEL_KEY: "system_cores"}])
+@pytest.mark.parametrize("old", [None, pod(None)], ids=["create", "update"])
+def test_it_forbids_what_the_agent_would_limit_with_the_same_words(annotations: dict[str, str], old: Any) -> None:
+    _, problem = priority_of(annotations, ceiling=0)
+    assert decide(pod(annotations), old, rules=Rules()) == Decision(f"pod shop/web-0: {problem}", 403)
+    assert decide(pod(annotations), old, rules=Rules(), namespace="kube-system") == Decision()
+    assert decide(pod({**annotations, MIRROR_KEY: "hash"}), old, rules=Rules()) == Decision()
 
 
 def test_a_misspelled_key_is_a_warning() -> None:

@@ -1,0 +1,67 @@
+"""`Ceilings`: the highest priority that the pods of each namespace may have.
+
+Anyone who can create a pod can write its annotations and name a system priority class. So the ceilings come from the
+options of the agent and the webhook, which only an administrator can change. `qrm.qos.priority_of` applies them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Self
+
+from qrm.qos import LAST, QoSLevel
+
+__all__ = ["DEFAULT_CEILINGS", "MIRROR_KEY", "Ceilings"]
+
+MIRROR_KEY = "kubernetes.io/config.mirror"
+"""The annotation of a static pod's mirror pod. It cannot be added later, and a kubelet never starts such a pod."""
+
+_OTHERS = "*"
+_ALLOWED = range(QoSLevel.RECLAIMED.band[0], LAST + 1)
+_ENTRY = re.compile(r"(\*|[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?)=(-?[0-9]{1,9})")
+
+
+@dataclass(frozen=True, slots=True)
+class Ceilings:
+    """The highest priority in each namespace.
+
+    The default is 300 in `kube-system` and 0 in all others. A pod without annotations has the priority 0, so no tenant
+    can outrank it until an administrator allows that.
+    """
+
+    namespaces: Mapping[str, int] = field(default_factory=lambda: {"kube-system": LAST})
+    others: int = 0
+    """The ceiling of the namespaces that are not in `namespaces`."""
+
+    @classmethod
+    def parse(cls, entries: Iterable[str]) -> Self:
+        """Return the default ceilings, changed by `entries`.
+
+        :param entries: such as `shop=199`, or `*=99` for all namespaces that are not named; the last one counts
+        :raises ValueError: an entry is malformed, or its priority is not between -100 and 300
+        """
+        ceilings = {**DEFAULT_CEILINGS.namespaces, _OTHERS: DEFAULT_CEILINGS.others}
+        for entry in entries:
+            match = _ENTRY.fullmatch(entry)
+            if match is None or int(match[2]) not in _ALLOWED:
+                raise ValueError(
+                    f"expected NAMESPACE=PRIORITY or {_OTHERS}=PRIORITY with a priority from {_ALLOWED[0]} to {LAST}, "
+                    f"got {entry!r:.80}"
+                )
+            ceilings[match[1]] = int(match[2])
+        others = ceilings.pop(_OTHERS)
+        return cls(ceilings, others)
+
+    def for_pod(self, namespace: str, annotations: Mapping[str, str]) -> int:
+        """Return the highest priority that a pod may have. Static pods come from the node's files, and may have any.
+
+        :param namespace: the pod's namespace
+        :param annotations: the pod's `metadata.annotations`
+        """
+        return LAST if MIRROR_KEY in annotations else self.namespaces.get(namespace, self.others)
+
+
+DEFAULT_CEILINGS = Ceilings()
+"""The ceilings if none are configured."""
