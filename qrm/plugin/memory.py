@@ -212,6 +212,8 @@ class NodeMemory:
     def _validate_hint(self, request: Request, hint: Collection[int]) -> tuple[int, ...]:
         """Return the NUMA nodes of the hint if the container fits there."""
         nodes = tuple(sorted(set(hint)))
+        if not nodes and len(self.numa) == 1:  # the policy single-numa-node sends no nodes when it chose all of them
+            nodes = (self.numa[0].id,)
         if not nodes:
             raise InvalidRequest(f"{request} is to be bound to NUMA nodes, but the request has no topology hint")
         if unknown := set(nodes) - {node.id for node in self.numa}:

@@ -176,16 +176,19 @@ class MemoryPlugin:
         return _OPTIONS
 
     def get_topology_hints(self, request: pb.ResourceRequest, context: Context) -> pb.ResourceHintsResponse:
-        """Return the sets of NUMA nodes that a container fits on; an empty list means no preference.
+        """Return the sets of NUMA nodes that a container fits on.
+
+        Without a preference, the response has no entry for the resource. The topology manager reads an entry with an
+        empty list as "fits nowhere", and its strict policies refuse the pod.
 
         :param request: the container, the bytes that it requests, and its annotations
         :param context: the context of the gRPC call
         """
         response = answer(request, pb.ResourceHintsResponse())
         wanted = memory_request(request, self._ceilings)
-        hints = response.resource_hints[RESOURCE if wanted is None else wanted.resource]
-        for hint in [] if wanted is None else self._memory.hints(wanted):
-            hints.hints.add(nodes=hint.nodes, preferred=hint.preferred)
+        if wanted is not None:
+            for hint in self._memory.hints(wanted):
+                response.resource_hints[wanted.resource].hints.add(nodes=hint.nodes, preferred=hint.preferred)
         return response
 
     def get_resources_allocation(

@@ -140,6 +140,15 @@ BOUND = annotations("dedicated_cores", numa_binding="true")
 EXCLUSIVE = annotations("dedicated_cores", numa_binding="true", numa_exclusive="true")
 
 
+def hints_for(plugin: Any, message: pb.ResourceRequest) -> list[pb.TopologyHint] | None:
+    """The hints as the topology manager reads them: None is no preference, and an empty list is "fits nowhere".
+
+    Indexing the map directly would hide the difference, because protobuf then creates the missing entry.
+    """
+    entry = plugin.get_topology_hints(message, timeout=WAIT).resource_hints.get(message.resource_name)
+    return None if entry is None else list(entry.hints)
+
+
 def code_of(call: Callable[..., Any], message: Any) -> grpc.StatusCode:
     with pytest.raises(grpc.RpcError) as error:
         call(message, timeout=WAIT)
@@ -249,7 +258,8 @@ def test_stop_may_come_before_start_and_twice(folder: Path) -> None:
 
 
 def test_a_bound_pod_gets_hints_and_then_the_node_that_the_manager_chose(plugin: Any) -> None:
-    hints = plugin.get_topology_hints(request(annotations=BOUND), timeout=WAIT).resource_hints["memory"].hints
+    hints = hints_for(plugin, request(annotations=BOUND))
+    assert hints is not None
     assert [(list(hint.nodes), hint.preferred) for hint in hints] == [([id], True) for id in range(4)]
     chosen = request(annotations=BOUND, hint=hints[2], labels={"a": "b"}, native_qos_class="Guaranteed")
     first = plugin.allocate(chosen, timeout=WAIT)
@@ -259,8 +269,7 @@ def test_a_bound_pod_gets_hints_and_then_the_node_that_the_manager_chose(plugin:
     assert (first.pod_name, first.labels, first.native_qos_class) == ("web", {"a": "b"}, "Guaranteed")
 
     assert plugin.allocate(chosen, timeout=WAIT) == first, "a repeated call returns the same"
-    again = plugin.get_topology_hints(request(annotations=BOUND), timeout=WAIT).resource_hints["memory"].hints
-    assert list(again) == [hints[2]]
+    assert hints_for(plugin, request(annotations=BOUND)) == [hints[2]]
 
     aware = pb.GetTopologyAwareResourcesRequest(pod_uid="u", container_name="main")
     memory = plugin.get_topology_aware_resources(aware, timeout=WAIT).container_topology_aware_resources
@@ -276,7 +285,6 @@ def test_other_pods_leave_the_nodes_of_bound_pods_and_the_manager_learns_of_it(p
             for uid, pod in answer.pod_resources.items()
         }
 
-    assert plugin.get_topology_hints(request("open"), timeout=WAIT).resource_hints["memory"] == pb.ListOfTopologyHints()
     plugin.allocate(request("open"), timeout=WAIT)
     assert mems() == {"open": "0-3"}
     plugin.allocate(request("bound", annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=WAIT)
@@ -286,10 +294,40 @@ def test_other_pods_leave_the_nodes_of_bound_pods_and_the_manager_learns_of_it(p
     assert mems() == {"open": "0-3"}
 
 
+def test_a_container_without_a_preference_gets_no_list_of_hints_and_no_empty_one_later(plugin: Any) -> None:
+    levels = ("shared_cores", "reclaimed_cores", "system_cores")
+    plugin.allocate(request(annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=WAIT)
+    sidecar = request(container="sidecar", container_type=pb.SIDECAR, annotations=BOUND)
+    for message in [sidecar, *(request(level, annotations=annotations(level)) for level in levels)]:
+        assert hints_for(plugin, message) is None
+        info = plugin.allocate(message, timeout=WAIT).allocation_result.resource_allocation["memory"]
+        assert (bool(info.allocation_result), info.HasField("resource_hints")) == (True, False)
+        assert hints_for(plugin, message) is None
+
+
+def test_on_a_machine_with_one_numa_node_an_empty_hint_means_that_node(
+    start: Callable[..., MemoryPlugin], managers: Callable[..., Manager]
+) -> None:
+    start(topology=TOPOLOGY[:1])
+    manager = managers()
+    manager.scan()
+    answer = manager.plugin.allocate(request(annotations=BOUND, hint=pb.TopologyHint(preferred=True)), timeout=WAIT)
+    assert answer.allocation_result.resource_allocation["memory"].allocation_result == "0"
+
+
+def test_system_cores_may_use_the_nodes_of_bound_pods_only_where_the_ceiling_allows_the_level(plugin: Any) -> None:
+    plugin.allocate(request("bound", annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=WAIT)
+    for namespace, nodes in (("shop", "0,2-3"), ("kube-system", "0-3")):
+        message = request(namespace, annotations=annotations("system_cores"))
+        message.pod_namespace = namespace
+        result = plugin.allocate(message, timeout=WAIT).allocation_result
+        assert result.resource_allocation["memory"].allocation_result == nodes
+
+
 def test_init_containers_and_unknown_types_are_accepted_without_memory(plugin: Any) -> None:
     for kind in (pb.INIT, pb.EPHEMERAL, 77):
         message = request(container_type=kind, annotations=BOUND)
-        assert plugin.get_topology_hints(message, timeout=WAIT).resource_hints["memory"] == pb.ListOfTopologyHints()
+        assert hints_for(plugin, message) is None
         answer = plugin.allocate(message, timeout=WAIT)
         assert (answer.container_name, answer.HasField("allocation_result")) == ("main", False)
 
@@ -300,7 +338,7 @@ def test_the_manager_may_name_the_resource_differently(plugin: Any) -> None:
         resource_requests={"resource.katalyst.kubewharf.io/reclaimed_memory": 100 * GIB},
         annotations=annotations("reclaimed_cores"),
     )
-    assert "reclaimed_memory" in plugin.get_topology_hints(reclaimed, timeout=WAIT).resource_hints
+    assert hints_for(plugin, request(resource_name="other_memory", annotations=BOUND))
     result = plugin.allocate(reclaimed, timeout=WAIT).allocation_result.resource_allocation
     assert result["reclaimed_memory"].allocation_result == "0-3"
 
