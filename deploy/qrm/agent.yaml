@@ -53,8 +53,7 @@ spec:
       containers:
         - name: agent
           image: pysedna:0.1.0
-          # After a kill, the next priority must be raised before memory runs out again. So the agent goes first.
-          command: [nice, -n, "-10", pysedna, qrm]
+          command: [pysedna, qrm]
           args: [--http, ":8080"]
           env:
             - name: NODE_NAME
@@ -93,12 +92,12 @@ spec:
             capabilities:
               drop: [ALL]
               add:
-                - SYS_RESOURCE # decrease oom_score_adj, which protects a pod
+                - SYS_RESOURCE # decrease oom_score_adj, which protects a pod; lock the agent in memory
                 - DAC_OVERRIDE # change processes of other users
                 - BPF # notice kills at once
                 - PERFMON # the same
                 - SYSLOG # learn whose memory limit was reached
-                - SYS_NICE # for nice
+                - SYS_NICE # run before the process that fills the memory
           volumeMounts:
             - name: cgroup
               mountPath: /sys/fs/cgroup

@@ -136,6 +136,7 @@ def command(
     from qrm.metrics import AgentMetrics
     from qrm.node import Node, NodeConfig
     from qrm.pod_sources import ApiPods, FilePods, PodSource
+    from qrm.realtime import enter_realtime, normal_priority
 
     config = NodeConfig(
         enabled=enable_oom_priority,
@@ -146,6 +147,7 @@ def command(
         ceilings=ceilings,
     )
     registry = CollectorRegistry()
+    delays = enter_realtime()
     with ExitStack() as stack, one_line_errors():
         wait = stack.enter_context(stop_signal())
         pods: PodSource
@@ -162,8 +164,11 @@ def command(
         AgentMetrics(registry, node.agent.status)
         if http:
             alive: dict[str, Check] = {"sync": node.agent.check_alive}
-            health = HealthServer(http, {"healthz": alive, "readyz": node.checks()}, registry)
-            health.start()
+            health = HealthServer(
+                http, {"healthz": alive, "readyz": {**node.checks(), "realtime": lambda: delays}}, registry
+            )
+            with normal_priority():  # a flood of requests must not take a processor from the pods
+                health.start()
             stack.callback(health.stop)
             click.echo(f"health checks and metrics on http://{health.address}")
         stack.callback(node.stop)

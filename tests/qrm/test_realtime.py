@@ -1,0 +1,56 @@
+"""The agent's memory is locked and its threads run first. Each test has a process of its own, as both are permanent."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from typing import Any
+
+import pytest
+
+PROGRAM = """
+import json, os, sys, threading
+from pathlib import Path
+from qrm.realtime import enter_realtime, normal_priority
+
+def policy_of_a_new_thread():
+    found = []
+    thread = threading.Thread(target=lambda: found.append(os.sched_getscheduler(0)))
+    thread.start()
+    thread.join()
+    return {os.SCHED_OTHER: "normal", os.SCHED_RR: "real-time"}[found[0]]
+
+if "unprivileged" in sys.argv:
+    import resource
+    resource.setrlimit(resource.RLIMIT_MEMLOCK, (0, 0))
+    resource.setrlimit(resource.RLIMIT_RTPRIO, (0, 0))
+    if os.getuid() == 0:
+        os.setuid(65534)
+problems = enter_realtime()
+with normal_priority():
+    inside = policy_of_a_new_thread()
+locked = int(Path("/proc/self/status").read_text().partition("VmLck:")[2].split()[0])
+print(json.dumps({"problems": problems, "locked": locked, "policies": [inside, policy_of_a_new_thread()]}))
+"""
+
+
+def run(*arguments: str) -> Any:
+    return json.loads(
+        subprocess.run([sys.executable, "-c", PROGRAM, *arguments], capture_output=True, check=True).stdout
+    )
+
+
+def test_memory_is_locked_and_threads_run_first_unless_they_are_excepted() -> None:
+    result = run()
+    if result["problems"]:
+        pytest.skip(result["problems"])
+    assert result["locked"] > 0
+    assert result["policies"] == ["normal", "real-time"]
+
+
+def test_without_privileges_the_process_continues_and_names_what_it_needs() -> None:
+    result = run("unprivileged")
+    assert "CAP_SYS_RESOURCE" in result["problems"]
+    assert "CAP_SYS_NICE" in result["problems"]
+    assert (result["locked"], result["policies"]) == (0, ["normal", "normal"])
