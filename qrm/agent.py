@@ -1,4 +1,4 @@
-"""`Agent`: passes the pods of a node to the backends, and reacts to kills."""
+"""`Agent`: passes the pods of a node to the backends, and reacts to new containers and to kills."""
 
 from __future__ import annotations
 
@@ -18,11 +18,14 @@ from qrm.reports import KillKind, Reports
 from workqueue import ShutDown, WorkQueue
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["Agent", "AgentStatus", "Backend", "KillSource", "Tracker"]
+__all__ = ["Agent", "AgentStatus", "Backend", "KillSource", "StartSource", "Tracker"]
 
 
 PODS = "pods"
 """The name of the pod source among the problems."""
+
+STARTS = "starts"
+"""The name of the source of new containers among the problems."""
 
 SYNC_SECONDS = 5.0
 """The longest time between two synchronizations, as in Katalyst."""
@@ -69,12 +72,22 @@ class KillSource(Protocol):
         """Return the kills with all that is known about them, which takes longer."""
 
 
+class StartSource(Protocol):
+    """Reports containers before the status of their pod does, as `qrm.oom.starts.StartWatcher` does."""
+
+    def wait(self, timeout: float) -> bool:
+        """Return True as soon as a container has started or was removed, or False within `timeout` seconds."""
+
+    def complete(self, pods: Iterable[Pod]) -> list[Pod]:
+        """Return the pods with the containers that their status does not name yet."""
+
+
 class Tracker(Backend, Protocol):
     """A backend that knows the running containers: `ScoreAdjuster`, or `ContainerTracker` if that is not used."""
 
     @property
     def containers(self) -> Sequence[Container]:
-        """The running containers."""
+        """The running containers. Any thread may read this at any time."""
 
     def on_kills(self, pids: Iterable[int]) -> None:
         """React to the end of these processes."""
@@ -95,12 +108,13 @@ class AgentStatus:
 
 
 class Agent:
-    """Synchronizes all backends when a pod has changed, and at least every 5 s. Thread-safe.
+    """Synchronizes all backends when a pod has changed or a container starts, and at least every 5 s. Thread-safe.
 
     A backend that fails is reported and tried again, and does not keep the others from working.
 
     :param tracker: one of `backends`; it learns of each kill at once
     :param kills: None if kills cannot be observed
+    :param starts: None if containers are known only from the status of their pod
     """
 
     def __init__(
@@ -111,6 +125,7 @@ class Agent:
         reports: Reports,
         *,
         kills: KillSource | None = None,
+        starts: StartSource | None = None,
         clock: Clock | None = None,
     ) -> None:
         self._pods = pods
@@ -118,10 +133,15 @@ class Agent:
         self._tracker = tracker
         self._reports = reports
         self._kills = kills
+        self._starts = starts
         self._clock = clock or MonotonicClock()
         self._queue = WorkQueue[str]("qrm", clock=self._clock)
-        self._lock = threading.Lock()  # a backend may be called by one thread at a time
+        # One lock per backend: the reaction to a kill must not wait while another backend writes to the disk.
+        self._locks = {name: threading.Lock() for name in backends}
+        self._tracker_lock = next(self._locks[name] for name, backend in backends.items() if backend is tracker)
         self._problems = dict.fromkeys((PODS, *backends), "not synchronized yet")
+        if starts is not None:
+            self._problems[STARTS] = ""
         self._count = 0
         self._synced_at = self._clock.now()
         self._stopping = threading.Event()
@@ -134,6 +154,8 @@ class Agent:
         targets = [("qrm-sync", self._run)]
         if self._kills is not None:
             targets.append(("qrm-kills", self._watch_kills))
+        if self._starts is not None:
+            targets.append(("qrm-starts", self._watch_starts))
         self._threads = [threading.Thread(target=target, name=name, daemon=True) for name, target in targets]
         for thread in self._threads:
             thread.start()
@@ -144,12 +166,12 @@ class Agent:
         self._queue.shut_down()
         for thread in self._threads:
             thread.join()
-        with self._lock:
-            for name, backend in self._backends.items():
-                try:
+        for name, backend in self._backends.items():
+            try:
+                with self._locks[name]:
                     backend.close()
-                except (QrmError, OSError) as error:
-                    _log.error("cannot stop %s properly: %s", name, error)
+            except (QrmError, OSError) as error:
+                _log.error("cannot stop %s properly: %s", name, error)
         self._pods.stop()  # last: it may take seconds, in which a second Ctrl-C can interrupt the shutdown
 
     def status(self) -> AgentStatus:
@@ -179,12 +201,12 @@ class Agent:
         :raises QrmError: a backend failed; the others have been called
         """
         problems = []
-        with self._lock:
-            for name, backend in self._backends.items():
-                try:
+        for name, backend in self._backends.items():
+            try:
+                with self._locks[name]:
                     backend.remove(uid)
-                except (QrmError, OSError) as error:
-                    problems.append(f"{name}: {error}")
+            except (QrmError, OSError) as error:
+                problems.append(f"{name}: {error}")
         if problems:
             raise QrmError(f"cannot remove the pod with the UID {uid}: {'; '.join(problems)}")
 
@@ -203,11 +225,13 @@ class Agent:
         pods: Collection[Pod] = ()
         with self._record_failure(PODS):
             pods = self._pods.pods()
+            if self._starts is not None:
+                pods = self._starts.complete(pods)
             self._count = len(pods)
             self._reports.update(pods)
         if not self._problems[PODS]:
             for name, backend in self._backends.items():
-                with self._record_failure(name), self._lock:
+                with self._record_failure(name), self._locks[name]:
                     backend.sync(pods)
         self._synced_at = self._clock.now()
 
@@ -230,6 +254,15 @@ class Agent:
             _log.info("%s: works", name)
         self._problems[name] = problem
 
+    def _watch_starts(self) -> None:
+        assert self._starts is not None
+        while not self._stopping.is_set():
+            with self._record_failure(STARTS):
+                if self._starts.wait(0.5):
+                    self._queue.add(_SYNC)
+            if self._problems[STARTS]:
+                self._stopping.wait(RETRY_SECONDS)
+
     def _watch_kills(self) -> None:
         assert self._kills is not None
         while not self._stopping.is_set():
@@ -242,11 +275,12 @@ class Agent:
                 self._stopping.wait(1.0)
 
     def _react(self, kills: Sequence[Kill], source: KillSource) -> None:
-        containers: Sequence[Container] = ()
+        # A synchronization in progress may drop the victim, or add it.
+        containers = list(self._tracker.containers)
         pids = [kill.pid for kill in kills if source.local_ids]
         try:
-            with self._lock:
-                containers = self._tracker.containers
+            with self._tracker_lock:
+                containers = list({each.cgroup: each for each in (*containers, *self._tracker.containers)}.values())
                 self._tracker.on_kills(pids)  # first: the next kill may follow in milliseconds
         finally:
             if not source.local_ids:

@@ -19,6 +19,7 @@ __all__ = [
     "CgroupFinder",
     "Hierarchies",
     "check_found",
+    "children",
     "container_cgroups",
     "hierarchies",
     "is_oom_group",
@@ -90,7 +91,7 @@ def walk(root: str) -> Iterator[str]:
     """Yield every cgroup below `root`. Cgroups that are removed at the same time may be missing."""
     stack = [root]
     while stack:
-        below = _children(stack.pop())
+        below = children(stack.pop())
         yield from below
         stack += below
 
@@ -119,11 +120,10 @@ def is_oom_group(cgroup: str) -> bool:
         return False
 
 
-def _children(cgroup: str) -> list[str]:
+def children(cgroup: str) -> list[str]:
+    """Return the cgroups directly below a cgroup; none if it no longer exists."""
     try:
-        if (
-            os.stat(cgroup).st_nlink == 2
-        ):  # no directory in it, as for nearly all containers; listing the files takes long
+        if os.stat(cgroup).st_nlink == 2:  # no directory in it, as in most containers; listing the files is slow
             return []
         with os.scandir(cgroup) as entries:
             return [entry.path for entry in entries if entry.is_dir(follow_symlinks=False)]

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from qrm.agent import PODS, Agent, Backend, Tracker
+from qrm.agent import PODS, STARTS, Agent, Backend, Tracker
 from qrm.bpf import Capabilities, KillObserver, MapConfig, MapInitializer, probe
 from qrm.bpf.initializer import DEFAULT_PATH
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
@@ -19,6 +19,7 @@ from qrm.errors import BpfError
 from qrm.oom.cgroup_ids import CgroupIds
 from qrm.oom.running import ContainerTracker
 from qrm.oom.score_adj import ScoreAdjuster
+from qrm.oom.starts import StartWatcher
 from qrm.oom.syncer import Syncer
 from qrm.pod_sources import PodSource
 from qrm.qos import PRIORITY_KEY
@@ -94,7 +95,8 @@ class Node:
         if tracker is None:
             backends["containers"] = tracker = ContainerTracker(roots.memory)
         self._observer = self._observe()
-        self.agent = Agent(pods, backends, tracker, Reports(record), kills=self._observer)
+        self._starts = self._watch_starts(roots.memory)
+        self.agent = Agent(pods, backends, tracker, Reports(record), kills=self._observer, starts=self._starts)
 
     def start(self) -> None:
         """Start all threads. Raises QrmError if another process uses the state of the memory plugin."""
@@ -111,6 +113,8 @@ class Node:
         self.agent.stop()
         if self._observer is not None:
             self._observer.close()
+        if self._starts is not None:
+            self._starts.close()
 
     def checks(self) -> dict[str, Callable[[], str]]:
         """Return the checks of readiness by name. They raise QrmError, or return what could work better."""
@@ -120,6 +124,15 @@ class Node:
         if name in self.agent.status().problems:
             self.agent.check(name)
         return self._details[name]() if name in self._details else ""
+
+    def _watch_starts(self, root: str) -> StartWatcher | None:
+        try:
+            return StartWatcher(root)
+        except OSError as error:
+            problem = f"{error.strerror}; new containers get their priority only after about a second"
+            _log.warning("%s", problem)
+            self._details[STARTS] = lambda: problem
+            return None
 
     def _observe(self) -> KillObserver | None:
         try:

@@ -31,6 +31,8 @@ class Pod:
     """Whether it is a static pod or has a system priority class."""
     ceiling: int = LAST
     """The highest priority that it may have."""
+    starting: bool = False
+    """Whether a container may start at any moment: the pod is pending, or a container waits to be restarted."""
     priority: int = field(init=False)
     """The OOM priority that the pod gets on the node. It is derived from the other fields."""
     problem: str = field(init=False)
@@ -54,10 +56,11 @@ class Pod:
         :param ceilings: the highest priority in each namespace
         """
         metadata, status = pod["metadata"], pod.get("status") or {}
+        statuses = [container for key in _STATUSES for container in status.get(key) or ()]
+        waiting = any("waiting" in (container.get("state") or {}) for container in statuses)
         running = {
             container["name"]: container["containerID"].rpartition("://")[2]
-            for key in _STATUSES
-            for container in status.get(key) or ()
+            for container in statuses
             if container.get("containerID") and "running" in (container.get("state") or {})
         }
         namespace, annotations = metadata.get("namespace", ""), metadata.get("annotations") or {}
@@ -71,4 +74,5 @@ class Pod:
             node_critical=priority_class == "system-node-critical",
             critical=priority_class in _SYSTEM_CLASSES or MIRROR_KEY in annotations,
             ceiling=ceilings.for_pod(namespace, annotations),
+            starting=status.get("phase") == "Pending" or (status.get("phase") == "Running" and waiting),
         )

@@ -78,17 +78,25 @@ class Container:
         return self.priority != IGNORED and self.native != EXEMPT
 
 
-def adjustments(containers: Iterable[Container]) -> dict[Container, int]:
+def adjustments(containers: Iterable[Container], *, starting: Iterable[int] = ()) -> dict[Container, int]:
     """Return the `oom_score_adj` that containers need so that the kernel follows the priorities.
 
     A container that is not in the result keeps its native value: it takes no part, or there is only one priority.
     Containers with equal priorities keep the differences between their native values, so the kernel's own order decides
     among them.
+
+    :param starting: the priorities of pods that may start a container at any moment. Such a pod may also stay pending,
+        so it never changes the order of the running containers. But if these have only one priority, and a higher one,
+        they are protected in advance.
     """
     ordered = [container for container in containers if container.takes_part]
     lowest = min((container.priority for container in ordered), default=LAST)
     if all(container.priority == lowest for container in ordered):
-        return {}
+        if all(priority == IGNORED or priority >= lowest for priority in starting):
+            return {}
+        natives = [container.native for container in ordered]
+        protected = process_adjustments(natives, min(max(natives, default=0), 0))
+        return {container: protected[container.native] for container in ordered}
     raise_by = HIGHEST - max(container.native for container in ordered if container.priority == lowest)
     return {
         container: container.native + raise_by if container.priority == lowest else min(container.native, 0)

@@ -46,6 +46,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     cgroups = finder.find(container for pod in pods for container in pod.containers.values())
     found, hidden = [], 0
     for pod in pods:
+        names = {name for name, container in pod.containers.items() if name != container}  # see StartWatcher.complete
         for name, container in pod.containers.items():
             path = cgroups.get(container)
             if path is None:
@@ -59,7 +60,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
             with contextlib.suppress(FileNotFoundError):  # the container has just ended
                 found.append(
                     Container(
-                        name=f"{pod}/{name}" if len(pod.containers) > 1 else str(pod),
+                        name=f"{pod}/{name}" if name in names and len(names) > 1 else str(pod),
                         priority=pod.priority,
                         native=native_score_adj(path, scores),
                         uid=pod.uid,

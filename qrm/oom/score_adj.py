@@ -50,6 +50,7 @@ class ScoreAdjuster:
         """The names of containers whose value the kernel refused to decrease, because CAP_SYS_RESOURCE is missing."""
         self._finder = CgroupFinder(root)
         self._values: dict[Container, int] = {}
+        self._starting: dict[str, int] = {}  # the priorities of pods that may start a container, by UID
         self._dying: dict[int, int] = {}  # killed processes that may still be listed, and when they started
 
     def sync(self, pods: Collection[Pod]) -> None:
@@ -66,7 +67,8 @@ class ScoreAdjuster:
             containers = [container for pod in pods for container in pod.containers.values()]
             check_found(containers, self._finder.find(containers))
         before, self.containers = self.containers, found
-        self._values = adjustments(self.containers)
+        self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
+        self._values = adjustments(self.containers, starting=self._starting.values())
         present = {container.cgroup for container in self.containers}
         left = [container for container in before if container.cgroup not in present]
         self._apply([*self.containers, *left], just_read=frozenset(self.containers))
@@ -108,7 +110,7 @@ class ScoreAdjuster:
             return []
         before = self._values
         self.containers = tuple(filter(None, (changes.get(container, container) for container in self.containers)))
-        self._values = adjustments(self.containers)
+        self._values = adjustments(self.containers, starting=self._starting.values())
         return [container for container in self.containers if self._values.get(container) != before.get(container)]
 
     def _survivors(self, container: Container, victims: Collection[int]) -> Container | None:

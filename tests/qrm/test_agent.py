@@ -6,6 +6,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -95,6 +96,24 @@ class Kills:
         return kills
 
 
+class Starts:
+    """A source of new containers that the test fills."""
+
+    def __init__(self) -> None:
+        self.waiting: queue.Queue[str] = queue.Queue()
+        self.started: dict[str, str] = {}
+
+    def wait(self, timeout: float) -> bool:
+        try:
+            self.started = {"new": self.waiting.get(timeout=0.05)}
+        except queue.Empty:
+            return False
+        return True
+
+    def complete(self, pods: Iterable[Pod]) -> list[Pod]:
+        return [replace(pod, containers={**pod.containers, **self.started}) for pod in pods]
+
+
 class Setup:
     """An agent with two backends; the second knows the containers."""
 
@@ -103,7 +122,16 @@ class Setup:
         self.pods, self.first, self.second, self.kills = Pods(self.clock), Recording(), Recording(), Kills()
         self.events: queue.Queue[tuple[str, str, str]] = queue.Queue()
         backends = {"first": self.first, "second": self.second}
-        self.agent = Agent(self.pods, backends, self.second, Reports(self.record), kills=self.kills, clock=self.clock)
+        self.starts = Starts()
+        self.agent = Agent(
+            self.pods,
+            backends,
+            self.second,
+            Reports(self.record),
+            kills=self.kills,
+            starts=self.starts,
+            clock=self.clock,
+        )
 
     def record(self, pod: Any, type: str, reason: str, message: str) -> None:
         self.events.put((pod["metadata"]["name"], reason, message))
@@ -200,6 +228,26 @@ def test_a_kill_reaches_the_backend_at_once_and_becomes_an_event(setup: Setup) -
     setup.kills.waiting.put([Kill(7)])
     assert setup.second.next() == ("killed", [7])
     assert setup.events.get(timeout=WAIT) == ("web", "OOMKilled", "the kernel killed shop/web (priority 5)")
+
+
+def test_a_kill_does_not_wait_for_another_backend(setup: Setup) -> None:
+    entered, blocked = threading.Event(), threading.Event()
+    setup.first.sync = lambda pods: (entered.set(), blocked.wait())  # type: ignore[assignment, method-assign, return-value, func-returns-value]
+    setup.agent.start()
+    try:
+        assert entered.wait(WAIT)
+        setup.kills.waiting.put([Kill(7)])
+        assert setup.second.next() == ("killed", [7])
+    finally:
+        blocked.set()
+
+
+def test_a_new_container_reaches_all_backends_before_any_time_passes(setup: Setup) -> None:
+    setup.agent.start()
+    assert setup.first.next() == setup.second.next() == ("sync", [WEB])
+    setup.starts.waiting.put("b" * 64)
+    both = replace(WEB, containers={**WEB.containers, "new": "b" * 64})
+    assert setup.first.next() == setup.second.next() == ("sync", [both])
 
 
 def test_process_ids_of_another_namespace_are_not_taken_for_local_ones(setup: Setup) -> None:

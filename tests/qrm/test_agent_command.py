@@ -100,7 +100,10 @@ def test_the_least_important_pods_are_killed_first_and_each_kill_is_reported(tmp
                 killed = next(line for line in process.stdout if "pod demo/" in line)
                 assert re.findall(r"demo/\w+", killed)[0] == victim
             assert 'pod="batch",priority="-50"} 1.0' in get(f"{address}/metrics")
-            assert "[+]oom-score-adj ok" in get(f"{address}/readyz?verbose")
+            ready = get(f"{address}/readyz?verbose")
+            assert "[+]oom-score-adj ok" in ready
+            assert "[+]starts ok" in ready
+            assert "[+]realtime ok" in ready
             process.send_signal(signal.SIGTERM)
             assert process.wait(30) == 0
 

@@ -57,7 +57,7 @@ def test_the_backend_is_the_chosen_one_or_the_one_that_works(
     no, evaluator = Capability("anything", False), Capability("follow the map", hook, "" if hook else "no such hook")
     monkeypatch.setattr(node, "probe", lambda path: Capabilities(no, Capability("pin", True), evaluator, no, no))
     made = Node(config, pods, no_record)
-    assert {name for name in made.agent.status().problems if name not in ("pods", "containers")} == expected
+    assert {name for name in made.agent.status().problems if name not in ("pods", "starts", "containers")} == expected
     assert expected <= made.checks().keys()
     if config == NodeConfig() and not hook:
         assert made.checks()["map"]() == "not used: no such hook"

@@ -1,0 +1,132 @@
+"""`StartWatcher`: notices a container before its program runs. The status of its pod names it about a second later.
+
+inotify reports that the runtime has created a cgroup inside that of a pod. The watcher then checks this cgroup every
+10 ms until it has the container's first process, which the runtime still has to set up before it starts the program.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import errno
+import os
+import re
+import select
+import time
+from collections.abc import Iterable
+from dataclasses import replace
+
+from qrm.cgroups import children, container_cgroups, processes
+from qrm.oom.running import namespace_ids, score_adjs
+from qrm.pods import Pod
+
+__all__ = ["StartWatcher"]
+
+_POLL_SECONDS = 0.01
+_PATIENCE_SECONDS = 30.0
+"""A container that has not started after this time is left to the status of its pod."""
+
+_SANDBOX = -998
+"""The `oom_score_adj` of a pod's pause container. The kubelet gives higher values to all others."""
+
+_POD = re.compile(r"pod(?P<uid>[0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12})")  # systemd needs underscores
+_IN_CREATE, _IN_DELETE = 0x100, 0x200
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+class StartWatcher:
+    """A `qrm.agent.StartSource`. One thread may call `wait`, while others call `complete`.
+
+    It misses static pods, whose cgroups have another UID, and pods with `hostPID`.
+
+    :param root: where the hierarchy of the memory controller is mounted
+    :raises OSError: inotify is not available, or `fs.inotify.max_user_instances` is reached
+    """
+
+    def __init__(self, root: str) -> None:
+        self._root = root
+        self._fd = _checked(_libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC), root)
+        self._poll = select.poll()
+        self._poll.register(self._fd, select.POLLIN)
+        self._watches: set[int] = set()
+        self._outdated = True
+        self._cgroups: dict[str, str] = {}  # {container ID: path}
+        self._starting: dict[str, float] = {}  # {container ID: when to give up}
+        self._started: dict[str, str] = {}  # {container ID: UID of the pod}; replaced, never changed
+
+    def wait(self, timeout: float) -> bool:
+        """Return whether a container has started or was removed. Waits at most `timeout` seconds, often less.
+
+        :raises OSError: a cgroup cannot be read or watched; the next call tries again
+        """
+        if self._outdated or self._poll.poll(1000 * (min(timeout, _POLL_SECONDS) if self._starting else timeout)):
+            self._outdated = True
+            self._scan()
+            self._outdated = False
+        started = {container: uid for container, uid in self._started.items() if container in self._cgroups}
+        for container, deadline in list(self._starting.items()):
+            path = self._cgroups[container]
+            score = _initial_score_adj(path)
+            if score is not None or time.monotonic() > deadline:
+                del self._starting[container]
+            if score is not None and score > _SANDBOX and (pod := _POD.search(path)):
+                started[container] = pod["uid"].replace("_", "-")
+        before, self._started = self._started, started
+        return started != before
+
+    def complete(self, pods: Iterable[Pod]) -> list[Pod]:
+        """Return the pods with the containers that their status does not name yet. The ID serves as their name."""
+        by_pod: dict[str, list[str]] = {}
+        for container, uid in self._started.items():
+            by_pod.setdefault(uid, []).append(container)
+        completed = []
+        for pod in pods:
+            new = {each: each for each in by_pod.get(pod.uid, ()) if each not in pod.containers.values()}
+            completed.append(replace(pod, containers={**pod.containers, **new}) if new else pod)
+        return completed
+
+    def close(self) -> None:
+        """Stop watching."""
+        if self._fd >= 0:
+            os.close(self._fd)
+        self._fd = -1
+
+    def _scan(self) -> None:
+        """Find the containers, and watch the cgroups above them. Events are only a hint, so lost ones do no harm."""
+        with contextlib.suppress(BlockingIOError):
+            while os.read(self._fd, 1 << 16):
+                pass
+        watches, found, stack = set(), dict[str, str](), [self._root]
+        while stack:
+            path = stack.pop()
+            with contextlib.suppress(FileNotFoundError):  # the watch comes first, so that no new child is missed
+                watches.add(
+                    _checked(_libc.inotify_add_watch(self._fd, os.fsencode(path), _IN_CREATE | _IN_DELETE), path)
+                )
+            below = children(path)
+            if _POD.search(path):
+                found |= container_cgroups(below)
+            else:  # the kubelet's cgroup is at the top, or one level down if it has a `cgroupRoot`
+                stack += [child for child in below if path == self._root or "kubepods" in child[len(self._root) :]]
+        for watch in self._watches - watches:  # cgroupfs keeps the watch of a removed cgroup
+            _libc.inotify_rm_watch(self._fd, watch)
+        new = dict.fromkeys(found.keys() - self._cgroups.keys(), time.monotonic() + _PATIENCE_SECONDS)
+        self._starting = {container: end for container, end in self._starting.items() if container in found} | new
+        self._watches, self._cgroups = watches, found
+
+
+def _initial_score_adj(cgroup: str) -> int | None:
+    """Return the `oom_score_adj` of a new container, or None if the runtime may not have set it yet.
+
+    The runtime's helper enters the cgroup with the runtime's own value. It sets that of the container before it creates
+    a process in the container's PID namespace.
+    """
+    return max(score_adjs(pid for pid in processes(cgroup) if len(namespace_ids(pid)) > 1).values(), default=None)
+
+
+def _checked(result: int, path: str) -> int:
+    if result >= 0:
+        return result
+    number = ctypes.get_errno()
+    hint = "; increase the limits in /proc/sys/fs/inotify" if number in (errno.EMFILE, errno.ENOSPC) else ""
+    raise OSError(number, f"cannot watch {path}: {os.strerror(number)}{hint}")
