@@ -10,6 +10,9 @@ PYTEST_ARGS ?=
 DEMO_ARGS ?=
 BENCH_ARGS ?=
 SOAK_ARGS ?=
+# The committed BPF objects come from Debian 12's clang-14, llvm-14 and libbpf-dev. Other versions produce other bytes.
+CLANG ?= clang-14
+LLVM_STRIP ?= llvm-strip-14
 
 BIN := $(VENV)/bin
 # Each target installs only the extra of setup.cfg that it needs.
@@ -17,11 +20,15 @@ INSTALLED := $(VENV)/.installed-test
 PIP := $(BIN)/python -m pip --disable-pip-version-check install --quiet --constraint constraints.txt
 MYPY_FOR = $(BIN)/mypy --platform $(1) --cache-dir .mypy_cache/$(1) --no-warn-unreachable --no-warn-unused-ignores
 PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal --durations 20
+BPF_SOURCES := $(wildcard qrm/bpf/*.bpf.c tests/qrm/bpf/*.bpf.c)
+# Compiles $$source into the file $(1). -g is for the BTF that CO-RE needs; DWARF is stripped, and all paths are relative.
+COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-dir=. -fno-addrsig -c $$source -o $(1) \
+	&& $(LLVM_STRIP) --strip-debug $(1)
 
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test test-all soak kube test-kube bench coverage format lint docs protocol dist clean
+.PHONY: help demo test test-all soak kube test-kube bench coverage format lint docs protocol bpf check-bpf dist clean
 
 help:  ## what can be made
 	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-10s %s\n", $$1, $$2}'
@@ -78,6 +85,14 @@ protocol:  ## compile the .proto files of the memory plugin after a change
 	.venv-protoc/bin/python -m pip --disable-pip-version-check install --quiet grpcio-tools==1.86.0
 	cd qrm/plugin/protocol && $(abspath .venv-protoc)/bin/python -m grpc_tools.protoc --proto_path=. \
 		--descriptor_set_out=descriptors.binpb --pyi_out=. *.proto
+
+bpf:  ## compile the BPF programs after a change
+	@for source in $(BPF_SOURCES); do echo "compiling $$source"; $(call COMPILE_BPF,$${source%.c}.o) || exit; done
+
+check-bpf:  ## check that the committed BPF objects match their sources
+	@mkdir -p build
+	@for source in $(BPF_SOURCES); do $(call COMPILE_BPF,build/check.bpf.o) || exit; \
+		cmp -s build/check.bpf.o $${source%.c}.o || { echo "$${source%.c}.o does not match its source: run make bpf" >&2; exit 1; }; done
 
 dist:  ## build the archives for PyPI, and check them
 	@test -x .venv-dist/bin/python || $(PYTHON) -m venv .venv-dist
