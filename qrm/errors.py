@@ -5,7 +5,7 @@ QrmError
 ├── InvalidRequest       (also ValueError)  the memory plugin cannot understand a request
 ├── NotAllocated         (also LookupError) the container has no memory allocated
 ├── NotEnoughMemory                         the node has no room for the container
-└── BpfError             (also OSError)     the kernel refused a BPF call
+└── BpfError             (also OSError)     a BPF call failed, or libbpf is missing
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class NotEnoughMemory(QrmError):
 
 
 class BpfError(QrmError, OSError):
-    """The kernel refused a BPF call. `errno` says why, and the message what to do about it."""
+    """A BPF call failed, or libbpf is missing. `errno` says why, and the message what to do about it."""
 
     def __str__(self) -> str:
         return str(self.strerror)

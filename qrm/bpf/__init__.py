@@ -1,7 +1,8 @@
-"""BPF maps and programs through the system call bpf(2). Needs neither a compiler nor libbpf.
+"""BPF maps and programs, through the system's libbpf. Without that library, using them raises `BpfError`.
 
 `maps` has the hash map that the priorities are written to, `initializer` gets it, `evaluator` makes the kernel follow
 it where there is a hook, `kills` reports what the kernel kills, and `capabilities` says what works on this machine.
+The programs are the `*.bpf.c` files. They are shipped compiled, and `objects` loads them.
 """
 
 from qrm.bpf.capabilities import Capabilities, Capability, probe

@@ -104,7 +104,7 @@ def _evaluate(path: str) -> str:
         if others := users(pinned):
             return f"the program {others[0]!r} uses it"
     with HashMap.create(name="probe", max_entries=1) as empty:
-        os.close(load_evaluator(empty))
+        load_evaluator(empty).close()
     return ""
 
 

@@ -1,7 +1,8 @@
 """`MapInitializer`: gets the map of priorities and attaches the evaluator in the background.
 
 How to get the map depends on the kernel and on who owns its OOM policy. So functions can be registered, as in Katalyst:
-a function that loads another policy returns the map that this policy reads.
+a function that loads another policy returns the map that this policy reads. A policy in an object file needs no
+function: register its path.
 """
 
 from __future__ import annotations
@@ -12,9 +13,11 @@ import os
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Self
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple, Protocol, Self
 
-from qrm.bpf.evaluator import attach_evaluator
+from qrm.bpf.evaluator import attach_evaluator, attach_policy
 from qrm.bpf.maps import HashMap
 from qrm.errors import BpfError
 
@@ -59,33 +62,60 @@ def reuse_or_create(config: MapConfig) -> HashMap:
     return HashMap.open_or_create(config.path, name=config.name, max_entries=config.max_entries)
 
 
+class Attachment(Protocol):
+    """Programs that are attached to the kernel."""
+
+    def close(self) -> None:
+        """Detach them."""
+
+
+Attach = Callable[[HashMap], Attachment]
+
+
+class Source(NamedTuple):
+    """A registered way to get the map."""
+
+    name: str
+    function: InitFunction
+    attach: Attach | None = None
+    """Attaches the source's own programs; None to use the evaluator."""
+
+
 class InitRegistry:
-    """Functions that may return the map of priorities. Thread-safe."""
+    """Functions and object files that may provide the map of priorities. Thread-safe."""
 
     def __init__(self) -> None:
-        self._functions: dict[str, tuple[int, InitFunction]] = {}
+        self._sources: dict[str, tuple[int, Source]] = {}
         self.register("reuse or create", reuse_or_create, order=1000)
 
-    def register(self, name: str, function: InitFunction, *, order: int = 0) -> None:
-        """Add a function. Those with a lower `order` are tried first; the same name again replaces the function.
+    def register(self, name: str, source: InitFunction | str | os.PathLike[str], *, order: int = 0) -> None:
+        """Add a source of the map. Those with a lower `order` are tried first; the same name again replaces the source.
 
-        :param name: identifies the function
-        :param function: opens or creates the map for a `MapConfig`
+        An object file must define a hash map `oom_priority` from `__u64` to `__s64`, which is replaced with the pinned
+        map. Its programs are attached as their sections say, instead of the evaluator. If that fails, no program is
+        attached, and `MapStatus.evaluator` says why.
+
+        :param name: identifies the source
+        :param source: a function that opens or creates the map for a `MapConfig`, or the path of a BPF object file
         :param order: its position among the others
+        :raises FileNotFoundError: the object file does not exist
         """
-        if name in self._functions:
-            _log.warning("the function %r that initializes the BPF map is replaced", name)
-        self._functions[name] = (order, function)
+        if callable(source):
+            added = Source(name, source)
+        else:
+            added = Source(name, reuse_or_create, partial(attach_policy, Path(source).resolve(strict=True)))
+        if name in self._sources:
+            _log.warning("the source %r of the BPF map is replaced", name)
+        self._sources[name] = (order, added)
 
-    def functions(self) -> list[tuple[str, InitFunction]]:
-        """Return the names and functions in the order in which they are tried."""
-        ordered = sorted(self._functions.items(), key=lambda item: item[1][0])
-        return [(name, function) for name, (_, function) in ordered]
+    def sources(self) -> list[Source]:
+        """Return the sources in the order in which they are tried."""
+        return [source for _, source in sorted(self._sources.values(), key=lambda item: item[0])]
 
 
 _registry = InitRegistry()
 register_init = _registry.register
-"""Add a function to the registry that every `MapInitializer` uses by default; see `InitRegistry.register`."""
+"""Add a source to the registry that every `MapInitializer` uses by default; see `InitRegistry.register`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,11 +123,11 @@ class MapStatus:
     """What is active, and why not more."""
 
     source: str = ""
-    """The name of the function that returned the map; empty if there is no map."""
+    """The name of the source that provided the map; empty if there is no map."""
     problem: str = "not initialized yet"
     """Why there is no map; empty if there is one."""
     evaluator: str = "not attached yet"
-    """Why the evaluator is not attached; empty if it is."""
+    """Why the evaluator, or the object file that replaces it, is not attached; empty if it is."""
 
 
 class MapInitializer:
@@ -106,8 +136,8 @@ class MapInitializer:
     Call `current` and `close` from one thread at a time, because both may close a map that `current` returned before.
 
     :param config: where the map is pinned, and its size; None for the defaults
-    :param registry: the functions that may provide the map
-    :param attach: makes the kernel use the map, and returns a file descriptor to close when it should stop
+    :param registry: the sources that may provide the map
+    :param attach: makes the kernel use the map, until its result is closed; not used with an object file
     """
 
     def __init__(
@@ -115,16 +145,16 @@ class MapInitializer:
         config: MapConfig | None = None,
         *,
         registry: InitRegistry | None = None,
-        attach: Callable[[HashMap], int] = attach_evaluator,
+        attach: Attach = attach_evaluator,
     ) -> None:
         self.config = config or MapConfig()
         self._registry = registry or _registry
-        self._attach = attach
+        self._attach = self._default_attach = attach
         self._lock = threading.Lock()  # for `_map`, `_source` and `_program`
         self._map: HashMap | None = None
         self._source = ""
         self._problem = "not initialized yet"
-        self._program: int | None = None
+        self._program: Attachment | None = None
         self._program_map = 0  # the ID of the map for which attaching the program was tried
         self._program_problem = "not attached yet"
         self._wake = threading.Event()
@@ -200,7 +230,7 @@ class MapInitializer:
 
     def _initialize(self) -> None:
         problems = []
-        for name, function in self._registry.functions():
+        for name, function, attach in self._registry.sources():
             try:
                 found = function(self.config)
                 if found is not None:
@@ -211,11 +241,12 @@ class MapInitializer:
             if found is None:
                 problems.append(f"{name}: returned no map")
                 continue
+            self._attach = attach or self._default_attach
             with self._lock:
                 self._map, self._source = found, name
                 if self._stopped:  # `close` did not wait for this
                     self._drop()
-            _log.info("the BPF map at %s comes from the function %r", self.config.path, name)
+            _log.info("the BPF map at %s comes from the source %r", self.config.path, name)
             return
         problem = "; ".join(problems)
         if problem != self._problem:
@@ -269,5 +300,5 @@ class MapInitializer:
 
     def _detach(self) -> None:
         if self._program is not None:
-            os.close(self._program)
+            self._program.close()
         self._program, self._program_problem = None, "not attached yet"

@@ -1,6 +1,6 @@
 """`KillObserver`: reports each process that the kernel kills because memory ran out, within milliseconds.
 
-A BPF program on the tracepoint `mark_victim` reports at once who was killed. The kernel's log adds whose limit was
+`kills.bpf.c`, on the tracepoint `mark_victim`, reports at once who was killed. The kernel's log adds whose limit was
 reached, and is enough where BPF is not available.
 """
 
@@ -8,21 +8,19 @@ from __future__ import annotations
 
 import ctypes
 import errno
-import mmap
 import os
 import re
 import select
 import struct
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Self
 
-from qrm.bpf.btf import Btf
-from qrm.bpf.program import STACK, Code, Helper, attach, load
-from qrm.bpf.syscall import Command, MapCreate, bpf
+from qrm.bpf.objects import BpfObject
 from qrm.errors import BpfError
 
-__all__ = ["Kill", "KillLog", "KillObserver", "mark_victim"]
+__all__ = ["Kill", "KillLog", "KillObserver"]
 
 _HOST_PID_NAMESPACE = 0xEFFFFFFC
 """Its inode, which is the same on every machine."""
@@ -61,7 +59,7 @@ class KillObserver:
         self._log: _KernelLog | _SystemLog | None = None
         try:
             self._ring = _Ring()
-        except (BpfError, LookupError, OSError, ValueError) as error:
+        except BpfError as error:
             self.problems += (f"no BPF program: {error}",)
         try:
             self._log = _KernelLog()
@@ -124,83 +122,32 @@ class KillObserver:
         self.close()
 
 
-_RECORD = struct.Struct("<QI4x16s")  # the cgroup's ID, the process, its command
-
-
-def mark_victim(btf: Btf, ring: int) -> Code:
-    """Assemble the program: it puts a `_RECORD` of each victim into the ring buffer with the file descriptor `ring`."""
-    record = -8 - _RECORD.size
-    code = Code()
-    code.load(6, 1, 0)
-    code.set(7, 0)
-    for position in range(0, _RECORD.size, 8):
-        code.store(record + position, 7)
-    if btf.tracepoint_takes_pointer("mark_victim"):
-        memory = btf.enumerator("cgroup_subsys_id", "memory_cgrp_id")
-        code.read(record + 8, 4, 6, btf.offset("task_struct", "tgid"))
-        code.read(record + 16, 16, 6, btf.offset("task_struct", "comm"))
-        code.follow(7, 6, btf.offset("task_struct", "cgroups"))
-        code.follow(7, 7, btf.offset("css_set", "subsys") + 8 * memory)
-        code.follow(7, 7, btf.offset("cgroup_subsys_state", "cgroup"))
-        code.follow(7, 7, btf.offset("cgroup", "kn"))
-        code.read(record, 8, 7, btf.offset("kernfs_node", "id"))
-    else:  # older kernels give the process ID instead of the process
-        code.store(record + 8, 6, 4)
-    code.use_map(1, ring)
-    code.copy(2, STACK)
-    code.add(2, record)
-    code.set(3, _RECORD.size)
-    code.set(4, 0)
-    code.call(Helper.RINGBUF_OUTPUT)
-    code.exit(0)
-    return code
-
-
 class _Ring:
-    """The program and its ring buffer. Needs Linux 5.8 with BTF, CAP_BPF and CAP_PERFMON."""
+    """The program and its ring buffer. Needs libbpf, Linux 5.8 with BTF, CAP_BPF and CAP_PERFMON."""
 
-    _TYPE, _SIZE = 27, 1 << 16
-    _BUSY, _DISCARDED, _LENGTH = 1 << 31, 1 << 30, (1 << 30) - 1
+    _OBJECT = Path(__file__).with_name("kills.bpf.o")
+    _RECORD = struct.Struct("QQ16s")  # struct kill
 
     def __init__(self) -> None:
-        self._fds: list[int] = []
+        self._object = BpfObject(self._OBJECT)
         try:
-            ring = MapCreate(type=self._TYPE, max_entries=self._SIZE, name=b"oom_kills")
-            self._fds.append(bpf(Command.MAP_CREATE, ring, "create a ring buffer"))
-            program = load(mark_victim(Btf.of_kernel(), self._fds[0]), "oom_kills")
-            try:
-                self._fds.append(attach(program, "mark_victim"))
-            finally:
-                os.close(program)
-            self._consumed = mmap.mmap(self._fds[0], mmap.PAGESIZE)
-            # The kernel maps the data twice in a row, so that no record is split.
-            size = mmap.PAGESIZE + 2 * self._SIZE
-            self._produced = mmap.mmap(self._fds[0], size, prot=mmap.PROT_READ, offset=mmap.PAGESIZE)
+            self._ring = self._object.ring_buffer("kills")
+            self._object.attach()
         except BaseException:
             self.close()
             raise
 
     def fileno(self) -> int:
-        return self._fds[0]
+        return self._ring.fileno()
 
     def read(self) -> list[Kill]:
-        kills = []
-        (position,) = struct.unpack_from("<Q", self._consumed)
-        while position < struct.unpack_from("<Q", self._produced)[0]:
-            start = mmap.PAGESIZE + position % self._SIZE
-            (header,) = struct.unpack_from("<I", self._produced, start)
-            if header & self._BUSY:  # the kernel is still writing it
-                break
-            if not header & self._DISCARDED:
-                cgroup, pid, command = _RECORD.unpack_from(self._produced, start + 8)
-                kills.append(Kill(pid, command.partition(b"\0")[0].decode(errors="replace"), cgroup or None))
-            position += 8 + ((header & self._LENGTH) + 7 & ~7)
-            struct.pack_into("<Q", self._consumed, 0, position)
-        return kills
+        return [
+            Kill(pid, command.partition(b"\0")[0].decode(errors="replace"), cgroup_id or None)
+            for cgroup_id, pid, command in map(self._RECORD.unpack, self._ring.read())
+        ]
 
     def close(self) -> None:
-        while self._fds:
-            os.close(self._fds.pop())
+        self._object.close()
 
 
 class KillLog:

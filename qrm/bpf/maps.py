@@ -14,9 +14,10 @@ import threading
 from array import array
 from collections.abc import Collection, ItemsView, Mapping
 from contextlib import suppress
+from ctypes import byref
 from typing import Any, NamedTuple, Self
 
-from qrm.bpf.syscall import ENOTSUPP, Batch, Command, Element, InfoByFd, MapCreate, MapInfo, Path, bpf
+from qrm.bpf.libbpf import ENOTSUPP, call, read_info
 from qrm.errors import BpfError
 
 __all__ = ["FORMATS", "HashMap"]
@@ -75,6 +76,7 @@ FORMATS = {
 """The types of keys and values by name."""
 
 _HASH = 1
+_CREATE_OR_REPLACE = 0  # BPF_ANY
 _NO_BATCH = (errno.EINVAL, ENOTSUPP)
 _BATCH = 16384
 _MOUNT = "mount -t bpf bpf /sys/fs/bpf"
@@ -89,6 +91,12 @@ _PIN = {
     errno.EEXIST: "something is pinned there already",
 }
 _WRITE = {errno.E2BIG: "the map is full", errno.EPERM: "the map is read-only"}
+
+
+class _MapInfo(ctypes.Structure):
+    """The start of `bpf_map_info`."""
+
+    _fields_ = tuple((name, ctypes.c_uint32) for name in ("type", "id", "key_size", "value_size", "max_entries"))
 
 
 class HashMap:
@@ -110,8 +118,8 @@ class HashMap:
         self._what = what
         try:
             self._key, self._value = _format(key), _format(value)
-            info = MapInfo()
-            self._call(Command.OBJ_GET_INFO, InfoByFd(0, ctypes.sizeof(info), ctypes.addressof(info)), "read the type")
+            info = _MapInfo()
+            read_info(fd, info, attempt=f"{what}: read the type")
             expected = (_HASH, self._key.size, self._value.size)
             found = (info.type, info.key_size, info.value_size)
             if found != expected:
@@ -122,33 +130,26 @@ class HashMap:
         self.id = int(info.id)
         """The kernel's number for this map, which is never used again."""
         self.max_entries = int(info.max_entries)
+        self.key_size, self.value_size = self._key.size, self._value.size
 
     @classmethod
-    def create(
-        cls, *, name: str, key: str = "u64", value: str = "s64", max_entries: int = 65536, flags: int = 0
-    ) -> Self:
-        """Create a map. `key` and `value` are among `FORMATS`; `flags` are the kernel's `BPF_F_...`.
+    def create(cls, *, name: str, key: str = "u64", value: str = "s64", max_entries: int = 65536) -> Self:
+        """Create a map. `key` and `value` are among `FORMATS`.
 
         :param name: shown by `bpftool`: 1 to 15 letters, digits, underscores or dots
         :param key: the integer type of the keys, such as "u64"
         :param value: the integer type of the values, such as "s64"
         :param max_entries: the capacity, which cannot be changed later
-        :param flags: `map_flags` of bpf(2)
         :raises ValueError: `name` or `max_entries` is invalid
         """
         if not re.fullmatch(r"[A-Za-z0-9_.]{1,15}", name):
             raise ValueError(f"name: expected 1 to 15 letters, digits, '_' or '.', got {name!r}")
         if not 0 < max_entries < 1 << 32:
             raise ValueError(f"max_entries: expected 1 to {(1 << 32) - 1}, got {max_entries}")
-        attributes = MapCreate(
-            type=_HASH,
-            key_size=_format(key).size,
-            value_size=_format(value).size,
-            max_entries=max_entries,
-            flags=flags,
-            name=name.encode(),
+        shape = (_format(key).size, _format(value).size, max_entries)
+        fd = call(
+            "bpf_map_create", _HASH, name.encode(), *shape, None, attempt=f"create the map {name!r}", remedies=_CREATE
         )
-        fd = bpf(Command.MAP_CREATE, attributes, f"create the map {name!r}", remedies=_CREATE)
         return cls(fd, key=key, value=value, what=f"the map {name!r}")
 
     @classmethod
@@ -160,8 +161,7 @@ class HashMap:
         :param value: the integer type of the values, such as "s64"
         :raises BpfError: `errno` is ENOENT if nothing is pinned there, and EINVAL if it is another type of map
         """
-        text = ctypes.create_string_buffer(os.fsencode(path))
-        fd = bpf(Command.OBJ_GET, Path(path=ctypes.addressof(text)), f"open the map at {path}", remedies=_OPEN)
+        fd = call("bpf_obj_get", os.fsencode(path), attempt=f"open the map at {path}", remedies=_OPEN)
         return cls(fd, key=key, value=value, what=f"the map at {path}")
 
     @classmethod
@@ -203,8 +203,7 @@ class HashMap:
 
         :param path: a file in a BPF file system, usually below /sys/fs/bpf
         """
-        text = ctypes.create_string_buffer(os.fsencode(path))
-        self._call(Command.OBJ_PIN, Path(path=ctypes.addressof(text)), f"pin at {path}", _PIN)
+        self._call("bpf_obj_pin", os.fsencode(path), attempt=f"pin at {path}", remedies=_PIN)
 
     def fileno(self) -> int:
         """Return the file descriptor, which programs that use the map are loaded with."""
@@ -215,9 +214,9 @@ class HashMap:
 
         :param key: an integer that fits the map's key type, such as a cgroup ID
         """
-        the_key, value = self._key.one(key), self._value.scalar()
-        element = Element(key=ctypes.addressof(the_key), value=ctypes.addressof(value))
-        return value.value if self._found(Command.MAP_LOOKUP, element, "look up a key") else None
+        value = self._value.scalar()
+        found = self._found("bpf_map_lookup_elem", byref(self._key.one(key)), byref(value), attempt="look up a key")
+        return value.value if found else None
 
     def update(self, key: int, value: int) -> None:
         """Write one entry.
@@ -225,17 +224,15 @@ class HashMap:
         :param key: an integer that fits the map's key type, such as a cgroup ID
         :param value: replaces an existing value
         """
-        the_key, the_value = self._key.one(key), self._value.one(value)
-        element = Element(key=ctypes.addressof(the_key), value=ctypes.addressof(the_value))
-        self._call(Command.MAP_UPDATE, element, "write an entry", _WRITE)
+        entry = (byref(self._key.one(key)), byref(self._value.one(value)))
+        self._call("bpf_map_update_elem", *entry, _CREATE_OR_REPLACE, attempt="write an entry", remedies=_WRITE)
 
     def delete(self, key: int) -> bool:
         """Delete one entry, and return whether it was there.
 
         :param key: an integer that fits the map's key type, such as a cgroup ID
         """
-        the_key = self._key.one(key)
-        return self._found(Command.MAP_DELETE, Element(key=ctypes.addressof(the_key)), "delete an entry")
+        return self._found("bpf_map_delete_elem", byref(self._key.one(key)), attempt="delete an entry")
 
     def update_batch(self, entries: Mapping[int, int]) -> None:
         """Write many entries, in their order, with one call (one by one before Linux 5.6).
@@ -247,9 +244,9 @@ class HashMap:
         if not entries:
             return
         keys, values = self._key.many(entries), self._value.many(entries.values())
-        batch = Batch(keys=keys.buffer_info()[0], values=values.buffer_info()[0], count=len(entries))
+        batch = (keys.buffer_info()[0], values.buffer_info()[0], byref(ctypes.c_uint32(len(entries))))
         try:
-            self._call(Command.MAP_UPDATE_BATCH, batch, f"write {len(entries)} entries", _WRITE)
+            self._call("bpf_map_update_batch", *batch, None, attempt=f"write {len(entries)} entries", remedies=_WRITE)
         except BpfError as error:
             if error.errno not in _NO_BATCH:
                 raise
@@ -282,54 +279,44 @@ class HashMap:
 
     def _read_batches(self, size: int) -> dict[int, int]:
         keys, values = self._key.many([0]) * size, self._value.many([0]) * size
-        position = ctypes.c_uint64()
-        batch = Batch(
-            out_batch=ctypes.addressof(position), keys=keys.buffer_info()[0], values=values.buffer_info()[0], count=size
-        )
+        position, count = ctypes.c_uint64(), ctypes.c_uint32()
+        batch = (byref(position), keys.buffer_info()[0], values.buffer_info()[0], byref(count))
         found: dict[int, int] = {}
-        more = True
+        start, more = None, True
         while more:
-            more = self._found(Command.MAP_LOOKUP_BATCH, batch, "read the entries")
-            found.update(zip(keys[: batch.count], values[: batch.count], strict=True))
-            batch.in_batch, batch.count = ctypes.addressof(position), size
+            count.value = size
+            more = self._found("bpf_map_lookup_batch", start, *batch, None, attempt="read the entries")
+            found.update(zip(keys[: count.value], values[: count.value], strict=True))
+            start = byref(position)
         return found
 
     def _read_one_by_one(self) -> dict[int, int]:
         """Before Linux 5.6. The walk starts again if the current key is deleted, so the number of steps is limited."""
         found: dict[int, int] = {}
-        key, following = self._key.scalar(), self._key.scalar()
-        element = Element(value=ctypes.addressof(following))  # without a key: the first one
+        previous, key = None, self._key.scalar()
         for _ in range(2 * self.max_entries):
-            if not self._found(Command.MAP_GET_NEXT_KEY, element, "read the keys"):
+            if not self._found("bpf_map_get_next_key", previous, byref(key), attempt="read the keys"):
                 break
-            key.value = following.value
-            element.key = ctypes.addressof(key)
+            previous = byref(self._key.one(key.value))
             value = self.lookup(key.value)
             if value is not None:
                 found[key.value] = value
         return found
 
-    def _found(self, command: Command, attributes: Element | Batch, what: str) -> bool:
+    def _found(self, function: str, *arguments: object, attempt: str) -> bool:
         try:
-            self._call(command, attributes, what)
+            self._call(function, *arguments, attempt=attempt)
         except BpfError as error:
             if error.errno == errno.ENOENT:
                 return False
             raise
         return True
 
-    def _call(
-        self,
-        command: Command,
-        attributes: Element | Batch | Path | InfoByFd,
-        what: str,
-        remedies: dict[int, str] | None = None,
-    ) -> None:
+    def _call(self, function: str, *arguments: object, attempt: str, remedies: Mapping[int, str] | None = None) -> None:
         with self._lock:
             if self._fd < 0:
-                raise BpfError(errno.EBADF, f"{self._what}: {what}: the map is closed")
-            attributes.fd = self._fd
-            bpf(command, attributes, self._what, what, remedies=remedies)
+                raise BpfError(errno.EBADF, f"{self._what}: {attempt}: the map is closed")
+            call(function, self._fd, *arguments, attempt=f"{self._what}: {attempt}", remedies=remedies)
 
 
 def _format(name: str) -> _Integer:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import signal
 import subprocess
@@ -14,16 +15,38 @@ import pytest
 
 from qrm import QrmError
 from qrm.bpf import BpfError, HashMap
+from qrm.bpf.libbpf import library
+from qrm.bpf.objects import BpfObject
 from qrm.cgroups import hierarchies
 
 
-@pytest.fixture
+@pytest.fixture(scope="session")
 def bpf() -> None:
-    """Skips the test where this process may not create BPF maps."""
+    """Skips the test where this process may not create BPF maps, or libbpf is missing and REQUIRE_LIBBPF is not set."""
+    if os.environ.get("REQUIRE_LIBBPF"):
+        library()
     try:
         HashMap.create(name="test", max_entries=1).close()
     except BpfError as error:
         pytest.skip(str(error))
+
+
+@pytest.fixture(scope="session")
+def policy(bpf: None) -> Path:
+    """The path of policy.bpf.o. Skips the test where this process may not load programs.
+
+    With this fixture, a program that does not load is a failure.
+    """
+    path = Path(__file__).with_name("policy.bpf.o")
+    if not os.path.exists("/sys/kernel/btf/vmlinux"):
+        pytest.skip("this kernel was built without CONFIG_DEBUG_INFO_BTF")
+    try:
+        BpfObject(path).close()
+    except BpfError as error:
+        if error.errno != errno.EPERM:
+            raise
+        pytest.skip(str(error))
+    return path
 
 
 @pytest.fixture

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
+from pathlib import Path
 
 from qrm.bpf import HashMap, probe
-from qrm.bpf.program import Code, load
+from qrm.bpf.objects import BpfObject
 
 
 def test_each_line_says_what_works_and_otherwise_why_not(bpffs: str) -> None:
@@ -25,15 +26,13 @@ def test_a_path_that_cannot_hold_a_map_is_reported_with_the_remedy(bpf: None) ->
     assert "mount -t bpf" in found.pins.detail
 
 
-def test_a_map_that_another_program_uses_already_is_effective(bpffs: str) -> None:
+def test_a_map_that_another_program_uses_already_is_effective(bpffs: str, policy: Path) -> None:
     path = f"{bpffs}/priorities"
-    with HashMap.open_or_create(path, name="priorities", max_entries=1) as priorities:
-        code = Code()
-        code.use_map(1, priorities.fileno())
-        code.exit(0)
-        program = load(code, "policy")
+    with (
+        HashMap.open_or_create(path, name="priorities", max_entries=1) as priorities,
+        BpfObject(policy, maps={"oom_priority": priorities}),
+    ):
         found = probe(path)
-        os.close(program)
     assert found.pins.detail == "it exists"
     assert found.evaluator
     assert found.evaluator.detail == "the program 'policy' uses it"

@@ -1,17 +1,17 @@
 """The evaluator runs in the kernel, without its hook: the kernel's test run calls it for each process in turn.
 
-Most tests give it structures that were made up, in memory of a BPF map, so that a table can have every case. The last
-one gives it real processes. Only the attachment to the hook is not tested, because released kernels have no such hook.
+Most tests give it structures that harness.bpf.c makes up, so that a table can have every case. The last one gives it
+real processes. Only the attachment to the hook is not tested, because released kernels have no such hook.
 """
 
 from __future__ import annotations
 
 import ctypes
 import os
-import struct
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -19,48 +19,29 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from qrm.bpf import BpfError, HashMap
-from qrm.bpf.btf import TYPEDEF, Btf
-from qrm.bpf.evaluator import HOOK, KERNEL_DECIDES, SELECT, SKIP, attach_evaluator, evaluator, page_counters
-from qrm.bpf.program import STACK, Code, Helper, load
-from qrm.bpf.syscall import Command, Element, MapCreate, bpf
+from qrm.bpf import BpfError, HashMap, evaluator
+from qrm.bpf.evaluator import CONSTANTS, HOOK, MAP, attach_evaluator
+from qrm.bpf.libbpf import library
+from qrm.bpf.objects import BpfObject
+from tests.support.waiting import eventually
 
-MAP_UPDATE = 2  # the kernel's function
-ARRAY = 2
-TRACE_RAW_TP = 23
-TEST_RUN = 10
+KERNEL_DECIDES, SKIP, SELECT = 0, 2, 3
 TOTAL = 1_000_000
 
 
-class Run(ctypes.Structure):
-    """The attributes of TEST_RUN."""
+class RunOptions(ctypes.Structure):
+    """The start of `bpf_test_run_opts`."""
 
     _fields_ = (
-        ("prog_fd", ctypes.c_uint32),
-        ("result", ctypes.c_uint32),
-        ("data_size_in", ctypes.c_uint32),
-        ("data_size_out", ctypes.c_uint32),
-        ("data_in", ctypes.c_uint64),
-        ("data_out", ctypes.c_uint64),
-        ("repeat", ctypes.c_uint32),
-        ("duration", ctypes.c_uint32),
-        ("context_size_in", ctypes.c_uint32),
-        ("context_size_out", ctypes.c_uint32),
-        ("context_in", ctypes.c_uint64),
-        ("context_out", ctypes.c_uint64),
+        ("sz", ctypes.c_size_t),
+        ("data", ctypes.c_uint64 * 3),
+        ("ctx_in", ctypes.c_void_p),
+        ("ctx_out", ctypes.c_void_p),
+        ("ctx_size_in", ctypes.c_uint32),
+        ("ctx_size_out", ctypes.c_uint32),
+        ("retval", ctypes.c_uint32),
+        ("repeat", ctypes.c_int),
     )
-
-
-def run(program: int, *arguments: int) -> int:
-    """Run a program once, with these arguments, and return its result."""
-    context = (ctypes.c_uint64 * len(arguments))(*arguments)
-    attributes = Run(
-        prog_fd=program,
-        context_size_in=8 * len(arguments),
-        context_in=ctypes.addressof(context) if arguments else 0,
-    )
-    bpf(TEST_RUN, attributes, "run a program")
-    return int(attributes.result)
 
 
 @dataclass(frozen=True)
@@ -72,140 +53,56 @@ class Process:
     adjustment: int = 0
     killed: bool = False
     reaped: bool = False
-    memory: bool = True
+    main_thread_exited: bool = False
+    exited: bool = False
 
 
+@dataclass(frozen=True)
 class Kernel:
-    """The program, its map, and a piece of kernel memory in which structures are made up."""
+    """The programs of harness.bpf.c, and their map. Processes are in the slots 1 to 7; slot 0 stands for none."""
 
-    SIZE = 1 << 18
-
-    def __init__(self, btf: Btf) -> None:
-        self.btf = btf
-        self.priorities = HashMap.create(name="priorities", max_entries=1000)
-        self.program = load(evaluator(btf, self.priorities), "oom_evaluator")
-        self._memory = bpf(
-            Command.MAP_CREATE, MapCreate(type=ARRAY, key_size=4, value_size=self.SIZE, max_entries=1), "create memory"
-        )
-        self._start = self._address()
-        self._content = bytearray()
-
-    def close(self) -> None:
-        self.priorities.close()
-        os.close(self.program)
-        os.close(self._memory)
+    programs: BpfObject
+    priorities: HashMap
 
     def victim(self, *processes: Process) -> Process | None:
         """Return the process that the kernel would kill, asking the program as the kernel does."""
-        self._content = bytearray()
-        addresses = [self._process(process) for process in processes]
-        chosen, chosen_address = None, 0
-        for process, address in zip(processes, addresses, strict=True):
-            answer = self._ask(address, chosen_address)
+        chosen = None
+        for process in processes:
+            answer = self.answer(process, chosen)
             assert answer in (SKIP, SELECT), f"the kernel decides about {process}"
             if answer == SELECT:
-                chosen, chosen_address = process, address
+                chosen = process
         return chosen
 
     def answer(self, process: Process, chosen: Process | None = None) -> int:
         """Return what the program says about a process, given the one that was chosen so far."""
-        self._content = bytearray()
-        return self._ask(self._process(process), self._process(chosen) if chosen else 0)
+        return self.ask(self._make_up(1, process), self._make_up(2, chosen) if chosen else 0)
 
-    def answer_about(self, address: int, chosen: int) -> int:
-        """Return what the program says about a real process, given the addresses of both."""
-        self._content = bytearray()
-        return self._ask(address, chosen)
+    def ask(self, slot: int, chosen: int) -> int:
+        """Return the same for the processes in two slots."""
+        return self.run("ask", slot, chosen, TOTAL)
 
-    def _ask(self, address: int, chosen: int) -> int:
-        search = self._new("oom_control", totalpages=TOTAL, chosen=chosen)
-        self._write()
-        return run(self.program, address, search)
+    def run(self, program: str, *arguments: int) -> int:
+        """Run a program once, and return its result."""
+        context = (ctypes.c_int64 * len(arguments))(*arguments)
+        options = RunOptions(ctypes.sizeof(RunOptions), ctx_in=ctypes.addressof(context), ctx_size_in=8 * len(context))
+        assert library().bpf_prog_test_run_opts(self.programs.program_fd(program), ctypes.byref(options)) == 0
+        return int(options.retval)
 
-    def _process(self, process: Process) -> int:
-        state = 0
-        for number in reversed(process.cgroups):
-            node = self._new("kernfs_node", id=number)
-            state = self._new("cgroup_subsys_state", cgroup=self._new("cgroup", kn=node), parent=state)
-        controllers = self._new("css_set")
-        cpu = self.btf.enumerator("cgroup_subsys_id", "cpu_cgrp_id")
-        self._put(controllers + self.btf.offset("css_set", "subsys") + 8 * cpu, state)
-        memory = 0
-        if process.memory:
-            memory = self._new("mm_struct", flags=process.reaped << 21, pgtables_bytes=4096)
-            for counter, pages in zip(page_counters(self.btf), process.pages, strict=True):
-                self._put(memory + counter, pages)
-        signal = self._new("signal_struct", oom_mm=1 if process.killed else 0)
-        self._put(signal + self.btf.offset("signal_struct", "oom_score_adj"), process.adjustment, "<h")
-        return self._new("task_struct", cgroups=controllers, mm=memory, signal=signal)
-
-    def _new(self, structure: str, **members: int) -> int:
-        address = self._start + len(self._content)
-        self._content += bytes(self.btf.size(structure) + 7 & ~7)
-        for name, value in members.items():
-            self._set(address, structure, name, value)
-        return address
-
-    def _set(self, address: int, structure: str, member: str, value: int) -> None:
-        self._put(address + self.btf.offset(structure, member), value)
-
-    def _put(self, address: int, value: int, layout: str = "<Q") -> None:
-        struct.pack_into(layout, self._content, address - self._start, value)
-
-    def _write(self) -> None:
-        assert len(self._content) <= self.SIZE
-        key, value = ctypes.c_uint32(), ctypes.create_string_buffer(bytes(self._content), self.SIZE)
-        element = Element(fd=self._memory, key=ctypes.addressof(key), value=ctypes.addressof(value))
-        bpf(Command.MAP_UPDATE, element, "write memory")
-
-    def _address(self) -> int:
-        """Let a program tell where the kernel keeps the memory."""
-        with HashMap.create(name="address", value="u64", max_entries=1) as answer:
-            code = Code()
-            code.set(6, 0)
-            code.store(-16, 6)
-            code.use_map(1, self._memory)
-            code.copy(2, STACK)
-            code.add(2, -16)
-            code.call(Helper.MAP_LOOKUP)
-            code.jump_if(0, "==", 0, "end")
-            code.store(-24, 0)
-            put(code, answer)
-            code.label("end")
-            code.exit(0)
-            program = load(code, "address")
-            run(program)
-            os.close(program)
-            return dict(answer.items())[0]
-
-
-def put(code: Code, target: HashMap) -> None:
-    """target[*(stack - 16)] = *(stack - 24)"""
-    code.use_map(1, target.fileno())
-    code.copy(2, STACK)
-    code.add(2, -16)
-    code.copy(3, STACK)
-    code.add(3, -24)
-    code.set(4, 0)
-    code.call(MAP_UPDATE)
+    def _make_up(self, slot: int, process: Process) -> int:
+        state = process.killed | process.reaped << 1 | process.main_thread_exited << 2 | process.exited << 3
+        cgroups = (*process.cgroups, 0, 0, 0)[:4]
+        assert self.run("make_up", slot, state, process.adjustment, *process.pages, *cgroups) == 0
+        return slot
 
 
 @pytest.fixture(scope="module")
-def btf() -> Btf:
-    try:
-        return Btf.of_kernel()
-    except OSError as error:
-        pytest.skip(f"the kernel does not describe its types: {error}")
-
-
-@pytest.fixture(scope="module")
-def kernel(btf: Btf) -> Iterator[Kernel]:
-    try:
-        kernel = Kernel(btf)
-    except BpfError as error:
-        pytest.skip(str(error))
-    yield kernel
-    kernel.close()
+def kernel(policy: Path) -> Iterator[Kernel]:
+    with (
+        HashMap.create(name="priorities", max_entries=1000) as priorities,
+        BpfObject(policy.with_name("harness.bpf.o"), maps={MAP: priorities}, constants=CONSTANTS) as programs,
+    ):
+        yield Kernel(programs, priorities)
 
 
 LOW, HIGH, LAST, NOWHERE = (Process(cgroups=(number, 1)) for number in (10, 20, 30, 40))
@@ -274,9 +171,22 @@ def test_the_kernel_decides_whether_to_wait_for_a_process_that_it_killed(kernel:
 
 
 @pytest.mark.usefixtures("priorities")
-def test_a_process_whose_main_thread_has_ended_is_left_to_the_kernel_if_nothing_else_was_found(kernel: Kernel) -> None:
-    assert kernel.answer(replace(LOW, memory=False)) == KERNEL_DECIDES
-    assert kernel.answer(replace(LOW, memory=False), HIGH) == SKIP
+def test_a_process_whose_main_thread_has_exited_keeps_its_priority_and_size(kernel: Kernel) -> None:
+    low, high = (replace(process, main_thread_exited=True, pages=(2000, 0, 0, 0)) for process in (LOW, HIGH))
+    assert kernel.victim(HIGH, low) == kernel.victim(low, HIGH) == low
+    assert kernel.victim(HIGH, high) == kernel.victim(high, HIGH) == high
+    assert kernel.victim(LOW, high) == kernel.victim(high, LOW) == LOW
+
+
+@pytest.mark.usefixtures("priorities")
+def test_a_process_without_memory_is_left_to_the_kernel_if_nothing_else_was_found(kernel: Kernel) -> None:
+    assert kernel.answer(replace(LOW, exited=True)) == KERNEL_DECIDES
+    assert kernel.answer(replace(LOW, exited=True), HIGH) == SKIP
+
+
+@pytest.mark.usefixtures("priorities")
+def test_a_chosen_process_that_has_exited_since_is_replaced(kernel: Kernel) -> None:
+    assert kernel.answer(HIGH, replace(LOW, exited=True)) == SELECT
 
 
 @given(
@@ -308,70 +218,63 @@ def test_the_victim_has_the_lowest_priority_and_among_those_the_most_points(
     assert order(victim) == min(map(order, processes))
 
 
-def test_the_verifier_accepts_it_with_typed_arguments_too(btf: Btf, kernel: Kernel) -> None:
-    """The hook's arguments are pointers whose types the verifier knows. So are those of this tracepoint."""
-    tracepoint = btf.find("btf_trace_sched_process_fork", TYPEDEF)
-    os.close(load(evaluator(btf, kernel.priorities), "typed", target=tracepoint, attach_type=TRACE_RAW_TP))
+def test_without_the_hook_attaching_says_so(kernel: Kernel) -> None:
+    with HashMap.create(name="unused", max_entries=1) as unused, pytest.raises(BpfError) as caught:
+        attach_evaluator(unused)
+    assert str(caught.value) == f"this kernel has no {HOOK}"
 
 
-def test_without_the_hook_attaching_says_so(btf: Btf, kernel: Kernel) -> None:
-    with pytest.raises(BpfError, match=f"this kernel has no {HOOK}"):
+def test_the_shipped_object_needs_the_hook_and_takes_the_map_and_the_constants(
+    kernel: Kernel, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(evaluator, "HOOK", "out_of_memory")  # which every kernel has, so that loading is tried
+    with pytest.raises(BpfError, match=r"^load evaluator\.bpf\.o: "):
+        evaluator.load_evaluator(kernel.priorities)
+
+
+def test_the_evaluator_gives_way_to_another_program_that_uses_the_map(kernel: Kernel) -> None:
+    if not evaluator.users(kernel.priorities):
+        pytest.skip("listing programs needs CAP_SYS_ADMIN")
+    with pytest.raises(BpfError, match=r"the program '\w+' uses the map already"):
         attach_evaluator(kernel.priorities)
 
 
+HOG = """
+import ctypes, sys, threading
+memory = b"x" * (int(sys.argv[1]) << 20)
+threading.Thread(target=threading.Event().wait).start()
+print(flush=True)
+input()
+ctypes.CDLL(None).pthread_exit(None)
+"""
+
+
+def exit_main_thread(hog: subprocess.Popen[bytes]) -> None:
+    assert hog.stdin is not None
+    os.write(hog.stdin.fileno(), b"\n")
+    eventually(lambda: "State:\tZ" in Path(f"/proc/{hog.pid}/status").read_text())
+
+
+@pytest.mark.parametrize("main_threads", ["running", "exited"])
 def test_real_processes_are_compared_by_the_priority_of_their_cgroup_and_then_by_size(
-    kernel: Kernel, cgroup: Callable[[str], Path]
+    kernel: Kernel, cgroup: Callable[[str], Path], main_threads: str
 ) -> None:
-    folders = [cgroup("cpu"), cgroup("cpu")]
-    keys = [os.stat(folder).st_ino for folder in folders]
-    program = "import sys; memory = b'x' * (int(sys.argv[1]) << 20); print(flush=True); input()"
-    processes = [
-        subprocess.Popen(
-            [sys.executable, "-I", "-S", "-c", program, size], stdin=subprocess.PIPE, stdout=subprocess.PIPE
-        )
-        for size in ("1", "30")
-    ]
-    try:
-        for folder, process in zip(folders, processes, strict=True):
-            (folder / "cgroup.procs").write_text(str(process.pid))
-            assert process.stdout is not None
-            process.stdout.readline()
-        tasks = children(kernel.btf)
-        small, big = (tasks[process.pid] for process in processes)
+    small, big = 1, 2
+    keys = []
+    with ExitStack() as stack:
+        for slot, mebibytes in ((small, "1"), (big, "30")):
+            folder = cgroup("cpu")
+            keys.append(os.stat(folder).st_ino)
+            command = [sys.executable, "-I", "-S", "-c", HOG, mebibytes]
+            hog = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+            stack.callback(hog.kill)
+            kernel.run("adopt", slot)
+            assert hog.stdout is not None
+            hog.stdout.readline()
+            if main_threads == "exited":
+                exit_main_thread(hog)
+            (folder / "cgroup.procs").write_text(str(hog.pid))
         for priorities, victim in (((7, 8), small), ((8, 7), big), ((7, 7), big)):
             kernel.priorities.update_batch(dict(zip(keys, priorities, strict=True)))
-            assert kernel.answer_about(small, big) == (SELECT if victim == small else SKIP)
-            assert kernel.answer_about(big, small) == (SELECT if victim == big else SKIP)
-    finally:
-        for process in processes:
-            process.communicate(b"\n")
-
-
-def children(btf: Btf) -> dict[int, int]:
-    """Return where the kernel keeps the child processes of this thread, as {process ID: address}."""
-    with HashMap.create(name="children", value="u64", max_entries=1000) as found:
-        code = Code()
-        code.call(Helper.GET_CURRENT_TASK)
-        code.copy(6, 0)
-        code.add(6, btf.offset("task_struct", "children"))  # the head of a linked list
-        code.copy(7, 6)
-        code.set(8, 1000)
-        code.label("next")
-        code.follow(7, 7, 0)
-        code.copy(9, 7)
-        code.combine(9, "-", 6)
-        code.jump_if(9, "==", 0, "end")
-        code.copy(9, 7)
-        code.add(9, -btf.offset("task_struct", "sibling"))
-        code.store(-24, 9)
-        code.follow(1, 9, btf.offset("task_struct", "tgid"), 4)
-        code.store(-16, 1)
-        put(code, found)
-        code.add(8, -1)
-        code.jump_if(8, "!=", 0, "next")
-        code.label("end")
-        code.exit(0)
-        program = load(code, "children")
-        run(program)
-        os.close(program)
-        return dict(found.items())
+            assert kernel.ask(small, big) == (SELECT if victim == small else SKIP)
+            assert kernel.ask(big, small) == (SELECT if victim == big else SKIP)

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import errno
+import io
 import os
 import threading
 from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import NoReturn
 
 import pytest
 
@@ -30,7 +33,7 @@ def make(config: MapConfig, registry: InitRegistry) -> Iterator[Make]:
     """make(attach=...) -> an initializer that was not started."""
     made = []
 
-    def create(**options: Callable[[HashMap], int]) -> MapInitializer:
+    def create(**options: initializer.Attach) -> MapInitializer:
         made.append(MapInitializer(config, registry=registry, **{"attach": no_hook, **options}))
         return made[-1]
 
@@ -39,7 +42,7 @@ def make(config: MapConfig, registry: InitRegistry) -> Iterator[Make]:
         started.close()
 
 
-def no_hook(_: HashMap) -> int:
+def no_hook(_: HashMap) -> NoReturn:
     raise BpfError(errno.EOPNOTSUPP, "there is no hook")
 
 
@@ -129,9 +132,9 @@ def test_a_function_that_hangs_blocks_nobody(make: Make, registry: InitRegistry)
 
 def test_a_program_that_is_attached_only_after_the_end_is_detached(make: Make) -> None:
     release, entered = threading.Event(), threading.Event()
-    program = os.open("/dev/null", os.O_RDONLY)
+    program = io.BytesIO()
 
-    def attach(_: HashMap) -> int:
+    def attach(_: HashMap) -> io.BytesIO:
         entered.set()
         release.wait()
         return program
@@ -142,8 +145,7 @@ def test_a_program_that_is_attached_only_after_the_end_is_detached(make: Make) -
     priorities.close()
     release.set()
     priorities._thread.join()
-    with pytest.raises(OSError, match="Bad file descriptor"):
-        os.fstat(program)
+    assert program.closed
 
 
 def test_the_map_works_without_the_program(make: Make) -> None:
@@ -156,9 +158,9 @@ def test_the_map_works_without_the_program(make: Make) -> None:
 def test_after_the_pin_was_replaced_map_and_program_are_the_new_ones(make: Make, config: MapConfig) -> None:
     attached, programs = [], []
 
-    def attach(current: HashMap) -> int:
+    def attach(current: HashMap) -> io.BytesIO:
         attached.append(current.id)
-        programs.append(os.open("/dev/null", os.O_RDONLY))
+        programs.append(io.BytesIO())
         return programs[-1]
 
     priorities = make(attach=attach)
@@ -171,9 +173,7 @@ def test_after_the_pin_was_replaced_map_and_program_are_the_new_ones(make: Make,
         priorities.attempt()
         assert attached == [old, new.id]
     priorities.close()
-    for program in programs:
-        with pytest.raises(OSError, match="Bad file descriptor"):
-            os.fstat(program)
+    assert [program.closed for program in programs] == [True, True]
 
 
 def test_after_the_pin_was_removed_the_map_is_initialized_again(make: Make, config: MapConfig) -> None:
@@ -187,6 +187,56 @@ def test_after_the_pin_was_removed_the_map_is_initialized_again(make: Make, conf
         priorities.current()
     priorities.attempt()
     assert priorities.current().id != old
+
+
+def policy_runs_on(priorities: HashMap) -> bool:
+    """Whether policy.bpf.c is attached and uses this map."""
+    priorities.update(1, 7)
+    name = Path("/proc/thread-self/comm")
+    name.write_text(name.read_text().rstrip("\n"))
+    return priorities.lookup(1) == -7
+
+
+def test_an_object_file_runs_on_the_pinned_map_instead_of_the_evaluator(
+    make: Make, registry: InitRegistry, config: MapConfig, policy: Path
+) -> None:
+    registry.register("mine", policy)
+    priorities = make(attach=lambda _: pytest.fail("the evaluator was attached"))
+    priorities.attempt()
+    assert priorities.status == MapStatus("mine", "", "")
+    with HashMap.open_pinned(config.path) as pinned:
+        assert pinned.max_entries == config.max_entries
+        assert policy_runs_on(pinned)
+        priorities.close()
+        assert not policy_runs_on(pinned)
+
+
+def test_an_object_file_follows_a_pin_that_was_replaced(
+    make: Make, registry: InitRegistry, config: MapConfig, policy: Path
+) -> None:
+    registry.register("mine", str(policy))
+    priorities = make()
+    priorities.attempt()
+    os.unlink(config.path)
+    with HashMap.open_or_create(config.path, name="new", max_entries=20) as new:
+        assert not policy_runs_on(new)
+        priorities.attempt()
+        assert policy_runs_on(new)
+
+
+def test_an_object_file_that_does_not_load_is_reported_and_the_map_still_works(
+    make: Make, registry: InitRegistry
+) -> None:
+    registry.register("mine", __file__)
+    priorities = make(attach=lambda _: pytest.fail("the evaluator was attached"))
+    priorities.attempt()
+    priorities.current().update(1, 1)
+    assert priorities.status.evaluator.startswith(f"open {Path(__file__).resolve()}: ")
+
+
+def test_a_missing_object_file_is_refused_at_once(registry: InitRegistry, tmp_path: Path) -> None:
+    with pytest.raises(FileNotFoundError, match=r"policy\.bpf\.o"):
+        registry.register("mine", tmp_path / "policy.bpf.o")
 
 
 def test_two_initializers_do_not_share_functions_unless_both_use_the_default_registry(
@@ -207,6 +257,6 @@ def test_a_registered_function_replaces_the_one_with_its_name(caplog: pytest.Log
     registry = InitRegistry()
     registry.register("policy", lambda _: None)
     registry.register("policy", print, order=5)
-    assert registry.functions()[0] == ("policy", print)
-    assert "'policy' that initializes the BPF map is replaced" in caplog.text
+    assert registry.sources()[0].function is print
+    assert "'policy' of the BPF map is replaced" in caplog.text
     assert register_init.__self__ is initializer._registry

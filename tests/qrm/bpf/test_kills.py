@@ -114,6 +114,12 @@ def test_a_real_kill_is_reported_with_its_cgroup_and_limit(
         assert (kill.cgroup, kill.limit) == (f"/{folder.name}/container", f"/{folder.name}")
 
 
+@pytest.mark.usefixtures("policy")
+def test_the_program_is_used_wherever_programs_can_be_loaded() -> None:
+    with KillObserver() as observer:
+        assert not [problem for problem in observer.problems if problem.startswith("no BPF program")]
+
+
 def test_a_kill_is_reported_before_the_log_is_read(monkeypatch: pytest.MonkeyPatch) -> None:
     log = KillLog()
     lines = [REASON.format("NONE", "global_oom", "/pod", "web", 7)]

@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 from qrm.bpf import BpfError, HashMap, maps
-from qrm.bpf.syscall import Command
 
 
 @pytest.fixture
@@ -52,14 +51,14 @@ def test_many_entries_are_written_and_read_with_few_calls(fresh: HashMap) -> Non
 def test_kernels_without_batch_calls_get_the_entries_one_by_one(
     fresh: HashMap, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    call: Callable[..., int] = maps.bpf
+    call: Callable[..., int] = maps.call
 
-    def old_kernel(command: Command, *arguments: Any, **options: Any) -> int:
-        if command in (Command.MAP_LOOKUP_BATCH, Command.MAP_UPDATE_BATCH):
+    def old_kernel(function: str, *arguments: Any, **options: Any) -> int:
+        if function.endswith("_batch"):
             raise BpfError(errno.EINVAL, "no such command")
-        return call(command, *arguments, **options)
+        return call(function, *arguments, **options)
 
-    monkeypatch.setattr(maps, "bpf", old_kernel)
+    monkeypatch.setattr(maps, "call", old_kernel)
     many = {key: -key for key in range(500)}
     fresh.update_batch(many)
     assert dict(fresh.items()) == many

@@ -8,6 +8,7 @@ import json
 import os
 from collections.abc import Callable, Collection, ItemsView, Iterable, Mapping
 from contextlib import suppress
+from typing import NoReturn
 
 import pytest
 from hypothesis import settings
@@ -230,7 +231,7 @@ class MemoryMaps(OneMap):
 NUMBERS = itertools.count()
 
 
-def no_hook(_: HashMap) -> int:
+def no_hook(_: HashMap) -> NoReturn:
     raise BpfError(errno.EOPNOTSUPP, "there is no hook")
 
 

@@ -1,0 +1,164 @@
+"""`BpfObject`: the programs and maps of a compiled object file, loaded into the kernel.
+
+libbpf adapts the programs to the running kernel (CO-RE), so one file serves all 64-bit little-endian machines.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import os
+from collections.abc import Mapping
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Self
+
+from qrm.bpf.libbpf import ON_RECORD, call, library, read_info
+from qrm.bpf.maps import HashMap
+from qrm.errors import BpfError
+
+__all__ = ["BpfObject", "RingBuffer", "programs_using"]
+
+_LOAD = {errno.EPERM: "this needs CAP_BPF and CAP_PERFMON, and a kernel that is not locked down"}
+
+
+class BpfObject:
+    """Loads an object file. `close` detaches and unloads its programs. One thread at a time may use it.
+
+    :param path: the output of `clang -target bpf`
+    :param maps: existing maps, which replace those that the file defines with these names
+    :param constants: the content of the section `.rodata`, which has the `const volatile` variables
+    :raises BpfError: the file is invalid or lacks one of `maps`, or the kernel refuses a program
+    """
+
+    def __init__(self, path: Path, *, maps: Mapping[str, HashMap] | None = None, constants: bytes = b"") -> None:
+        self._path = path
+        with ExitStack() as undo:
+            self._object = call("bpf_object__open_file", os.fsencode(path), None, attempt=f"open {path}")
+            undo.callback(library().bpf_object__close, self._object)
+            for name, existing in (maps or {}).items():
+                self._replace(name, existing)
+            if constants:
+                attempt = f"set the constants of {path.name}"
+                call("bpf_map__set_initial_value", self._map(".rodata"), constants, len(constants), attempt=attempt)
+            call("bpf_object__load", self._object, attempt=f"load {path.name}", remedies=_LOAD)
+            self._undo = undo.pop_all()
+
+    def attach(self) -> None:
+        """Attach each program to the place that its section names. If one fails, the object is closed."""
+        try:
+            for name, program in self._programs().items():
+                link = call("bpf_program__attach", program, attempt=f"attach the program {name!r} of {self._path.name}")
+                self._undo.callback(library().bpf_link__destroy, link)
+        except BaseException:
+            self.close()
+            raise
+
+    def program_fd(self, name: str) -> int:
+        """Return the file descriptor of a program, which is valid until `close`."""
+        return call("bpf_program__fd", self._programs()[name], attempt=f"find the program {name!r}")
+
+    def ring_buffer(self, name: str) -> RingBuffer:
+        """Return the reading end of a ring buffer, which is valid until `close`."""
+        ring = RingBuffer(call("bpf_map__fd", self._map(name), attempt=f"find the ring buffer {name!r}"))
+        self._undo.callback(ring.close)
+        return ring
+
+    def close(self) -> None:
+        """Detach the programs, and free everything but the maps that were passed in."""
+        self._undo.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def _programs(self) -> dict[str, int]:
+        programs, program = {}, None
+        while program := library().bpf_object__next_program(self._object, program):
+            programs[library().bpf_program__name(program).decode()] = program
+        return programs
+
+    def _map(self, name: str) -> int:
+        found: int | None = library().bpf_object__find_map_by_name(self._object, name.encode())
+        if found is None:
+            raise BpfError(errno.EINVAL, f"{self._path} defines no map {name!r}")
+        return found
+
+    def _replace(self, name: str, existing: HashMap) -> None:
+        defined, attempt = self._map(name), f"replace the map {name!r} of {self._path}"
+        key, value = library().bpf_map__key_size(defined), library().bpf_map__value_size(defined)
+        if (key, value) != (existing.key_size, existing.value_size):  # libbpf does not check this
+            expected = f"keys of {existing.key_size} and values of {existing.value_size} bytes"
+            raise BpfError(errno.EINVAL, f"{attempt}: expected {expected}, found {key} and {value}")
+        call("bpf_map__set_pin_path", defined, None, attempt=attempt)  # or LIBBPF_PIN_BY_NAME would replace it again
+        call("bpf_map__reuse_fd", defined, existing.fileno(), attempt=attempt)
+
+
+class RingBuffer:
+    """The reading end of a BPF ring buffer. One thread at a time may use it."""
+
+    def __init__(self, fd: int) -> None:
+        self._fd = fd
+        self._records: list[bytes] = []
+        self._callback = ON_RECORD(self._on_record)  # must live as long as libbpf may call it
+        self._ring: int | None = call("ring_buffer__new", fd, self._callback, None, None, attempt="map a ring buffer")
+
+    def fileno(self) -> int:
+        """Return a file descriptor that is readable while there are records."""
+        return self._fd
+
+    def read(self) -> list[bytes]:
+        """Return the records since the last call, without waiting; none after `close`."""
+        if self._ring is not None:
+            call("ring_buffer__consume", self._ring, attempt="read a ring buffer")
+        records, self._records = self._records, []
+        return records
+
+    def close(self) -> None:
+        """Unmap the buffer. The file descriptor stays open."""
+        ring, self._ring = self._ring, None
+        library().ring_buffer__free(ring)
+
+    def _on_record(self, _context: int, data: int, size: int) -> int:
+        self._records.append(ctypes.string_at(data, size))
+        return 0
+
+
+class _ProgramInfo(ctypes.Structure):
+    """The start of `bpf_prog_info`."""
+
+    _fields_ = (
+        ("_other_fields", ctypes.c_uint8 * 52),
+        ("nr_map_ids", ctypes.c_uint32),
+        ("map_ids", ctypes.c_uint64),
+        ("name", ctypes.c_char * 16),
+    )
+
+
+def programs_using(map_id: int) -> list[str]:
+    """Return the names of all loaded programs that use a map. Needs CAP_SYS_ADMIN."""
+    names: list[str] = []
+    program_id = ctypes.c_uint32()
+    while True:
+        try:
+            call("bpf_prog_get_next_id", program_id.value, ctypes.byref(program_id), attempt="list the programs")
+        except BpfError as error:
+            if error.errno == errno.ENOENT:
+                return names
+            raise
+        try:
+            fd = call("bpf_prog_get_fd_by_id", program_id, attempt="open a program")
+        except BpfError as error:
+            if error.errno == errno.ENOENT:  # it has just been unloaded
+                continue
+            raise
+        try:
+            maps = (ctypes.c_uint32 * 64)()  # the kernel's limit per program
+            info = _ProgramInfo(nr_map_ids=len(maps), map_ids=ctypes.addressof(maps))
+            read_info(fd, info, attempt="read a program")
+            if map_id in maps[: info.nr_map_ids]:
+                names.append(info.name.decode())
+        finally:
+            os.close(fd)
