@@ -90,7 +90,7 @@ class Tracker(Backend, Protocol):
         """The running containers. Any thread may read this at any time."""
 
     def on_kills(self, pids: Iterable[int]) -> None:
-        """React to the end of these processes."""
+        """React to the end of these processes. Unlike the other methods, this may be called while another one runs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,9 +136,7 @@ class Agent:
         self._starts = starts
         self._clock = clock or MonotonicClock()
         self._queue = WorkQueue[str]("qrm", clock=self._clock)
-        # One lock per backend: the reaction to a kill must not wait while another backend writes to the disk.
-        self._locks = {name: threading.Lock() for name in backends}
-        self._tracker_lock = next(self._locks[name] for name, backend in backends.items() if backend is tracker)
+        self._lock = threading.Lock()  # a backend may be called by one thread at a time
         self._problems = dict.fromkeys((PODS, *backends), "not synchronized yet")
         if starts is not None:
             self._problems[STARTS] = ""
@@ -166,12 +164,12 @@ class Agent:
         self._queue.shut_down()
         for thread in self._threads:
             thread.join()
-        for name, backend in self._backends.items():
-            try:
-                with self._locks[name]:
+        with self._lock:
+            for name, backend in self._backends.items():
+                try:
                     backend.close()
-            except (QrmError, OSError) as error:
-                _log.error("cannot stop %s properly: %s", name, error)
+                except (QrmError, OSError) as error:
+                    _log.error("cannot stop %s properly: %s", name, error)
         self._pods.stop()  # last: it may take seconds, in which a second Ctrl-C can interrupt the shutdown
 
     def status(self) -> AgentStatus:
@@ -201,12 +199,12 @@ class Agent:
         :raises QrmError: a backend failed; the others have been called
         """
         problems = []
-        for name, backend in self._backends.items():
-            try:
-                with self._locks[name]:
+        with self._lock:
+            for name, backend in self._backends.items():
+                try:
                     backend.remove(uid)
-            except (QrmError, OSError) as error:
-                problems.append(f"{name}: {error}")
+                except (QrmError, OSError) as error:
+                    problems.append(f"{name}: {error}")
         if problems:
             raise QrmError(f"cannot remove the pod with the UID {uid}: {'; '.join(problems)}")
 
@@ -231,7 +229,7 @@ class Agent:
             self._reports.update(pods)
         if not self._problems[PODS]:
             for name, backend in self._backends.items():
-                with self._record_failure(name), self._locks[name]:
+                with self._record_failure(name), self._lock:
                     backend.sync(pods)
         self._synced_at = self._clock.now()
 
@@ -275,13 +273,10 @@ class Agent:
                 self._stopping.wait(1.0)
 
     def _react(self, kills: Sequence[Kill], source: KillSource) -> None:
-        # A synchronization in progress may drop the victim, or add it.
-        containers = list(self._tracker.containers)
-        pids = [kill.pid for kill in kills if source.local_ids]
+        containers = self._tracker.containers
         try:
-            with self._tracker_lock:
-                containers = list({each.cgroup: each for each in (*containers, *self._tracker.containers)}.values())
-                self._tracker.on_kills(pids)  # first: the next kill may follow in milliseconds
+            # First, because the next kill may follow in milliseconds.
+            self._tracker.on_kills([kill.pid for kill in kills if source.local_ids])
         finally:
             if not source.local_ids:
                 containers = [replace(container, processes={}) for container in containers]

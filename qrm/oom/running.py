@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import threading
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -169,6 +170,7 @@ class ContainerTracker:
     def __init__(self, root: str) -> None:
         self.containers: tuple[Container, ...] = ()
         self._finder = CgroupFinder(root)
+        self._lock = threading.Lock()  # `on_kills` may be called while another method runs
 
     def sync(self, pods: Collection[Pod]) -> None:
         """Find the containers of all pods on the node. An empty collection changes nothing.
@@ -177,7 +179,8 @@ class ContainerTracker:
         """
         if not pods:
             return
-        self.containers = tuple(running_containers(pods, self._finder))
+        with self._lock:
+            self.containers = tuple(running_containers(pods, self._finder))
         if not self.containers:
             containers = [container for pod in pods for container in pod.containers.values()]
             check_found(containers, self._finder.find(containers))
@@ -185,15 +188,17 @@ class ContainerTracker:
     def on_kills(self, pids: Iterable[int]) -> None:
         """Forget the containers that end with these processes."""
         gone = set(pids)
-        self.containers = tuple(
-            container
-            for container in self.containers
-            if (gone.isdisjoint(container.processes) if container.oom_group else container.processes.keys() - gone)
-        )
+        with self._lock:
+            self.containers = tuple(
+                container
+                for container in self.containers
+                if (gone.isdisjoint(container.processes) if container.oom_group else container.processes.keys() - gone)
+            )
 
     def remove(self, uid: str) -> None:
         """Forget the containers of a pod."""
-        self.containers = tuple(container for container in self.containers if container.uid != uid)
+        with self._lock:
+            self.containers = tuple(container for container in self.containers if container.uid != uid)
 
     def close(self) -> None:
         """There is nothing to undo."""

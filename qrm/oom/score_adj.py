@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import logging
 import os
+import threading
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 
@@ -49,6 +50,8 @@ class ScoreAdjuster:
         self.refused: set[str] = set()
         """The names of containers whose value the kernel refused to decrease, because CAP_SYS_RESOURCE is missing."""
         self._finder = CgroupFinder(root)
+        self._lock = threading.Lock()  # `on_kills` may be called while another method runs
+        self._kills = 0  # the number of calls of `on_kills`, which outdate what `sync` has read
         self._values: dict[Container, int] = {}
         self._starting: dict[str, int] = {}  # the priorities of pods that may start a container, by UID
         self._dying: dict[int, int] = {}  # killed processes that may still be listed, and when they started
@@ -60,12 +63,51 @@ class ScoreAdjuster:
         """
         if not pods:
             return
-        refused, self.refused = self.refused, set()
-        self._dying = {pid: start for pid, start in self._dying.items() if start_time(pid) == start}
-        found = tuple(running_containers(pods, self._finder, dying=self._dying))
+        with self._lock:
+            kills = self._kills
+        found = self._read(pods)  # without the lock: this takes longest, and a kill must not wait for it
+        with self._lock:
+            self._adopt(pods, found if kills == self._kills else self._read(pods))
+
+    def on_kills(self, pids: Iterable[int]) -> None:
+        """Raise the next priority if the kernel has killed the last processes of the lowest one.
+
+        :param pids: the processes that the kernel killed since the last call
+        :raises QrmError: as `sync`
+        """
+        victims = set(pids)
+        with self._lock:
+            self._kills += 1
+            self._remember_dying(victims)
+            hit = [container for container in self.containers if not victims.isdisjoint(container.processes)]
+            if not hit:  # a process that was started after the last sync
+                lowest = min((container.priority for container in self._values), default=0)
+                hit = [container for container in self._values if container.priority == lowest]
+            self._apply(self._update({container: self._survivors(container, victims) for container in hit}))
+
+    def remove(self, uid: str) -> None:
+        """Give the containers of the pod with this UID their native values back. An unknown UID is not an error."""
+        with self._lock:
+            leaving = [container for container in self.containers if container.uid == uid]
+            self._apply([*self._update(dict.fromkeys(leaving)), *leaving])
+
+    def close(self) -> None:
+        """Give all containers their native values back."""
+        with self._lock:
+            containers, self.containers, self._values = self.containers, (), {}
+            self._apply(containers)
+
+    def _read(self, pods: Collection[Pod]) -> tuple[Container, ...]:
+        dying = {pid for pid, start in self._dying.copy().items() if start_time(pid) == start}
+        found = tuple(running_containers(pods, self._finder, dying=dying))
         if not found:
             containers = [container for pod in pods for container in pod.containers.values()]
             check_found(containers, self._finder.find(containers))
+        return found
+
+    def _adopt(self, pods: Collection[Pod], found: tuple[Container, ...]) -> None:
+        refused, self.refused = self.refused, set()
+        self._dying = {pid: start for pid, start in self._dying.items() if start_time(pid) == start}
         before, self.containers = self.containers, found
         self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
         self._values = adjustments(self.containers, starting=self._starting.values())
@@ -79,30 +121,6 @@ class ScoreAdjuster:
                 len(self.refused),
                 min(self.refused),
             )
-
-    def on_kills(self, pids: Iterable[int]) -> None:
-        """Raise the next priority if the kernel has killed the last processes of the lowest one.
-
-        :param pids: the processes that the kernel killed since the last call
-        :raises QrmError: as `sync`
-        """
-        victims = set(pids)
-        self._remember_dying(victims)
-        hit = [container for container in self.containers if not victims.isdisjoint(container.processes)]
-        if not hit:  # a process that was started after the last sync
-            lowest = min((container.priority for container in self._values), default=0)
-            hit = [container for container in self._values if container.priority == lowest]
-        self._apply(self._update({container: self._survivors(container, victims) for container in hit}))
-
-    def remove(self, uid: str) -> None:
-        """Give the containers of the pod with this UID their native values back. An unknown UID is not an error."""
-        leaving = [container for container in self.containers if container.uid == uid]
-        self._apply([*self._update(dict.fromkeys(leaving)), *leaving])
-
-    def close(self) -> None:
-        """Give all containers their native values back."""
-        containers, self.containers, self._values = self.containers, (), {}
-        self._apply(containers)
 
     def _update(self, changes: Mapping[Container, Container | None]) -> list[Container]:
         """Replace these containers, or drop them for None. Returns those whose values change as a result."""

@@ -230,7 +230,7 @@ def test_a_kill_reaches_the_backend_at_once_and_becomes_an_event(setup: Setup) -
     assert setup.events.get(timeout=WAIT) == ("web", "OOMKilled", "the kernel killed shop/web (priority 5)")
 
 
-def test_a_kill_does_not_wait_for_another_backend(setup: Setup) -> None:
+def test_a_kill_does_not_wait_for_a_synchronization(setup: Setup) -> None:
     entered, blocked = threading.Event(), threading.Event()
     setup.first.sync = lambda pods: (entered.set(), blocked.wait())  # type: ignore[assignment, method-assign, return-value, func-returns-value]
     setup.agent.start()

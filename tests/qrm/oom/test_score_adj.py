@@ -8,6 +8,7 @@ import signal
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -15,7 +16,7 @@ from qrm import Pod, QrmError
 from qrm.cgroups import CgroupFinder, processes
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 from qrm.oom import running, score_adj
-from qrm.oom.order import EXEMPT
+from qrm.oom.order import EXEMPT, Container
 from qrm.oom.running import ContainerTracker, stored_natives
 from qrm.oom.score_adj import ScoreAdjuster
 from qrm.qos import IGNORED
@@ -147,6 +148,25 @@ def test_after_a_kill_the_next_priority_is_raised_at_once(node: Node) -> None:
         node.kill(pid)
     adjuster.on_kills(processes(node.cgroup(middle)))
     assert node.values(high) == [0], "only one priority is left"
+
+
+def test_a_kill_does_not_wait_while_sync_reads_and_is_not_undone_by_it(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pods = low, middle, high = node.pod("low", -50, 0), node.pod("middle", 0, 0), node.pod("high", 150, 0)
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync(pods)
+
+    def read_then_kill(*args: Any, **kwargs: Any) -> list[Container]:
+        monkeypatch.undo()
+        found = running.running_containers(*args, **kwargs)
+        adjuster.on_kills(processes(node.cgroup(low)))
+        return found
+
+    monkeypatch.setattr(score_adj, "running_containers", read_then_kill)
+    adjuster.sync(pods)
+    assert node.values(middle, high) == [1000, 0]
+    assert [container.name for container in adjuster.containers] == ["default/middle", "default/high"]
 
 
 def test_a_victim_that_started_after_the_last_sync_counts(node: Node) -> None:
