@@ -149,19 +149,20 @@ def priority_of(
     :param critical: whether the pod is static or has a system priority class
     :param node_critical: whether the pod's priority class is `system-node-critical`
     """
-    parsed, problem = None, ""
     try:
-        parsed = OomPriority.parse(annotations)
-        level = qos_level(annotations)
-        wanted: int = OomPriority.effective(level, parsed)
-        source = f"{PRIORITY_KEY} {parsed}" if parsed is not None else level.value if LEVEL_KEY in annotations else ""
+        parsed, problem = OomPriority.parse(annotations), ""
+        default: int = OomPriority.effective(qos_level(annotations), None)
     except InvalidOomPriority as error:
-        wanted, problem, source = error.fallback, str(error), ""
-    if parsed is None and (critical or node_critical):
+        parsed, problem, default = None, str(error), error.fallback
+    if parsed is not None:
+        wanted, source = int(parsed), f"{PRIORITY_KEY} {parsed}"
+    elif critical or node_critical:
         wanted, source = IGNORED if node_critical else LAST, "protection as a critical pod"
+    else:
+        wanted, source = default, annotations.get(LEVEL_KEY, "")  # a pod without annotations has asked for nothing
     needed = LAST if wanted == IGNORED else wanted
     if needed <= ceiling:
         return OomPriority(wanted), problem
     if source and not problem:
         problem = f"{source} needs a ceiling of {needed}, but the namespace has the ceiling {ceiling} (see --ceiling)"
-    return OomPriority(min(level.band[0], ceiling) if parsed == IGNORED else ceiling), problem
+    return OomPriority(min(default, ceiling) if parsed == IGNORED else ceiling), problem
