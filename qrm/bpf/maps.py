@@ -88,6 +88,7 @@ _OPEN = {
 _PIN = {
     errno.EPERM: f"this needs CAP_BPF and a path without dots on a BPF file system; to get one, run `{_MOUNT}`",
     errno.ENOENT: f"the folder does not exist, or is not on a BPF file system; to get one, run `{_MOUNT}`",
+    errno.EACCES: "the mode of the folder, AppArmor or SELinux does not let this process write there",
     errno.EEXIST: "something is pinned there already",
 }
 _WRITE = {errno.E2BIG: "the map is full", errno.EPERM: "the map is read-only"}
