@@ -73,7 +73,7 @@ int make_up(struct process *process)
 		*page_counter_of(mm, i) = process->pages[i];
 
 	struct signal_struct *signal = PART(slot, SIGNAL);
-	signal->oom_mm = state & KILLED ? mm : NULL;
+	signal->oom_mm = (void *)(state & KILLED); /* only compared with NULL */
 	signal->oom_score_adj = process->oom_score_adj;
 
 	struct task_struct *main_thread = PART(slot, MAIN_THREAD), *thread = PART(slot, THREAD);

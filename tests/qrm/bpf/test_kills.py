@@ -94,6 +94,8 @@ def test_a_real_kill_is_reported_with_its_cgroup_and_limit(
     try:
         limit = next(folder / name for name in ("memory.limit_in_bytes", "memory.max") if (folder / name).exists())
         limit.write_text(str(24 << 20))
+        if limit.name == "memory.max":  # with cgroup v2, a child has a memory cgroup only on request
+            (folder / "cgroup.subtree_control").write_text("+memory")
         container.mkdir()
     except (OSError, StopIteration) as error:
         pytest.skip(f"cannot limit the memory of a cgroup: {error}")
