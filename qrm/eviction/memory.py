@@ -1,0 +1,92 @@
+"""Measure memory as the kubelet does for evictions, from the cgroups. Nothing is changed.
+
+The kubelet counts the working set: the memory that is charged to a cgroup, without the inactive page cache.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import os
+from collections.abc import Collection
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+from qrm.cgroups import CgroupFinder
+from qrm.errors import QrmError
+from qrm.eviction.ranking import PodInfo
+
+__all__ = ["Memory", "MemoryMeter"]
+
+
+class Memory(NamedTuple):
+    """The memory that pods can use, in bytes."""
+
+    available: int
+    capacity: int
+
+
+class MemoryMeter:
+    """Measures the node and its pods, with cgroup v1 or v2. Not thread-safe.
+
+    :param root: where the hierarchy of the memory controller is mounted
+    :param capacity: the node's memory without swap, in bytes; by default that of this machine
+    """
+
+    def __init__(self, root: str, capacity: int | None = None) -> None:
+        self._root = Path(root)
+        self._capacity = capacity or os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+        self._finder = CgroupFinder(root)
+        self._kubepods: Path | None = None
+
+    def node(self, pods: Collection[PodInfo]) -> Memory:
+        """Return the smaller of the kubelet's signals `memory.available` and `allocatableMemory.available`.
+
+        The second is what the limit of all pods leaves, which `kubeReserved` and `systemReserved` lower.
+
+        :raises QrmError: none of `pods` has a cgroup, so the one of all pods is unknown
+        :raises OSError: a cgroup cannot be read
+        """
+        if self._kubepods is None:
+            cgroup = next(iter(self._cgroups(pods).values()), None)
+            if cgroup is None:
+                raise QrmError("no pod has a cgroup: check that the host's /sys/fs/cgroup is mounted")
+            in_qos_class = cgroup.parent.name.removesuffix(".slice").endswith(("burstable", "besteffort"))
+            self._kubepods = cgroup.parents[1] if in_qos_class else cgroup.parent
+        limit = _number(self._kubepods, "memory.max", "memory.limit_in_bytes") or self._capacity
+        limit = min(limit, self._capacity)
+        return Memory(min(self._capacity - _working_set(self._root), limit - _working_set(self._kubepods)), limit)
+
+    def pods(self, pods: Collection[PodInfo]) -> list[PodInfo]:
+        """Return `pods` with the memory that they use. Those that do not run here are returned as they are."""
+        used = {}
+        for uid, cgroup in self._cgroups(pods).items():
+            try:
+                used[uid] = _working_set(cgroup)
+            except OSError as error:
+                if error.errno not in (errno.ENOENT, errno.ENODEV):  # otherwise the pod has just ended
+                    raise
+        return [replace(info, used=used.get(info.pod.uid, info.used)) for info in pods]
+
+    def _cgroups(self, pods: Collection[PodInfo]) -> dict[str, Path]:
+        """Return the cgroups of the running pods by UID: the parents of those of their containers."""
+        uids = {container: info.pod.uid for info in pods for container in info.pod.containers.values()}
+        return {uids[container]: Path(path).parent for container, path in self._finder.find(uids).items()}
+
+
+def _working_set(cgroup: Path) -> int:
+    stat = {name: int(value) for name, value in map(str.split, (cgroup / "memory.stat").read_text().splitlines())}
+    usage = _number(cgroup, "memory.current", "memory.usage_in_bytes")
+    if usage is None:  # the root of cgroup v2
+        usage = stat["anon"] + stat["file"]
+    return max(0, usage - stat.get("total_inactive_file", stat["inactive_file"]))
+
+
+def _number(cgroup: Path, *names: str) -> int | None:
+    """Return the number in the first of these files that exists; None if there is none, or if it says `max`."""
+    for name in names:
+        with contextlib.suppress(FileNotFoundError):
+            text = (cgroup / name).read_text().strip()
+            return None if text == "max" else int(text)
+    return None

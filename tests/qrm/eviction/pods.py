@@ -1,0 +1,15 @@
+"""Pods for the tests of evictions."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from qrm import Pod
+from qrm.demo.sandbox import MIB, annotations_for
+from qrm.eviction.ranking import PodInfo
+
+
+def info(name: str, priority: int, used: int = 100, request: int = 0, **fields: Any) -> PodInfo:
+    """A running pod whose UID is its name. `used` and `request` are MiB."""
+    pod = Pod("shop", name, name, annotations_for(priority))
+    return PodInfo(pod=pod, used=used * MIB, request=request * MIB, **fields)
