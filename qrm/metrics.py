@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from prometheus_client import CollectorRegistry
@@ -12,8 +12,9 @@ if TYPE_CHECKING:
     from prometheus_client.metrics_core import Metric
 
     from qrm.agent import AgentStatus
+    from qrm.eviction.manager import EvictionKind
 
-__all__ = ["AgentMetrics"]
+__all__ = ["AgentMetrics", "EvictionMetrics"]
 
 
 class AgentMetrics:
@@ -46,3 +47,19 @@ class AgentMetrics:
             values = [kind.namespace, kind.pod, str(kind.priority), kind.limit, str(kind.in_order).lower()]
             kills.add_metric(values, count)
         yield kills
+
+
+class EvictionMetrics:
+    """Exports `qrm_evictions_total` by `by` and `in_order`; see `qrm.eviction.manager.EvictionKind`."""
+
+    def __init__(self, registry: CollectorRegistry, counts: Callable[[], Mapping[EvictionKind, int]]) -> None:
+        self._counts = counts
+        registry.register(self)
+
+    def collect(self) -> Iterator[Metric]:
+        """Return the current metrics. Called by the registry on each scrape."""
+        text = "Number of pods evicted because memory was low"
+        evictions = CounterMetricFamily("qrm_evictions", text, labels=["by", "in_order"])
+        for kind, count in self._counts().items():
+            evictions.add_metric([kind.by, str(kind.in_order).lower()], count)
+        yield evictions

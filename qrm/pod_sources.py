@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Protocol
 
-from informers import Client, Event, SharedInformer
+from informers import Client, Event, Registration, SharedInformer
 from informers.kinds import POD
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import QrmError
@@ -58,6 +58,12 @@ class ApiPods:
 
         self._informer.add_event_handler(on_event=notify)
         self._informer.start()
+
+    def add_handler(self, handler: Callable[[Event, Pod], object]) -> Registration:
+        """Call `handler` with every change and the pod that it is about, on a thread of its own."""
+        return self._informer.add_event_handler(
+            on_event=lambda event: handler(event, Pod.from_object(event.object, self._ceilings))
+        )
 
     def pods(self) -> list[Pod]:
         """See `PodSource.pods`."""

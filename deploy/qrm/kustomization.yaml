@@ -4,6 +4,7 @@ kind: Kustomization
 resources:
   - agent.yaml
 components:
+  # - eviction # evict the least important pod before the kubelet chooses another one
   # - webhook # reject pods with a priority that is not allowed
   # - map # also write the priorities to a pinned BPF map
 configMapGenerator:

@@ -50,6 +50,30 @@ def _pod_options(command: F) -> F:
     return connection_options(command)
 
 
+def _bytes(context: click.Context, option: click.Parameter, value: str | None) -> int | None:
+    """Convert an option that takes a quantity of memory."""
+    from informers.objects.quantity import parse_quantity
+
+    try:
+        size = None if value is None else parse_quantity(value)
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
+    if size is not None and size < 1 << 20:
+        raise click.BadParameter(f"expected at least 1Mi, got {value!r}")
+    return size
+
+
+_evict_below_option = click.option(
+    "--evict-below",
+    envvar="QRM_EVICT_BELOW",
+    metavar="QUANTITY",
+    callback=_bytes,
+    show_default="$QRM_EVICT_BELOW, or never",
+    help="The agent evicts the least important pod when less memory is available, such as 250Mi. Choose more than the "
+    "kubelet's threshold. The component deploy/qrm/eviction sets this, and grants the right to evict.",
+)
+
+
 @click.group("qrm", invoke_without_command=True)
 @config_option
 @click.option(
@@ -78,6 +102,7 @@ def _pod_options(command: F) -> F:
     metavar="PATH",
     help="Where the BPF map of the priorities is pinned.",
 )
+@_evict_below_option
 @click.option(
     "--qrm-socket-dirs",
     "plugin_dir",
@@ -111,6 +136,7 @@ def command(
     enable_oom_priority: bool,
     backend: str | None,
     map_path: str,
+    evict_below: int | None,
     plugin_dir: str | None,
     state_dir: str,
     http: str,
@@ -127,14 +153,18 @@ def command(
         return
     if demo:
         click_context.exit(_run_demo())
+    if evict_below and (pods_file or not enable_oom_priority):
+        raise click.UsageError("--evict-below cannot be used with --pods or --enable-oom-priority=false")
     set_up_logging(log_level)
 
     from pysedna.controller.events.metrics import EventMetrics
     from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
     from pysedna.controller.manager.health import Check, HealthServer
     from pysedna.controller.reconcile.metrics import CollectorRegistry
-    from qrm.metrics import AgentMetrics
-    from qrm.node import Node, NodeConfig
+    from qrm.eviction.manager import EvictionManager
+    from qrm.eviction.memory import MemoryMeter
+    from qrm.metrics import AgentMetrics, EvictionMetrics
+    from qrm.node import Node, NodeConfig, cgroup_hierarchies
     from qrm.pod_sources import ApiPods, FilePods, PodSource
     from qrm.realtime import enter_realtime, normal_priority
 
@@ -151,6 +181,7 @@ def command(
     with ExitStack() as stack, one_line_errors():
         wait = stack.enter_context(stop_signal())
         pods: PodSource
+        checks: dict[str, Check] = {"realtime": lambda: delays}
         if pods_file:
             pods, record = FilePods(pods_file, ceilings), lambda *event: None
         else:
@@ -160,13 +191,17 @@ def command(
             stack.callback(events.stop, 2.0)
             pods = ApiPods(client, node_name or _host_name(), ceilings)
             record = EventRecorder("pysedna-qrm", events.submit).event
+            meter = MemoryMeter(cgroup_hierarchies().memory)
+            evictions = EvictionManager(client, pods, meter, record, evict_below=evict_below)
+            EvictionMetrics(registry, evictions.counts)
+            checks["evictions"] = evictions.check
+            evictions.start()
+            stack.callback(evictions.stop)
         node = Node(config, pods, record)
         AgentMetrics(registry, node.agent.status)
         if http:
             alive: dict[str, Check] = {"sync": node.agent.check_alive}
-            health = HealthServer(
-                http, {"healthz": alive, "readyz": {**node.checks(), "realtime": lambda: delays}}, registry
-            )
+            health = HealthServer(http, {"healthz": alive, "readyz": {**node.checks(), **checks}}, registry)
             with normal_priority():  # a flood of requests must not take a processor from the pods
                 health.start()
             stack.callback(health.stop)
@@ -194,6 +229,7 @@ def _reject_options_before(subcommand: str, context: click.Context) -> None:
     show_default="that of this machine",
     help="With --pods: the memory of the node on which the pods run.",
 )
+@_evict_below_option
 def explain(
     kubeconfig: str | None,
     context: str | None,
@@ -201,13 +237,17 @@ def explain(
     pods_file: str | None,
     ceilings: "Ceilings",
     memory: int | None,
+    evict_below: int | None,
 ) -> None:
-    """Print which pod the kernel would kill next, and why.
+    """Print the order of the kernel's kills and that of the kubelet's evictions.
 
     Shows this node as it is now. With --pods, pods that do not run here count as using the memory that they request.
     """
     from informers.kinds import POD
     from qrm.cgroups import CgroupFinder
+    from qrm.eviction.explain import explain_evictions
+    from qrm.eviction.memory import MemoryMeter
+    from qrm.eviction.ranking import PodInfo
     from qrm.node import cgroup_hierarchies
     from qrm.oom.explain import estimate_containers
     from qrm.oom.explain import explain as explanation
@@ -236,6 +276,10 @@ def explain(
             elsewhere = [pod for pod in pods if pod["metadata"]["uid"] not in here and not _has_ended(pod)]
             containers += [container for pod in elsewhere for container in estimate_containers(pod, total, ceilings)]
         click.echo(explanation(containers, total))
+        shown = {container.uid for container in containers}
+        infos = [PodInfo.from_object(obj, pod) for obj, pod in zip(pods, known, strict=True) if pod.uid in shown]
+        measured = MemoryMeter(cgroup_hierarchies().memory).pods([info.estimated() for info in infos])
+        click.echo(f"\n{explain_evictions(measured, evict_below=evict_below)}")
         if problems := [f"  {pod}: {pod.problem}; using {pod.priority}" for pod in known if pod.problem]:
             click.echo("\n".join(["", "These pods do not get the priority that they ask for:", *problems]))
 

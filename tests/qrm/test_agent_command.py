@@ -90,7 +90,8 @@ def test_the_least_important_pods_are_killed_first_and_each_kill_is_reported(tmp
             assert process.stdout is not None
             next(line for line in process.stdout if "oom-score-adj: works" in line)
             explained = CliRunner().invoke(cli, ["qrm", "explain", "--pods", file, "--ceiling", "demo=199"])
-            assert re.findall(r"demo/\w+", explained.output) == ["demo/batch", "demo/cache", "demo/shop", "demo/shop"]
+            kernel = explained.output.partition("the kubelet")[0]
+            assert re.findall(r"demo/\w+", kernel) == ["demo/batch", "demo/cache", "demo/shop", "demo/shop"]
             with sleep:
                 assert Path(f"/proc/{sleep.pid}/oom_score_adj").read_text() == "1000\n"
                 sleep.kill()
@@ -125,7 +126,20 @@ def test_pods_of_another_node_are_explained_by_their_requests(tmp_path: Path) ->
     assert re.findall(r"prod/(\w+) +priority +(\S+) +(\d+) MiB", result.output) == [
         ("batch", "-50", "1024"),
         ("shop", "150", "4096"),
+        ("shop", "150", "4096"),  # the kubelet's order
+        ("batch", "-50", "1024"),
     ]
+    assert "the kubelet would evict prod/shop (priority 150) before prod/batch (priority -50)" in result.output
+
+
+@pytest.mark.parametrize(
+    ("value", "message"),
+    [("10%", "expected a quantity such as 512Mi"), ("250", "expected at least 1Mi"), ("250Mi", "cannot be used with")],
+)
+def test_evictions_need_a_quantity_and_an_api_server(tmp_path: Path, value: str, message: str) -> None:
+    result = CliRunner().invoke(cli, ["qrm", "--pods", pods_file(tmp_path / "pods.json"), "--evict-below", value])
+    assert result.exit_code == 2
+    assert message in result.output
 
 
 def test_explain_applies_the_ceilings_of_the_environment_and_lists_the_pods_above_them(tmp_path: Path) -> None:

@@ -1,0 +1,63 @@
+"""Explain which pod the kubelet would evict next, whether that agrees with the priorities, and what to do if not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from qrm.eviction.policy import EvictionPolicy, Hold
+from qrm.eviction.ranking import PodInfo, kubelet_order, spared
+
+__all__ = ["explain_evictions"]
+
+
+def explain_evictions(pods: Iterable[PodInfo], *, evict_below: int | None = None) -> str:
+    """Return the kubelet's order as a text for people.
+
+    :param pods: the running pods, with the memory that they use
+    :param evict_below: the bytes of available memory below which the agent evicts; None if it does not
+    """
+    pods = list(pods)
+    order = kubelet_order(pods)
+    if not order:
+        return "The kubelet can evict none of these pods."
+    lines = ["When memory runs out slowly, the kubelet acts before Linux does. It evicts in this order:", ""]
+    lines += _table(order)
+    if critical := [str(info.pod) for info in pods if info.critical]:
+        lines += ["", "Never evicted, because they are critical or static:", *(f"  {name}" for name in critical)]
+    lines += ["", *_verdict(order, evict_below)]
+    return "\n".join(lines)
+
+
+def _table(order: Sequence[PodInfo]) -> list[str]:
+    rows = [(str(info.pod), str(info.pod.priority), f"{info.used >> 20} MiB", _reason(info)) for info in order]
+    names, priorities, sizes = (max(len(row[column]) for row in rows) for column in range(3))
+    return [
+        f"{number:>3}. {name:<{names}}  priority {priority:>{priorities}}  {size:>{sizes}}  {reason}"
+        for number, (name, priority, size, reason) in enumerate(rows, start=1)
+    ]
+
+
+def _reason(info: PodInfo) -> str:
+    if not info.request:
+        reason = "no request"
+    elif info.used > info.request:
+        reason = f"{(info.used - info.request) >> 20} MiB above its request"
+    else:
+        reason = "within its request"
+    return f"{reason}, PriorityClass {info.class_value}" if info.class_value else reason
+
+
+def _verdict(order: Sequence[PodInfo], evict_below: int | None) -> list[str]:
+    conflicts = ((info, other) for place, info in enumerate(order) if (other := spared(info, order[place + 1 :])))
+    conflict = next(conflicts, None)
+    if conflict is None:
+        lines = ["The two orders agree now. The kubelet's changes with the memory that the pods use."]
+    else:
+        lines = [f"The orders disagree: the kubelet would evict {conflict[0]} before {conflict[1]}."]
+    if evict_below is not None:
+        choice = EvictionPolicy().choose(order, now=0)
+        action = f"evicts nothing: {choice.reason}" if isinstance(choice, Hold) else f"evicts {choice} first"
+        lines.append(f"When less than {evict_below >> 20} MiB are available, the agent {action}.")
+    elif conflict is not None:
+        lines.append("To keep the order, let the agent evict first: see --evict-below in `pysedna qrm --help`.")
+    return lines

@@ -1,0 +1,94 @@
+"""Which pod the agent evicts, and when it evicts none."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from qrm.eviction.policy import MAX_EVICTIONS, RETRY_SECONDS, WINDOW_SECONDS, EvictionPolicy, Hold
+from qrm.eviction.ranking import PodInfo
+from qrm.qos import IGNORED, LAST
+from tests.qrm.eviction.pods import info
+
+WEB, CACHE, REPORT = info("web", 150, 400), info("cache", -10), info("report", -80, controller="job")
+NOBODY = Hold("no pod can be evicted in favor of a more important one")
+
+CHOICES: dict[str, tuple[list[PodInfo], str | Hold]] = {
+    "the lowest priority": ([WEB, CACHE, REPORT], "report"),
+    "even within its request": ([WEB, info("report", -80, 10, 400)], "report"),
+    "among equals, the kubelet's choice": ([WEB, info("large", 0, 300, 290), info("small", 0, 50, 10)], "small"),
+    "no critical pod": ([WEB, CACHE, info("dns", -80, class_value=2_000_000_000)], "cache"),
+    "no static pod": ([WEB, CACHE, info("etcd", -80, static=True)], "cache"),
+    "no pod of a DaemonSet": ([WEB, CACHE, info("logs", -80, daemon=True)], "cache"),
+    "no ignored pod": ([WEB, CACHE, info("other", IGNORED)], "cache"),
+    "no pod that is not running": ([WEB, CACHE, info("pending", -80, running=False)], "cache"),
+    "in favor of a DaemonSet": ([CACHE, info("logs", 50, daemon=True)], "cache"),
+    "not the most important pods": ([info("a", LAST), info("b", LAST)], NOBODY),
+    "not in favor of a pod that the kubelet spares": ([CACHE, info("etcd", 50, static=True)], NOBODY),
+    "no pods": ([], NOBODY),
+    "not past a terminating pod": (
+        [WEB, CACHE, replace(REPORT, terminating=True)],
+        Hold("shop/report (priority -80) is already terminating"),
+    ),
+}
+
+
+@pytest.mark.parametrize("case", CHOICES)
+def test_the_choice_of_the_victim(case: str) -> None:
+    pods, expected = CHOICES[case]
+    choice = EvictionPolicy().choose(pods, 0)
+    assert (choice if isinstance(choice, Hold) else choice.pod.name) == expected
+
+
+def test_the_next_eviction_waits_until_the_last_victim_has_ended() -> None:
+    policy, twin = EvictionPolicy(), info("twin", -80, controller="job")
+    policy.evicted(REPORT, [WEB, REPORT, twin], 0)
+    waiting = Hold("waiting for shop/report (priority -80) to end")
+    assert policy.choose([WEB, REPORT, twin], 1) == waiting  # the cache does not show the eviction yet
+    assert policy.choose([WEB, replace(REPORT, terminating=True, running=False), twin], 9999) == waiting
+    assert policy.choose([WEB, replace(REPORT, ended=True), twin], 9999) == twin
+
+
+def test_a_replacement_is_not_evicted_at_once_and_neither_is_a_more_important_pod() -> None:
+    policy, again = EvictionPolicy(), info("again", -80, controller="job")
+    policy.evicted(REPORT, [WEB, CACHE, REPORT], 0)
+    assert policy.choose([WEB, CACHE, again], WINDOW_SECONDS - 1) == Hold(
+        "shop/again (priority -80) replaces a pod that was evicted less than 300 s ago"
+    )
+    assert policy.choose([WEB, CACHE, again], WINDOW_SECONDS) == again
+
+
+@pytest.mark.parametrize(
+    ("victim", "other", "was_present"),
+    [
+        (REPORT, info("sibling", -80, controller="job"), True),
+        (REPORT, info("new", -80, controller="another job"), False),
+        (info("bare", -80), info("new", -80), False),
+    ],
+)
+def test_other_pods_are_not_taken_for_replacements(victim: PodInfo, other: PodInfo, was_present: bool) -> None:
+    policy = EvictionPolicy()
+    policy.evicted(victim, [WEB, victim, other] if was_present else [WEB, victim], 0)
+    assert policy.choose([WEB, other], 1) == other
+
+
+def test_a_shortage_that_evictions_do_not_end_does_not_empty_the_node() -> None:
+    policy, pods = EvictionPolicy(), [WEB, *(info(f"small-{number}", number) for number in range(20))]
+    for now in range(int(WINDOW_SECONDS)):
+        if isinstance(choice := policy.choose(pods, now), PodInfo):
+            policy.evicted(choice, pods, now)
+            pods.remove(choice)
+    assert len(pods) == 21 - MAX_EVICTIONS
+    assert policy.choose(pods, WINDOW_SECONDS) == pods[1]
+
+
+def test_after_a_refusal_only_pods_of_the_same_priority_are_tried() -> None:
+    policy, twin = EvictionPolicy(), info("twin", -80, 50)
+    pods = [WEB, CACHE, REPORT, twin]
+    assert policy.refused(REPORT, 0)
+    assert policy.choose(pods, 1) == policy.choose(pods, RETRY_SECONDS) == twin
+    policy.refused(twin, 1)
+    assert policy.choose(pods, 2) == Hold("shop/report (priority -80) could not be evicted")
+    assert policy.choose(pods, RETRY_SECONDS) == REPORT
+    assert not policy.refused(REPORT, RETRY_SECONDS)
