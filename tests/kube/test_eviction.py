@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from informers import Client, ForbiddenError, NotFoundError, Object, yaml
+from informers import ApiError, Client, Object, yaml
 from informers.kinds import POD
 from informers.private_files import write_private
 from pysedna.testing import ControlPlane
@@ -98,7 +98,7 @@ class Node:
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"namespace": self.name, "name": name}}
         try:
             (client or self.agent).resource(POD).create(eviction, subresource="eviction", dry_run=True)
-        except (ForbiddenError, NotFoundError) as error:
+        except ApiError as error:
             return error.message
         return ""
 
