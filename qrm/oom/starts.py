@@ -108,7 +108,7 @@ class StartWatcher:
                 found |= container_cgroups(below)
             else:  # the kubelet's cgroup is at the top, or one level down if it has a `cgroupRoot`
                 stack += [child for child in below if path == self._root or "kubepods" in child[len(self._root) :]]
-        for watch in self._watches - watches:  # cgroupfs keeps the watch of a removed cgroup
+        for watch in self._watches - watches:  # only recent kernels drop the watch of a removed cgroup
             _libc.inotify_rm_watch(self._fd, watch)
         new = dict.fromkeys(found.keys() - self._cgroups.keys(), time.monotonic() + _PATIENCE_SECONDS)
         self._starting = {container: end for container, end in self._starting.items() if container in found} | new
