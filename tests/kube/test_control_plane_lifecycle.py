@@ -128,6 +128,12 @@ def test_a_wrong_flag_is_told_by_the_end_of_the_log_and_nothing_is_left(tmp_path
     assert processes(tmp_path) == []
 
 
+def test_pods_get_a_service_account_if_its_admission_plugin_is_enabled() -> None:
+    pod = {"metadata": {"name": "p", "namespace": "default"}, "spec": {"containers": [{"name": "c", "image": "none"}]}}
+    with ControlPlane(api_server_args=["--enable-admission-plugins=NodeRestriction,ServiceAccount"]) as plane:
+        assert plane.client.resource("v1", "Pod").create(pod)["spec"]["serviceAccountName"] == "default"
+
+
 def test_a_start_that_takes_too_long_fails_and_leaves_no_process(tmp_path: Path) -> None:
     # On a busy machine etcd may be the one that is late, and neither may have logged anything yet.
     settings = replace(Settings.from_environment(), start_timeout=2.0)

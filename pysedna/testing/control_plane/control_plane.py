@@ -37,7 +37,8 @@ class ControlPlane:
 
     :param folder: where to keep data and logs; by default a temporary directory
     :param controllers: the controllers of kube-controller-manager, which is not needed if there are none
-    :param api_server_args: additional flags for kube-apiserver, such as ``--feature-gates=WatchList=false``
+    :param api_server_args: additional flags for kube-apiserver, such as ``--feature-gates=WatchList=false``.
+        Pods get the token of their service account only with ``--enable-admission-plugins=ServiceAccount``.
     :param etcd_tls: a certificate for 127.0.0.1 and its key, as `self_signed` returns them, which etcd then requires of
         its clients. Without them, all users of this machine can read and write etcd.
     :param settings: where the programs are, and their timeouts; by default from the environment variables

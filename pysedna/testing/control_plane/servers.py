@@ -203,7 +203,12 @@ class Servers:
             "--service-cluster-ip-range=10.0.0.0/16",
             "--authorization-mode=RBAC",
             f"--token-auth-file={self._directory / 'tokens.csv'}",
-            "--disable-admission-plugins=ServiceAccount",
+            # As in envtest, a pod needs no service account, unless the caller asks for this plugin.
+            *(
+                ()
+                if _enables(self._api_server_args, "ServiceAccount")
+                else ("--disable-admission-plugins=ServiceAccount",)
+            ),
             "--endpoint-reconciler-type=none",  # the other types refuse a loopback address
             "--shutdown-watch-termination-grace-period=1s",  # otherwise a stop takes a minute
             *self._api_server_args,
@@ -241,3 +246,8 @@ class Servers:
         if response.status != 200:
             raise OSError(f"status {response.status}: {response.data.decode(errors='replace')}")
         return response.data
+
+
+def _enables(flags: Sequence[str], admission_plugin: str) -> bool:
+    lists = (flag.partition("=")[2] for flag in flags if flag.startswith("--enable-admission-plugins="))
+    return any(admission_plugin in plugins.split(",") for plugins in lists)
