@@ -11,7 +11,7 @@ import hashlib
 import re
 import shutil
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -83,17 +83,28 @@ def install_binaries(
     :raises OSError: the cache cannot be written
     """
     directory = cache_directory(settings or Settings.from_environment())
-    if not _is_complete(directory):
+    return install_packages(PACKAGES, directory, channel=channel, progress=progress)
+
+
+def install_packages(
+    packages: Sequence[Package],
+    directory: Path,
+    *,
+    channel: str = "conda-forge",
+    progress: Progress = lambda done, total: None,
+) -> Path:
+    """Like `install_binaries`, for any packages. Replaces `directory` unless it has all their programs."""
+    if not _is_complete(packages, directory):
         with _staging_directory(directory.parent) as staging:
-            if not _is_complete(directory):
-                asyncio.run(_install(channel, staging, progress))
+            if not _is_complete(packages, directory):
+                asyncio.run(_install(packages, channel, staging, progress))
                 shutil.rmtree(directory, ignore_errors=True)
                 (staging / "bin").rename(directory)
     return directory
 
 
-def _is_complete(directory: Path) -> bool:
-    return all(is_program(directory / program) for package in PACKAGES for program in package.programs)
+def _is_complete(packages: Sequence[Package], directory: Path) -> bool:
+    return all(is_program(directory / program) for package in packages for program in package.programs)
 
 
 @contextmanager
@@ -113,14 +124,14 @@ def _staging_directory(cache: Path) -> Iterator[Path]:
             shutil.rmtree(staging, ignore_errors=True)
 
 
-async def _install(channel: str, staging: Path, progress: Progress) -> None:
+async def _install(packages: Sequence[Package], channel: str, staging: Path, progress: Progress) -> None:
     with needs_extra("kube", "installing the control plane"):
         from rattler.package_streaming import extract
 
-    records = await _find_builds(channel, staging / "index")
+    records = await _find_builds(packages, channel, staging / "index")
     archives = [staging / Path(record.file_name).name for record in records]
     total = sum(record.size or 0 for record in records)
-    for package, record, archive in zip(PACKAGES, records, archives, strict=True):
+    for package, record, archive in zip(packages, records, archives, strict=True):
         await _download(record, archive, lambda: progress(sum(map(_size, archives)), total))
         _verify(archive, record.sha256 or b"")
         extract(archive, staging / package.name)
@@ -129,19 +140,19 @@ async def _install(channel: str, staging: Path, progress: Progress) -> None:
         shutil.rmtree(staging / package.name)
 
 
-async def _find_builds(channel: str, index_cache: Path) -> list[RepoDataRecord]:
-    """Look up the build of each of PACKAGES for this platform."""
+async def _find_builds(packages: Sequence[Package], channel: str, index_cache: Path) -> list[RepoDataRecord]:
+    """Look up the build of each package for this platform."""
     from rattler import Gateway, Subdir
 
     platform = Subdir.current()
-    specs = [f"{package.name} =={package.version}" for package in PACKAGES]
+    specs = [f"{package.name} =={package.version}" for package in packages]
     try:
         async with asyncio.timeout(_INDEX_SECONDS):
             found = await Gateway(cache_dir=index_cache).query([channel], [platform], specs, recursive=False)
     except Exception as error:  # noqa: BLE001 - the exceptions of py-rattler have no common base
         raise InstallError(f"cannot read the conda channel ({_reason(error)}): {_CHECK_NETWORK}") from None
     records = [record for source in found for record in source]
-    return [_select_build(package, records, str(platform)) for package in PACKAGES]
+    return [_select_build(package, records, str(platform)) for package in packages]
 
 
 def _select_build(package: Package, records: list[RepoDataRecord], platform: str) -> RepoDataRecord:
