@@ -28,10 +28,10 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test test-all soak kube test-kube bench coverage format lint docs protocol bpf check-bpf dist clean
+.PHONY: help demo test test-all soak kube test-kube test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
 
 help:  ## what can be made
-	@sed -n 's/^\([a-z-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-10s %s\n", $$1, $$2}'
+	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-10s %s\n", $$1, $$2}'
 
 demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and check each step
 	$(BIN)/pysedna demo $(DEMO_ARGS)
@@ -54,6 +54,9 @@ kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
 # Nothing is downloaded if KUBEBUILDER_ASSETS has a whole control plane.
 test-kube: $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INSTALLED),kube)  ## run the tests on a real control plane
 	$(PYTEST) -m kube $(PYTEST_ARGS)
+
+test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20)
+	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 tests/e2e $(PYTEST_ARGS)
 
 bench: $(INSTALLED)  ## compare with client-go, kopf and others, and write docs/internals/benchmarks.md; half an hour
 	@$(BIN)/python benchmarks/publish.py $(BENCH_ARGS)

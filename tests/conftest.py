@@ -33,6 +33,7 @@ from pysedna.testing.control_plane.binaries import cache_directory
 from tests.support.managers import RunningManager
 
 pytest_plugins = ["tests.support.browser", "pysedna.pytest_plugin"]
+collect_ignore = ["e2e"]  # boots a virtual machine, so it runs only when it is named
 
 NODES = ("node-1", "node-2")
 IN_OWN_PROCESS = "PYSEDNA_TEST_IN_OWN_PROCESS"

@@ -15,12 +15,14 @@ def eventually(
     what: str = "the condition holds",
     *,
     timeout: float = TIMEOUT,
+    interval: float | None = None,
     retry_on: tuple[type[Exception], ...] = (),
 ) -> T:
     """Call `probe` until it returns something true, and return that.
 
     :param what: what is expected, for the message of a failure.
     :param timeout: in seconds.
+    :param interval: seconds between the calls of an expensive probe.
     :param retry_on: exceptions of `probe` that mean "not yet". Others are not caught.
     :raises AssertionError: if the time is up.
     """
@@ -36,5 +38,5 @@ def eventually(
             last = error
         if time.monotonic() >= deadline:
             raise AssertionError(f"expected within {timeout:g} s: {what}; the last result was {last!r}")
-        time.sleep(pause)
+        time.sleep(interval or pause)
         pause = min(pause * 1.5, 0.05)  # a probe may be a request

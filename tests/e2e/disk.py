@@ -1,0 +1,167 @@
+"""Builds the guest's disk: Debian with a kubelet, containerd, and the images of this checkout.
+
+Debian and the base images are built once. A change of the checkout repeats only the last step, which builds
+deploy/Dockerfile and writes the disk. No image is pulled: Debian's Python stands in for ``python:3.13-slim``.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import platform
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from informers.private_files import make_trusted_directory
+from pysedna.testing import Settings
+from pysedna.testing.control_plane.binaries import KUBERNETES_VERSION
+from pysedna.testing.control_plane.download import PACKAGES, Package, install_packages
+
+ROOT = Path(__file__).parents[2]
+GUEST = Path(__file__).parent / "guest"
+CACHE = Settings.from_environment().cache.with_name("e2e")
+
+HOST_PACKAGES = {
+    "buildah": "buildah",
+    "mke2fs": "e2fsprogs",
+    "mmdebstrap": "mmdebstrap",
+    "openssl": "openssl",
+    "qemu-system-x86_64": "qemu-system-x86",
+    "socat": "socat",
+    "ssh": "openssh-client",
+}
+"""The Debian package of each program that the host needs."""
+
+BASE_PACKAGES = "apt ca-certificates catatonit libstdc++6 python-is-python3 python3-pip python3-venv"
+NODE_PACKAGES = """apparmor bpftool containerd containernetworking-plugins curl dbus iproute2 iptables kmod
+    linux-image-cloud-amd64 mount openssh-server procps runc systemd-sysv tiny-initramfs tinyproxy-bin udev"""
+CONDA_PACKAGES = (
+    Package(
+        "coredns",
+        "1.8.4",
+        ("coredns",),
+        {"linux-64": "c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e"},
+    ),
+    Package(
+        "kubernetes-node",
+        KUBERNETES_VERSION,
+        ("kubelet", "kube-proxy"),
+        {"linux-64": "d1f62e267993e810823d9feecd9937b0295115d285a703e345630a9df4131c16"},
+    ),
+    *(
+        Package(package.name, package.version, ("kube-scheduler",), package.sha256)
+        for package in PACKAGES
+        if package.name == "kubernetes-server"
+    ),
+)
+
+SOURCES = """informers leaderelection pysedna qrm workqueue constraints.txt pyproject.toml setup.cfg deploy/Dockerfile
+    examples/federated_learning tests/e2e/disk.py tests/e2e/guest"""
+"""The files and folders whose change needs a new disk."""
+
+# With the host's certificate authorities, pip also works behind a proxy that inspects TLS.
+_BUILD = ("build", "--isolation=chroot", "--pull=never", "--volume=/etc/ssl/certs:/etc/ssl/certs:ro")
+
+
+@dataclass(frozen=True, slots=True)
+class Disk:
+    image: Path
+    kernel: Path
+    programs: Path
+    """The folder with the programs of `CONDA_PACKAGES`."""
+
+
+def what_is_missing() -> str | None:
+    """Say why this machine cannot build or boot the disk."""
+    if (platform.system(), platform.machine()) != ("Linux", "x86_64") or os.geteuid() != 0:
+        return "the end-to-end tests need root on Linux for x86-64"
+    missing = [package for program, package in HOST_PACKAGES.items() if shutil.which(program) is None]
+    return f"the end-to-end tests need more programs: apt install {' '.join(missing)}" if missing else None
+
+
+def build_disk(report: Callable[[str], None]) -> Disk:
+    """Bring the disk in `CACHE` up to date. `report` is told about each step that is not cached."""
+    make_trusted_directory(CACHE)
+    programs = install_packages(CONDA_PACKAGES, CACHE / f"bin-{KUBERNETES_VERSION}")
+    recipe = ""
+    for name, inputs, build in (
+        ("base", BASE_PACKAGES, _build_base_images),
+        ("node", NODE_PACKAGES, partial(_bootstrap, packages=NODE_PACKAGES)),
+        ("disk", f"{programs} {_digest_of_sources()}", partial(_write_disk, programs=programs)),
+    ):
+        recipe += inputs  # each step may depend on those before it
+        folder, stamp = CACHE / name, CACHE / f"{name}.done"
+        if not (folder.exists() and stamp.exists() and stamp.read_text() == recipe):
+            report(f"building {folder}")
+            stamp.unlink(missing_ok=True)
+            _run("rm", "--recursive", "--force", "--one-file-system", folder)
+            folder.mkdir()
+            build(folder)
+            stamp.write_text(recipe)
+    return Disk(CACHE / "disk/disk.img", next(CACHE.glob("node/boot/vmlinuz-*")), programs)
+
+
+def _digest_of_sources() -> str:
+    digest = hashlib.sha256()
+    for source in SOURCES.split():
+        for path in sorted([ROOT / source, *(ROOT / source).rglob("*")]):
+            if path.is_file() and "__pycache__" not in path.parts:
+                digest.update(bytes(path.relative_to(ROOT)) + b"\0" + path.read_bytes())
+    return digest.hexdigest()
+
+
+def _bootstrap(folder: Path, packages: str) -> None:
+    options = [f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "locale", "man")]
+    options += ["--dpkgopt=force-unsafe-io", f"--include={','.join(packages.split())}"]
+    _run("mmdebstrap", "--variant=essential", *options, "trixie", folder)
+
+
+def _build_base_images(folder: Path) -> None:
+    debian = folder / "debian"
+    _bootstrap(debian, BASE_PACKAGES)
+    _build_image("python:3.13-slim", debian, "FROM scratch", "COPY . /", "ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin")
+    _build_image("pause:1", debian / "usr/bin", "FROM scratch", "COPY catatonit /", 'CMD ["/catatonit", "-P"]')
+    _build_image(
+        "numpy:1", GUEST, "FROM python:3.13-slim", "RUN pip install --no-cache-dir --break-system-packages numpy"
+    )
+    shutil.rmtree(debian)
+
+
+def _write_disk(folder: Path, programs: Path) -> None:
+    node = CACHE / "node"
+    _buildah(*_BUILD, "--tag=pysedna:0.1.0", f"--file={ROOT / 'deploy/Dockerfile'}", ROOT)
+    _build_image("worker:1", ROOT / "examples/federated_learning", "FROM numpy:1", "COPY . /example")
+    _build_image("hog:1", GUEST, "FROM python:3.13-slim", "COPY hog.pl /", 'CMD ["perl", "/hog.pl"]')
+    with tempfile.TemporaryDirectory() as projects:
+        _run("pysedna", "new", "demo", cwd=projects)
+        _buildah(*_BUILD, "--tag=demo:1", Path(projects, "demo"))
+    for image in ("pause:1", "pysedna:0.1.0", "worker:1", "hog:1", "demo:1"):
+        archive = node / f"mnt/{image.partition(':')[0]}.tar"
+        archive.unlink(missing_ok=True)
+        _buildah("push", image, f"docker-archive:{archive}:{image}")
+    _buildah("rmi", "--prune")
+    shutil.copytree(programs, node / "usr/local/bin", dirs_exist_ok=True)
+    chroot = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", f"--root={node}"]
+    _run(*chroot, "/bin/bash", "-c", (GUEST / "provision.sh").read_text())
+    _run(
+        "mke2fs", "-t", "ext4", "-O", "^has_journal", "-E", "lazy_itable_init=0", "-d", node, folder / "disk.img", "8G"
+    )
+
+
+def _build_image(tag: str, context: Path, *dockerfile: str) -> None:
+    _buildah(*_BUILD, f"--tag={tag}", "--file=-", context, stdin="\n".join(dockerfile))
+
+
+def _buildah(*arguments: str | Path, stdin: str = "") -> None:
+    storage = [f"--root={CACHE / 'base/images'}", f"--runroot={CACHE / 'base/run'}", "--storage-driver=overlay"]
+    _run("buildah", *storage, *arguments, stdin=stdin)
+
+
+def _run(*command: str | Path, stdin: str = "", cwd: str | None = None) -> None:
+    """Run a program. If it fails, pytest shows its output."""
+    subprocess.run(command, input=stdin, text=True, cwd=cwd, check=True)

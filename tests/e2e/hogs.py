@@ -1,0 +1,138 @@
+"""`Hogs`: pods that use as much memory as a test tells them to, and the order in which they end."""
+
+from __future__ import annotations
+
+import json
+import re
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from tests.e2e.node import Node, until
+
+NAMESPACE = "default"
+UNLIMITED = 9999
+"""More MiB than the node has."""
+
+RESERVED = 600
+"""MiB of ``kubeReserved`` that make the pods reach their common limit before the node runs out of memory."""
+
+LEAK = 4
+"""The speed of a leak, in MiB per second. The kubelet looks every 10 s, and evicts when 100 MiB are left."""
+
+_END = re.compile(r"Killed process \d+ \((?:hog:)?(?P<killed>.*?)\)|sig=15 .* comm=hog:(?P<evicted>\S+)")
+
+
+@dataclass(frozen=True, slots=True)
+class Hog:
+    name: str
+    """At most 11 characters, because it is part of the name of the process."""
+    priority: int
+    qos_class: Literal["BestEffort", "Burstable", "Guaranteed"] = "Burstable"
+    mib: int = 0
+    """Its size after the start."""
+
+    def manifest(self) -> dict[str, Any]:
+        level = ("reclaimed", "shared", "dedicated", "system")[self.priority // 100 + 1]
+        annotations = {
+            "katalyst.kubewharf.io/qos_level": f"{level}_cores",
+            "katalyst.kubewharf.io/memory_enhancement": json.dumps({"oom_priority": self.priority}),
+        }
+        resources = {
+            "BestEffort": {},
+            "Burstable": {"requests": {"memory": "50Mi"}},
+            "Guaranteed": {"limits": {"cpu": "200m", "memory": f"{self.mib + 20}Mi"}},
+        }
+        metadata = {"name": self.name, "namespace": NAMESPACE, "labels": {"app": "hog"}, "annotations": annotations}
+        spec = pod_spec(resources=resources[self.qos_class]) | {"restartPolicy": "Never"}
+        return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+
+
+def pod_spec(**container: Any) -> dict[str, Any]:
+    """The spec of a pod that runs guest/hog.pl. `container` has further fields of its container."""
+    mounts = [{"name": "hogs", "mountPath": "/hogs"}]
+    return {
+        "automountServiceAccountToken": False,
+        "securityContext": {"runAsUser": 1000},
+        "tolerations": [{"operator": "Exists"}],  # the memory pressure of an earlier test lasts five minutes
+        "volumes": [{"name": "hogs", "hostPath": {"path": "/hogs"}}],
+        "containers": [{"name": "main", "image": "hog:1", "volumeMounts": mounts} | container],
+    }
+
+
+class Hogs:
+    """The hogs of one test."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._uids: dict[str, str] = {}
+
+    def reset(self) -> None:
+        """Forget earlier requests and kills."""
+        self._node.guest("rm -rf /hogs; mkdir -m 777 /hogs; dmesg --clear")
+
+    def delete(self) -> None:
+        self._node.host(f"kubectl delete pods --namespace {NAMESPACE} --selector app=hog")
+
+    def create(self, manifest: dict[str, Any]) -> None:
+        metadata = self._node.client.resource("v1", "Pod").create(manifest)["metadata"]
+        self._uids[metadata["name"]] = metadata["uid"]
+
+    def start(self, *hogs: Hog) -> None:
+        """Create pods, and wait until they are ready and have their sizes."""
+        self._node.guest("; ".join(f"echo {hog.mib} >/hogs/{hog.name}" for hog in hogs))
+        for hog in hogs:
+            self.create(hog.manifest())
+        self._node.wait(f"--namespace {NAMESPACE} --for condition=Ready pod {' '.join(hog.name for hog in hogs)}")
+        self._node.guest('while [ "$(ls /hogs)" ]; do sleep 0.5; done')
+
+    def start_unlimited(self, hog: Hog) -> None:
+        """Create a pod that takes all memory as soon as it runs."""
+        self.grow(hog.name)
+        self.create(hog.manifest())
+
+    def grow(self, name: str, mib: int = UNLIMITED) -> None:
+        """Make a pod grow to this size as fast as it can. Does not wait."""
+        self._node.guest(f"echo {mib} >/hogs/{name}")
+
+    def leak(self, hog: Hog) -> None:
+        """Make a pod grow slowly without end. To save time, it grows fast to just before the agent's 250 MiB."""
+        request = f"/hogs/{hog.name}"
+        self.grow(hog.name, hog.mib + self.available() - 260)
+        wait = f"while [ -e {request} ] && pgrep -x hog:{hog.name}; do sleep 0.5; done"
+        self._node.guest(f"{wait}; echo {UNLIMITED} {1 / LEAK} >{request}")
+
+    def available(self) -> int:
+        """The MiB that pods can still take."""
+        output = self._node.guest(
+            "cd /sys/fs/cgroup/kubepods.slice; cat memory.max memory.current memory.stat /proc/meminfo"
+        )
+        limit, used, *lines = output.splitlines()
+        values = {name: int(value) for name, value, *_ in map(str.split, lines)}
+        return min(int(limit) - int(used) + values["inactive_file"], values["MemAvailable:"] * 1024) >> 20
+
+    def oom_score_adj(self, *names: str) -> list[int]:
+        script = "; ".join(f"cat /proc/$(pgrep -x hog:{name})/oom_score_adj" for name in names)
+        return [int(value) for value in self._node.guest(script).split()]
+
+    def running(self) -> set[str]:
+        """The pods that have not ended, according to their statuses."""
+        pods = self._node.pods(NAMESPACE, "app=hog")
+        return {pod["metadata"]["name"] for pod in pods if pod["status"]["phase"] in ("Pending", "Running")}
+
+    def ends_until(self, name: str) -> dict[str, str]:
+        """Wait until a pod has ended. Return all that have ended, in order, each with "killed" or "evicted".
+
+        The order is that of the kernel's log, which has OOM kills, and the SIGTERM with which an eviction starts. A
+        killed process that is not a hog appears with its command.
+        """
+        until(lambda: name not in self.running(), f"{name} has ended")
+        ends: dict[str, str] = {}
+        for match in _END.finditer(self._node.guest("dmesg")):
+            ends.setdefault(match[match.lastgroup], match.lastgroup)
+        return ends
+
+    def reports(self, name: str) -> list[str]:
+        """The messages of the agent's Events about a pod, each as often as it was recorded."""
+        selector = f"involvedObject.uid={self._uids[name]},source=pysedna-qrm"
+        events = self._node.client.resource("v1", "Event").list(namespace=NAMESPACE, field_selector=selector).items
+        return [event["message"] for event in events for _ in range(event["count"])]

@@ -1,0 +1,123 @@
+"""The manager, installed as docs/sedna/deploying.md says, runs jobs in containers."""
+
+import json
+import shlex
+import shutil
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+import yaml
+
+from tests.e2e.disk import ROOT
+from tests.e2e.hogs import RESERVED, Hogs, pod_spec
+from tests.e2e.node import Node, documented, until
+
+EXAMPLE = ROOT / "examples/federated_learning"
+EDGE_OPTIONS = ("--edge=0.0.0.0:9000", "--edge-service=sedna-edge", "--edge-account=sedna:lc")
+
+
+@pytest.fixture(scope="module", autouse=True)
+def manager(node: Node) -> Iterator[None]:
+    """The guide's kustomization.yaml, for the local image and with the options for edge nodes."""
+    shutil.copytree(ROOT / "deploy", node.folder / "site/pysedna/deploy")
+    kustomization = yaml.safe_load(documented("sedna/deploying.md", "resources:"))
+    del kustomization["images"]
+    kustomization["resources"].append("pysedna/deploy/edge.yaml")
+    (patch,) = kustomization["patches"]
+    (add,) = yaml.safe_load(patch["patch"])
+    patch["patch"] = json.dumps([add, *(add | {"value": option} for option in EDGE_OPTIONS)])
+    (node.folder / "site/kustomization.yaml").write_text(json.dumps(kustomization))
+    node.host("cd site; kubectl apply -k .")
+    node.wait_for_rollout("--namespace sedna deployment/pysedna-manager")
+    yield
+    node.host("kubectl delete --namespace sedna deployment/pysedna-manager --cascade=foreground")
+
+
+@pytest.fixture(autouse=True)
+def delete_jobs(node: Node) -> Iterator[None]:
+    yield
+    node.host("kubectl delete federatedlearningjobs --all --cascade=foreground")
+
+
+def example_on_one_node() -> list[dict[str, Any]]:
+    """Model, Datasets and job of the example. Each of its four nodes becomes a folder in /nodes."""
+    model, *datasets, job = yaml.safe_load_all((EXAMPLE / "job.yaml").read_text())
+    model["spec"]["url"] = f"/nodes/cloud{model['spec']['url']}"
+    for spec in (dataset["spec"] for dataset in datasets):
+        spec |= {"url": f"/nodes/{spec['nodeName']}{spec['url']}", "nodeName": "cloud"}
+    for worker in (job["spec"]["aggregationWorker"], *job["spec"]["trainingWorkers"]):
+        worker["template"]["spec"]["nodeName"] = "cloud"
+        for container in worker["template"]["spec"]["containers"]:
+            container |= {"image": "worker:1", "command": ["python", f"/example/{container['name']}.py"]}
+    return [model, *datasets, job]
+
+
+def start_job(node: Node, name: str, **trainer: Any) -> None:
+    """Start a federated job whose aggregator and only trainer are hogs. `trainer` has fields of its container."""
+
+    def sedna(kind: str, **spec: Any) -> dict[str, Any]:
+        return {"apiVersion": "sedna.io/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+    def template(hostname: str, **container: Any) -> dict[str, Any]:
+        return {"spec": pod_spec(**container) | {"nodeName": "cloud", "hostname": hostname}}
+
+    node.apply(
+        sedna("Model", url="/hogs/", format="npz"),
+        sedna("Dataset", url="/hogs/data", format="npz", nodeName="cloud"),
+        sedna(
+            "FederatedLearningJob",
+            aggregationWorker={"model": {"name": name}, "template": template("aggregator")},
+            trainingWorkers=[{"dataset": {"name": name}, "template": template("trainer", **trainer)}],
+        ),
+    )
+
+
+def job_status(node: Node, name: str) -> dict[str, Any]:
+    return json.loads(node.host(f"kubectl get federatedlearningjob/{name} --output json")).get("status", {})
+
+
+def test_the_federated_example_trains_in_containers(node: Node) -> None:
+    node.host(shlex.join([sys.executable, "-B", str(EXAMPLE / "prepare.py"), "data"]))
+    node.host("tar -C data -c nodes | ssh -F ssh_config cloud tar -C / -xm")
+    node.apply(*example_on_one_node())
+    node.wait("federatedlearningjob/faults --for condition=Complete")
+    *_, last_round, saved = node.host("kubectl logs faults-aggregation-0").splitlines()
+    assert last_round.startswith("round 30: accuracy"), saved
+    assert float(last_round.split()[-1]) > 0.8  # each factory alone reaches about 0.4
+    node.guest("test -s /nodes/cloud/models/faults/model.npz")
+
+
+@pytest.mark.usefixtures("hogs")
+def test_a_job_is_not_training_while_its_trainer_keeps_crashing(node: Node) -> None:
+    start_job(node, "crashing", command=["false"])
+    node.wait("pod/crashing-train-0 --for create")
+    node.wait("pod/crashing-train-0 --for 'jsonpath={.status.containerStatuses[0].restartCount}=2'")
+    node.wait("pod/crashing-aggregation-0 --for condition=Ready")
+    until(lambda: "CrashLoopBackOff" in str(job_status(node, "crashing")), "the job names the reason")
+    conditions = {condition["type"]: condition["status"] for condition in job_status(node, "crashing")["conditions"]}
+    assert conditions["Training"] == "False"
+
+
+def test_an_evicted_trainer_fails_its_job_although_it_exits_with_0(node: Node, hogs: Hogs) -> None:
+    node.reserve(RESERVED)
+    start_job(node, "evicted")
+    node.wait("federatedlearningjob/evicted --for condition=Training")
+    hogs.grow("trainer", hogs.available() - 40)
+    node.wait("federatedlearningjob/evicted --for condition=Failed")
+    assert hogs.ends_until("trainer")["trainer"] == "evicted"
+    assert job_status(node, "evicted")["succeeded"] == 0
+
+
+def test_after_an_upgrade_a_new_pod_leads_and_serves_the_edge_nodes(node: Node) -> None:
+    node.host("kubectl rollout restart --namespace sedna deployment/pysedna-manager")
+    node.wait_for_rollout("--namespace sedna deployment/pysedna-manager")
+    pods = [pod for pod in node.pods("sedna") if "deletionTimestamp" not in pod["metadata"]]
+    names = tuple(pod["metadata"]["name"] for pod in pods)
+    leases = node.client.resource("coordination.k8s.io/v1", "Lease")
+    until(lambda: leases.get("sedna/pysedna-manager")["spec"].get("holderIdentity", "").startswith(names), "one leads")
+    node.guest(
+        "curl --max-time 5 --retry 20 --retry-delay 2 --retry-all-errors sedna-edge.sedna.svc.cluster.local:9000"
+    )
+    assert [pod["status"]["containerStatuses"][0]["restartCount"] for pod in pods] == [0, 0]
