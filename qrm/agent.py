@@ -140,6 +140,7 @@ class Agent:
         self._problems = dict.fromkeys((PODS, *backends), "not synchronized yet")
         if starts is not None:
             self._problems[STARTS] = ""
+        self._has_pods = False
         self._count = 0
         self._synced_at = self._clock.now()
         self._stopping = threading.Event()
@@ -148,7 +149,7 @@ class Agent:
     def start(self) -> None:
         """Start the threads."""
         self._queue.add_after(_SYNC, SYNC_SECONDS)  # in case the pods do not get known
-        self._pods.start(lambda: self._queue.add_after(_SYNC, SETTLE_SECONDS))
+        self._pods.start(self._on_pods_changed)
         targets = [("qrm-sync", self._run)]
         if self._kills is not None:
             targets.append(("qrm-kills", self._watch_kills))
@@ -208,6 +209,10 @@ class Agent:
         if problems:
             raise QrmError(f"cannot remove the pod with the UID {uid}: {'; '.join(problems)}")
 
+    def _on_pods_changed(self) -> None:
+        self._has_pods = True
+        self._queue.add_after(_SYNC, SETTLE_SECONDS)
+
     def _run(self) -> None:
         while True:
             try:
@@ -256,7 +261,7 @@ class Agent:
         assert self._starts is not None
         while not self._stopping.is_set():
             with self._record_failure(STARTS):
-                if self._starts.wait(0.5):
+                if self._starts.wait(0.5) and self._has_pods:
                     self._queue.add(_SYNC)
             if self._problems[STARTS]:
                 self._stopping.wait(RETRY_SECONDS)

@@ -100,7 +100,7 @@ class Starts:
     """A source of new containers that the test fills."""
 
     def __init__(self) -> None:
-        self.waiting: queue.Queue[str] = queue.Queue()
+        self.waiting: queue.Queue[str] = queue.Queue(maxsize=1)
         self.started: dict[str, str] = {}
 
     def wait(self, timeout: float) -> bool:
@@ -173,6 +173,8 @@ def test_a_source_has_five_seconds_to_get_the_pods_before_they_are_missed(setup:
 
     setup.pods.known, setup.pods.pods = False, pods  # type: ignore[method-assign]
     setup.agent.start()
+    for container in "abc":  # those that are already running; each is taken after the agent has handled the one before
+        setup.starts.waiting.put(container, timeout=WAIT)
     setup.clock.advance(SYNC_SECONDS)
     setup.first.next()
     assert reads == [SYNC_SECONDS]
