@@ -160,6 +160,7 @@ class EvictionManager:
                 hold = f"memory is low, but {choice.reason}"
             else:
                 self._evict(choice, pods, memory.available)
+                return  # keeps the last reason, so that each retry does not log it again
         if hold and hold != self._hold:
             _log.info("%s", hold)
         self._hold = hold
