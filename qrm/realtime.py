@@ -13,13 +13,17 @@ import logging
 import os
 import resource
 import sys
+import threading
+from collections import deque
 from collections.abc import Iterator
+from pathlib import Path
 
 from qrm.errors import QrmError
 
-__all__ = ["enter_realtime", "normal_priority"]
+__all__ = ["RealtimeBudget", "enter_realtime", "normal_priority"]
 
 _MCL_CURRENT, _MCL_FUTURE, _MCL_ONFAULT = 1, 2, 4
+_SCHED_RR, _SCHED_BATCH = 2, 3
 _log = logging.getLogger(__name__)
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -51,6 +55,75 @@ def normal_priority() -> Iterator[None]:
         yield
     finally:
         os.sched_setscheduler(0, *before)
+
+
+class RealtimeBudget:
+    """Takes the real-time priority away while the threads that have it use more than half of a processor.
+
+    Tenants decide how much work the agent has: they change pods, start processes and cause kills. Without a budget,
+    they could make it take a whole processor from the pods and the kubelet.
+
+    :param window: the seconds over which the use is averaged
+    """
+
+    def __init__(self, window: float = 10.0) -> None:
+        self._window = window
+        self._exceeded = False
+        self._stopping = threading.Event()
+        self._thread = threading.Thread(target=self._run, name="qrm-budget", daemon=True)
+
+    def start(self) -> None:
+        """Start to measure. Does nothing unless the calling thread has the priority that `enter_realtime` gives."""
+        if _policy(0) == _SCHED_RR:
+            self._thread.start()
+
+    def stop(self) -> None:
+        """Stop measuring, and leave the priorities as they are."""
+        self._stopping.set()
+        if self._thread.is_alive():
+            self._thread.join()
+
+    def problem(self) -> str:
+        """Return why the priority is taken away; "" if it is not."""
+        return "no real-time priority while the agent uses more than half of a processor" if self._exceeded else ""
+
+    def _run(self) -> None:
+        before = _processor_seconds()
+        samples = deque([0.0], maxlen=10)
+        while not self._stopping.wait(self._window / 10):
+            now = _processor_seconds()
+            samples.append(sum(used - before.get(thread, 0.0) for thread, used in now.items()))
+            before, exceeded = now, sum(samples) > self._window / 2
+            if exceeded != self._exceeded:
+                self._exceeded = exceeded
+                _log.warning("%s", self.problem() or "the agent has its real-time priority again")
+            for thread in now:
+                _set_policy(thread, _SCHED_BATCH if exceeded else _SCHED_RR)
+
+
+def _processor_seconds() -> dict[int, float]:
+    """Return the processor time of the other threads that the budget covers, by thread ID.
+
+    SCHED_BATCH is an ordinary priority. It tells these threads from those that never had a real-time one.
+    """
+    found = {}
+    for thread in map(int, os.listdir("/proc/self/task")):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if thread != threading.get_native_id() and _policy(thread) in (_SCHED_RR, _SCHED_BATCH):
+                fields = Path(f"/proc/self/task/{thread}/stat").read_bytes().rpartition(b")")[2].split()
+                found[thread] = (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    return found
+
+
+def _policy(thread: int) -> int:
+    policy: int = _libc.sched_getscheduler(thread)  # -1 if the thread has ended
+    return policy
+
+
+def _set_policy(thread: int, policy: int) -> None:
+    """A failure means that the thread has ended."""
+    if _policy(thread) != policy:
+        _libc.sched_setscheduler(thread, policy, ctypes.byref(ctypes.c_int(policy == _SCHED_RR)))
 
 
 def _lock_memory() -> None:

@@ -166,7 +166,7 @@ def command(
     from qrm.metrics import AgentMetrics, EvictionMetrics
     from qrm.node import Node, NodeConfig, cgroup_hierarchies
     from qrm.pod_sources import ApiPods, FilePods, PodSource
-    from qrm.realtime import enter_realtime, normal_priority
+    from qrm.realtime import RealtimeBudget, enter_realtime, normal_priority
 
     config = NodeConfig(
         enabled=enable_oom_priority,
@@ -177,11 +177,11 @@ def command(
         ceilings=ceilings,
     )
     registry = CollectorRegistry()
-    delays = enter_realtime()
+    delays, budget = enter_realtime(), RealtimeBudget()
     with ExitStack() as stack, one_line_errors():
         wait = stack.enter_context(stop_signal())
         pods: PodSource
-        checks: dict[str, Check] = {"realtime": lambda: delays}
+        checks: dict[str, Check] = {"realtime": lambda: budget.problem() or delays}
         if pods_file:
             pods, record = FilePods(pods_file, ceilings), lambda *event: None
         else:
@@ -206,6 +206,8 @@ def command(
                 health.start()
             stack.callback(health.stop)
             click.echo(f"health checks and metrics on http://{health.address}")
+        budget.start()
+        stack.callback(budget.stop)
         stack.callback(node.stop)
         node.start()
         wait()

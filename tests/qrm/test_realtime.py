@@ -54,3 +54,31 @@ def test_without_privileges_the_process_continues_and_names_what_it_needs() -> N
     assert "CAP_SYS_RESOURCE" in result["problems"]
     assert "CAP_SYS_NICE" in result["problems"]
     assert (result["locked"], result["policies"]) == (0, ["normal", "normal"])
+
+
+BUSY = """
+import os, sys, threading, time
+from qrm.realtime import RealtimeBudget, enter_realtime, normal_priority
+
+if problems := enter_realtime():
+    sys.exit(print(problems))
+with normal_priority():
+    server = threading.Thread(target=threading.Event().wait, daemon=True)
+    server.start()
+budget = RealtimeBudget(window=0.2)
+budget.start()
+while os.sched_getscheduler(0) == os.SCHED_RR:
+    assert time.thread_time() < 10, "still real-time"
+while os.sched_getscheduler(0) != os.SCHED_RR:
+    time.sleep(0.01)
+budget.stop()
+assert os.sched_getscheduler(server.native_id) == os.SCHED_OTHER
+"""
+
+
+def test_a_busy_process_loses_its_real_time_priority_until_it_is_idle_again() -> None:
+    result = subprocess.run([sys.executable, "-c", BUSY], capture_output=True, text=True, check=False)
+    if result.stdout:
+        pytest.skip(result.stdout)
+    assert result.returncode == 0, result.stderr
+    assert "no real-time priority while the agent uses more than half of a processor" in result.stderr
