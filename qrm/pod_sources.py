@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
-from dataclasses import replace
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Protocol
 
-from informers import Client, Event, Registration, SharedInformer
+from informers import Client, Event, ReflectorConfig, Registration, SharedInformer
 from informers.kinds import POD
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import QrmError
 from qrm.pods import Pod
-from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
+from qrm.trimmed_pods import TrimmedPods
 
 __all__ = ["ApiPods", "FilePods", "PodSource"]
+
+_PAGE_SIZE = 20
+"""A page of whole pods has to fit into the agent's memory, even if they are as large as the API server allows."""
 
 
 class PodSource(Protocol):
@@ -47,20 +49,25 @@ class ApiPods:
         source = client.resource(POD).list_watch(field_selector=f"spec.nodeName={node}")
         self._node = node
         self._ceilings = ceilings
-        self._informer = SharedInformer(source, name=f"pods on {node}")
+        self._informer = SharedInformer(
+            TrimmedPods(source), name=f"pods on {node}", reflector_config=ReflectorConfig(page_size=_PAGE_SIZE)
+        )
 
     def start(self, changed: Callable[[], object]) -> None:
         """See `PodSource.start`. Ignores changes that do not matter for priorities."""
 
         def notify(event: Event) -> None:
-            if event.old is None or event.new is None or _relevant(event.old) != _relevant(event.new):
+            if event.old is None or event.new is None or Pod.from_object(event.old) != Pod.from_object(event.new):
                 changed()
 
         self._informer.add_event_handler(on_event=notify)
         self._informer.start()
 
     def add_handler(self, handler: Callable[[Event, Pod], object]) -> Registration:
-        """Call `handler` with every change and the pod that it is about, on a thread of its own."""
+        """Call `handler` with every change and the pod that it is about, on a thread of its own.
+
+        The objects in the event have only the fields that `qrm.trimmed_pods.trim` keeps.
+        """
         return self._informer.add_event_handler(
             on_event=lambda event: handler(event, Pod.from_object(event.object, self._ceilings))
         )
@@ -83,13 +90,6 @@ class ApiPods:
     def stop(self) -> None:
         """See `PodSource.stop`."""
         self._informer.stop(timeout=5.0)
-
-
-def _relevant(pod: Mapping[str, Any]) -> Pod:
-    """Return what priorities depend on: some programs change other annotations all the time."""
-    known = Pod.from_object(pod)
-    annotations = {key: known.annotations[key] for key in (LEVEL_KEY, ENHANCEMENT_KEY) if key in known.annotations}
-    return replace(known, annotations=annotations)
 
 
 class FilePods:

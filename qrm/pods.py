@@ -9,10 +9,12 @@ from typing import Any, Self
 from qrm.ceilings import DEFAULT_CEILINGS, MIRROR_KEY, Ceilings
 from qrm.qos import LAST, priority_of
 
-__all__ = ["Pod"]
+__all__ = ["Pod", "STATUS_KEYS"]
+
+STATUS_KEYS = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
+"""The fields of a pod's status that list its containers."""
 
 _SYSTEM_CLASSES = ("system-cluster-critical", "system-node-critical")
-_STATUSES = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +58,7 @@ class Pod:
         :param ceilings: the highest priority in each namespace
         """
         metadata, status = pod["metadata"], pod.get("status") or {}
-        statuses = [container for key in _STATUSES for container in status.get(key) or ()]
+        statuses = [container for key in STATUS_KEYS for container in status.get(key) or ()]
         waiting = any("waiting" in (container.get("state") or {}) for container in statuses)
         running = {
             container["name"]: container["containerID"].rpartition("://")[2]

@@ -19,6 +19,7 @@ __all__ = [
     "IGNORED",
     "LAST",
     "LEVEL_KEY",
+    "MAX_ENHANCEMENT_LENGTH",
     "PRIORITY_KEY",
     "OomPriority",
     "QoSLevel",
@@ -30,6 +31,9 @@ __all__ = [
 LEVEL_KEY = "katalyst.kubewharf.io/qos_level"
 ENHANCEMENT_KEY = "katalyst.kubewharf.io/memory_enhancement"
 PRIORITY_KEY = "oom_priority"
+
+MAX_ENHANCEMENT_LENGTH = 2048
+"""The most characters in `memory_enhancement`. Kubernetes allows 256 KiB, which take too long to parse on each node."""
 
 LAST = 300
 """The priority of pods that are killed only when no other pod is left. Allowed for every level."""
@@ -78,9 +82,12 @@ def qos_level(annotations: Mapping[str, str]) -> QoSLevel:
 def memory_enhancement(annotations: Mapping[str, str]) -> dict[str, Any]:
     """Return the settings in the pod's `memory_enhancement` annotation.
 
-    :raises InvalidOomPriority: the annotation is not a JSON object
+    :raises InvalidOomPriority: the annotation is too long, or not a JSON object
     """
     text = annotations.get(ENHANCEMENT_KEY, "{}")
+    if len(text) > MAX_ENHANCEMENT_LENGTH:
+        message = f"{ENHANCEMENT_KEY}: expected at most {MAX_ENHANCEMENT_LENGTH} characters"
+        raise InvalidOomPriority(message, qos_level(annotations).band[0])
     try:
         enhancement = json.loads(text, parse_constant=_reject)
     except (ValueError, RecursionError) as error:

@@ -85,3 +85,23 @@ def test_a_node_without_pods_is_an_error_because_its_name_is_probably_wrong(clie
             source.pods()
     finally:
         source.stop()
+
+
+def test_large_pods_are_not_kept_whether_they_are_listed_or_watched(client: FakeClient) -> None:
+    def create(name: str) -> None:
+        large = pod(name, "here")
+        large["metadata"]["annotations"] = {ENHANCEMENT_KEY: " " * 100_000 + "{}", "other": "x" * 100_000}
+        large["spec"]["containers"][0]["args"] = ["x" * 100_000]
+        client.resource("v1", "Pod").create(large)
+
+    source, sizes = ApiPods(client, "here"), queue.Queue[int]()
+    source.add_handler(lambda event, _: sizes.put(len(event.object.raw)))
+    create("listed")
+    source.start(lambda: None)
+    try:
+        found = [sizes.get(timeout=WAIT), sizes.get(timeout=WAIT)]
+        create("watched")
+        assert max(*found, sizes.get(timeout=WAIT)) < 3000
+        assert sum("expected at most 2048 characters" in each.problem for each in source.pods()) == 2
+    finally:
+        source.stop()
