@@ -9,7 +9,7 @@ from decimal import MAX_EMAX, Context, Decimal
 __all__ = ["exact_quantity", "parse_quantity"]
 
 # The grammar of k8s.io/apimachinery/pkg/api/resource: a number has a unit or an exponent, never both.
-_QUANTITY = re.compile(r"([+-]?(?:\d+(?:\.\d*)?|\.\d+))(?:([KMGTPE]i|[numkMGTPE])|[eE][+-]?\d{1,10})?", re.ASCII)
+_QUANTITY = re.compile(r"([+-]?(?:\d+(?:\.\d*)?|\.\d+))(?:([KMGTPE]i|[numkMGTPE])|[eE]([+-]?)0*(\d{1,19}))?", re.ASCII)
 _UNITS = {unit: Decimal(1000) ** power for power, unit in enumerate([*"num", "", *"kMGTPE"], start=-3)}
 _UNITS |= {f"{unit}i": Decimal(1024) ** power for power, unit in enumerate("KMGTPE", start=1)}
 _ARITHMETIC = Context(Emax=MAX_EMAX)
@@ -26,4 +26,8 @@ def exact_quantity(quantity: str | int) -> Decimal:
     match = _QUANTITY.fullmatch(str(quantity))
     if match is None:
         raise ValueError(f"expected a quantity such as 512Mi, got {quantity!r}")
-    return _ARITHMETIC.multiply(Decimal(match[1]), _UNITS[match[2]]) if match[2] else Decimal(match[0])
+    number, unit, sign, digits = match.groups("")
+    if unit:
+        return _ARITHMETIC.multiply(Decimal(number), _UNITS[unit])
+    exponent = (int(sign + (digits or "0")) + 2**31) % 2**32 - 2**31  # Kubernetes keeps only its lower 32 bits
+    return Decimal(f"{number}e{exponent}")
