@@ -29,8 +29,9 @@ __all__ = [
 
 _CONTAINER = re.compile(r"(?:(?P<kind>[a-z-]+)[-:])?(?P<id>[0-9a-f]{64})(?:\.scope)?")
 
-_NO_PROCESSES = (errno.ENOENT, errno.ENODEV, errno.EOPNOTSUPP)
-"""The cgroup has just been removed, or it is threaded: then its parent lists the processes."""
+_NO_PROCESSES = (errno.ENOENT, errno.ENODEV, errno.EOPNOTSUPP, errno.ENAMETOOLONG)
+"""The cgroup has just been removed, or it is threaded: then its parent lists the processes. Or a container has nested
+cgroups so deeply that no path leads there, which must not hide the other containers."""
 
 
 class Hierarchies(NamedTuple):
@@ -127,7 +128,9 @@ def children(cgroup: str) -> list[str]:
             return []
         with os.scandir(cgroup) as entries:
             return [entry.path for entry in entries if entry.is_dir(follow_symlinks=False)]
-    except FileNotFoundError:
+    except OSError as error:
+        if error.errno not in _NO_PROCESSES:
+            raise
         return []
 
 

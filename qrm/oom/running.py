@@ -98,7 +98,7 @@ def stored_natives(cgroup: str) -> dict[int, int]:
     try:
         stored = json.loads(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
         return {int(value): int(native) for value, native in stored.items() if EXEMPT < native <= HIGHEST}
-    except (OSError, ValueError, TypeError, AttributeError):
+    except (OSError, ValueError, TypeError, AttributeError, RecursionError):
         return {}
 
 

@@ -119,3 +119,16 @@ def test_hierarchies_of_cgroup_v1_and_v2(mounts: str, expected: tuple[str, str])
 def test_a_machine_without_cgroups_is_refused() -> None:
     with pytest.raises(QrmError, match="controller 'memory' is mounted: mount the host's /sys/fs/cgroup"):
         hierarchies("proc /proc proc rw 0 0\n")
+
+
+def test_cgroups_that_are_nested_too_deeply_for_a_path_do_not_hide_the_others(tmp_path: Path) -> None:
+    (tmp_path / container(1)).mkdir()
+    (tmp_path / container(1) / "cgroup.procs").write_text("7\n")
+    parent = os.open(tmp_path / container(1), os.O_RDONLY)
+    for _ in range(20):
+        os.mkdir("x" * 250, dir_fd=parent)
+        child = os.open("x" * 250, os.O_RDONLY, dir_fd=parent)
+        os.close(parent)
+        parent = child
+    os.close(parent)
+    assert processes(CgroupFinder(str(tmp_path)).find([container(1)])[container(1)]) == [7]

@@ -425,7 +425,9 @@ def test_a_protected_container_is_not_flattened_with_or_without_cap_sys_resource
     assert node.values(high) == [0, 900]
 
 
-@pytest.mark.parametrize("content", [b"300", b"{", b'{"0": "x"}', b'{"0": -1000}'])
+@pytest.mark.parametrize(
+    "content", [b"300", b"{", b'{"0": "x"}', b'{"0": -1000}', pytest.param(b"[" * 60_000, id="deep")]
+)
 def test_an_invalid_attribute_counts_as_missing(node: Node, content: bytes) -> None:
     cgroup = node.cgroup(node.pod("low", -50))
     os.setxattr(cgroup, running.NATIVE, content)  # type: ignore[attr-defined,unused-ignore]  # Linux only
