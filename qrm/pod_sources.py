@@ -11,6 +11,7 @@ from informers import Client, Event, ReflectorConfig, Registration, SharedInform
 from informers.kinds import POD
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import QrmError
+from qrm.eviction.ranking import PodInfo
 from qrm.pods import Pod
 from qrm.trimmed_pods import TrimmedPods
 
@@ -116,7 +117,7 @@ class FilePods:
             content = json.loads(self._path.read_bytes())
             found = content["items"] if content["kind"].endswith("List") else [content]
             for pod in found:
-                Pod.from_object(pod)
+                PodInfo.from_object(pod, Pod.from_object(pod))
                 pod["spec"]["containers"]  # not those of a Deployment
         except OSError as error:
             raise QrmError(f"cannot read {self._path}: {error.strerror}") from error

@@ -241,9 +241,10 @@ def explain(
     memory: int | None,
     evict_below: int | None,
 ) -> None:
-    """Print the order of the kernel's kills and that of the kubelet's evictions.
+    """Show which pods would be killed or evicted first.
 
-    Shows this node as it is now. With --pods, pods that do not run here count as using the memory that they request.
+    Prints the kernel's order and the kubelet's order for this node as it is now. With --pods, pods that do not run here
+    count as using the memory that they request.
     """
     from informers.kinds import POD
     from qrm.cgroups import CgroupFinder

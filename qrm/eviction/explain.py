@@ -51,7 +51,7 @@ def _verdict(order: Sequence[PodInfo], evict_below: int | None) -> list[str]:
     conflicts = ((info, other) for place, info in enumerate(order) if (other := spared(info, order[place + 1 :])))
     conflict = next(conflicts, None)
     if conflict is None:
-        lines = ["The two orders agree now. The kubelet's changes with the memory that the pods use."]
+        lines = ["The two orders agree for now. The kubelet's order can change when pods use more or less memory."]
     else:
         lines = [f"The orders disagree: the kubelet would evict {conflict[0]} before {conflict[1]}."]
     if evict_below is not None:

@@ -177,8 +177,12 @@ def test_the_config_file_has_the_names_of_the_options_and_the_command_line_has_p
 DEPLOYMENT = {"kind": "Deployment", "metadata": {"name": "a", "uid": "1"}, "spec": {"template": {}}}
 
 
+BAD_REQUEST = """{"kind": "Pod", "metadata": {"name": "a", "uid": "1"},
+"spec": {"containers": [{"name": "main", "resources": {"requests": {"memory": "lots"}}}]}}"""
+
+
 @pytest.mark.parametrize(
-    "content", ["{", "[]", '{"kind": "List", "items": [{"kind": "Node"}]}', json.dumps(DEPLOYMENT)]
+    "content", ["{", "[]", '{"kind": "List", "items": [{"kind": "Node"}]}', json.dumps(DEPLOYMENT), BAD_REQUEST]
 )
 def test_a_file_without_pods_is_one_line(tmp_path: Path, content: str) -> None:
     file = tmp_path / "pods.json"
