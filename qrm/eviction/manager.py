@@ -14,20 +14,17 @@ from informers import ApiError, Client, ConflictError, Event, InformersError, No
 from informers.kinds import POD
 from qrm.errors import QrmError
 from qrm.eviction.memory import MemoryMeter
-from qrm.eviction.policy import RETRY_SECONDS, EvictionPolicy, Hold
+from qrm.eviction.policy import GRACE_SECONDS, RETRY_SECONDS, EvictionPolicy, Hold
 from qrm.eviction.ranking import PodInfo, evicted_for_memory, spared
 from qrm.pod_sources import ApiPods
 from qrm.pods import Pod
 from qrm.reports import Record
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["EvictionKind", "EvictionManager", "GRACE_SECONDS", "POLL_SECONDS"]
+__all__ = ["EvictionKind", "EvictionManager", "POLL_SECONDS"]
 
 POLL_SECONDS = 1.0
 """The time between two measurements. The kubelet measures every 10 s."""
-
-GRACE_SECONDS = 10
-"""The longest grace period of an evicted pod, which may go on allocating. The kubelet would give it next to none."""
 
 _TIMEOUT_SECONDS = 5.0
 _log = logging.getLogger(__name__)

@@ -13,7 +13,10 @@ from dataclasses import dataclass
 
 from qrm.eviction.ranking import PodInfo, kubelet_order
 
-__all__ = ["EvictionPolicy", "Hold", "MAX_EVICTIONS", "RETRY_SECONDS", "WINDOW_SECONDS"]
+__all__ = ["EvictionPolicy", "GRACE_SECONDS", "Hold", "MAX_EVICTIONS", "RETRY_SECONDS", "WINDOW_SECONDS"]
+
+GRACE_SECONDS = 10
+"""The longest grace period of an evicted pod, which may go on allocating. The kubelet would give it next to none."""
 
 WINDOW_SECONDS = 300.0
 """How long an eviction is remembered. The kubelet reports memory pressure for as long after it has ended."""
@@ -35,7 +38,8 @@ class Hold:
 @dataclass(frozen=True, slots=True)
 class _Eviction:
     at: float
-    controller: str
+    controller: tuple[str, str]
+    """The namespace and the UID. Any pod can claim any UID as that of its controller."""
     present: frozenset[str]
     """The UIDs of the pods that were on the node. Any other pod of the same controller is a replacement."""
 
@@ -74,7 +78,8 @@ class EvictionPolicy:
     def evicted(self, victim: PodInfo, pods: Collection[PodInfo], now: float) -> None:
         """Remember that the API server has accepted the eviction of `victim`."""
         self._last_victim = victim.pod.uid
-        self._evictions.append(_Eviction(now, victim.controller, frozenset(info.pod.uid for info in pods)))
+        present = frozenset(info.pod.uid for info in pods)
+        self._evictions.append(_Eviction(now, (victim.pod.namespace, victim.controller), present))
 
     def refused(self, victim: PodInfo, now: float) -> bool:
         """Remember that the eviction of `victim` has failed, and return whether that was the first time."""
@@ -90,12 +95,12 @@ class EvictionPolicy:
 
     def _obstacle(self, info: PodInfo, now: float) -> str:
         """Return why a pod cannot be evicted now; "" if it can."""
-        if info.terminating:
+        if info.terminating and info.grace_seconds <= GRACE_SECONDS:  # an eviction shortens a longer grace period
             return "is already terminating"
         if now - self._refused_at.get(info.pod.uid, -math.inf) < RETRY_SECONDS:
             return "could not be evicted"
         if info.controller and any(
-            eviction.controller == info.controller and info.pod.uid not in eviction.present
+            eviction.controller == (info.pod.namespace, info.controller) and info.pod.uid not in eviction.present
             for eviction in self._evictions
         ):
             return f"replaces a pod that was evicted less than {WINDOW_SECONDS:.0f} s ago"

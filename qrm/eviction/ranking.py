@@ -37,6 +37,7 @@ class PodInfo:
     daemon: bool = False
     """Whether the controller is a DaemonSet."""
     grace_seconds: int = 30
+    """The grace period that it has been deleted with, or else the one that it asks for."""
     running: bool = True
     """Whether any container is running."""
     terminating: bool = False
@@ -58,7 +59,7 @@ class PodInfo:
             static=MIRROR_KEY in pod.annotations,
             controller=controller.get("uid", ""),
             daemon=controller.get("kind") == "DaemonSet",
-            grace_seconds=spec.get("terminationGracePeriodSeconds", 30),
+            grace_seconds=metadata.get("deletionGracePeriodSeconds", spec.get("terminationGracePeriodSeconds", 30)),
             running=bool(pod.containers),
             terminating=bool(metadata.get("deletionTimestamp")),
             ended=(obj.get("status") or {}).get("phase") in ("Succeeded", "Failed"),

@@ -17,9 +17,9 @@ from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from qrm import QrmError
 from qrm.demo.sandbox import MIB, annotations_for
-from qrm.eviction.manager import GRACE_SECONDS, EvictionKind, EvictionManager
+from qrm.eviction.manager import EvictionKind, EvictionManager
 from qrm.eviction.memory import MemoryMeter
-from qrm.eviction.policy import RETRY_SECONDS
+from qrm.eviction.policy import GRACE_SECONDS, RETRY_SECONDS
 from qrm.pod_sources import ApiPods
 from tests.qrm.eviction.cgroup_files import cgroup_v2
 from tests.support.waiting import eventually
@@ -200,3 +200,16 @@ def test_a_missing_right_and_a_threshold_that_would_empty_the_node_are_reported(
     node.allow_evictions()
     eventually(lambda: node.step() and "501 MiB is more than half of the 1000 MiB" in problem(manager))
     assert node.terminating() == {}
+
+
+def test_neither_a_long_grace_period_nor_an_odd_request_keeps_a_pod_from_being_evicted(node: Node) -> None:
+    node.run("web", 0)
+    odd = {"name": "main", "image": "any", "resources": {"requests": {"memory": "1e000000000003"}}}
+    report = node.run("report", -80, terminationGracePeriodSeconds=86400, containers=[odd])
+    node.pods.delete(report.key)
+    node.allow_evictions()
+    node.leave(100)
+    node.start()
+    eventually(lambda: node.step() and node.events)
+    assert node.events == [("report", "Evicted")]
+    assert node.terminating()["report"] <= GRACE_SECONDS

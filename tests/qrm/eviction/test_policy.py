@@ -28,9 +28,10 @@ CHOICES: dict[str, tuple[list[PodInfo], str | Hold]] = {
     "not in favor of a pod that the kubelet spares": ([CACHE, info("etcd", 50, static=True)], NOBODY),
     "no pods": ([], NOBODY),
     "not past a terminating pod": (
-        [WEB, CACHE, replace(REPORT, terminating=True)],
+        [WEB, CACHE, replace(REPORT, terminating=True, grace_seconds=10)],
         Hold("shop/report (priority -80) is already terminating"),
     ),
+    "a pod that may take long to terminate": ([WEB, replace(REPORT, terminating=True, grace_seconds=11)], "report"),
 }
 
 
@@ -64,6 +65,7 @@ def test_a_replacement_is_not_evicted_at_once_and_neither_is_a_more_important_po
     [
         (REPORT, info("sibling", -80, controller="job"), True),
         (REPORT, info("new", -80, controller="another job"), False),
+        (REPORT, replace(REPORT, pod=replace(REPORT.pod, namespace="other", uid="new")), False),
         (info("bare", -80), info("new", -80), False),
     ],
 )
