@@ -68,6 +68,7 @@ _decode_event = msgspec.json.Decoder(_Event).decode
 _decode_loose_event = msgspec.json.Decoder(_LooseEvent).decode
 _decode_fields = msgspec.json.Decoder(_Fields).decode
 _decode_any = msgspec.json.Decoder().decode
+_encode = msgspec.json.encode
 
 _CHANGES = frozenset(("ADDED", "MODIFIED", "DELETED"))
 
@@ -97,8 +98,8 @@ class ObjectDecoder:
     def object(self, body: bytes) -> Object:
         """Decode the response to a request for one object. Raises MalformedResponseError."""
         try:
-            return self._build(_decode_fields(body))
-        except (*BROKEN, KeyError) as error:
+            return self._decode(body)
+        except (*BROKEN, ValueError, KeyError) as error:
             raise MalformedResponseError(f"the response is not an object: {_why(error)}; it {_begins(body)}") from error
 
     def page(self, body: bytes) -> ObjectList:
@@ -147,10 +148,10 @@ class ObjectDecoder:
         unreadable: list[ObjectKey | None] = []
         for raw in page.items or ():
             try:
-                obj = self._build(_decode_fields(raw))
+                obj = self._decode(raw)
                 if not obj.key.name:
                     raise KeyError("name")
-            except (*BROKEN, KeyError) as error:
+            except (*BROKEN, ValueError, KeyError) as error:
                 unreadable.append(self._unreadable(_key_of_item(raw), error))
             else:
                 items.append(obj)
@@ -196,12 +197,40 @@ class ObjectDecoder:
                 raise _event_error(line)
             names = [*event.object]
             obj = self._build(event.object)
+        except RecursionError:
+            return self._deep_event(line)
         except (*BROKEN, KeyError) as error:
             return _malformed_event(line, error)
         if not obj.key.name and event.type != "BOOKMARK":
             return Malformed(None, "metadata.name is missing", event.type)
         self._shape = self._shape.with_fields(names)
         return WatchEvent(event.type, obj)
+
+    def _deep_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
+        """Decode an event that is nested too deeply."""
+        try:
+            event = _split_event(line)
+            obj = self._decode(event.object)
+            if event.type is None or event.type not in _CHANGES or not obj.key.name:
+                raise ValueError("expected a change of an object with a name")
+        except (*BROKEN, ValueError, KeyError) as error:
+            return _malformed_event(line, error)
+        return WatchEvent(event.type, obj)
+
+    def _decode(self, raw: bytes | msgspec.Raw) -> Object:
+        """Decode one object, even if the managedFields that are dropped are nested too deeply.
+
+        Anyone who may write an object of any kind can nest them that deeply, which would hide it from controllers.
+        """
+        try:
+            return self._build(_decode_fields(raw))
+        except RecursionError:
+            if self._managed_fields:
+                raise
+        fields = _split_fields(msgspec.Raw(bytes(raw)))
+        metadata = _split_fields(fields["metadata"])
+        metadata.pop("managedFields", None)
+        return self._build(_decode_fields(_encode(fields | {"metadata": metadata})))
 
     def _build(self, fields: _Fields) -> Object:
         return build(fields, self.source, managed_fields=self._managed_fields, drop_kind=self._partial)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 
 import msgspec
 import pytest
@@ -88,6 +89,18 @@ def test_an_event_that_is_none_around_the_abyss_is_malformed(event):
 def test_a_single_object_that_is_nested_too_deeply_is_malformed():
     with pytest.raises(MalformedResponseError):
         ObjectDecoder("v1", "Pod").object(DEEP)
+
+
+@pytest.mark.parametrize("depths", [range(sys.getrecursionlimit() - 100, sys.getrecursionlimit()), [200_000]], ids=len)
+def test_managed_fields_that_are_dropped_anyway_cannot_hide_an_object(depths):
+    decoder = ObjectDecoder("v1", "Pod")
+    for depth in depths:
+        metadata = b'{"managedFields":' + b"[" * depth + b"]" * depth + b"," + META[1:]
+        body = b'{"metadata":' + metadata + b',"field%d":{}}' % depth
+        event = decoder.event(b'{"type":"ADDED","object":' + body + b"}")
+        (listed,) = ObjectDecoder("v1", "Pod").page(b'{"items":[' + body + b"]}").items
+        assert event.object == listed == decoder.object(body)
+        assert listed["metadata"] == json.loads(META)
 
 
 def test_the_parser_really_needs_a_stack():
