@@ -43,19 +43,20 @@ class Hog:
             "Guaranteed": {"limits": {"cpu": "200m", "memory": f"{self.mib + 20}Mi"}},
         }
         metadata = {"name": self.name, "namespace": NAMESPACE, "labels": {"app": "hog"}, "annotations": annotations}
-        spec = pod_spec(resources=resources[self.qos_class]) | {"restartPolicy": "Never"}
+        spec = pod_spec(self.name, resources=resources[self.qos_class])
+        spec |= {"restartPolicy": "Never", "hostNetwork": True}  # a pod network takes seconds under emulation
         return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 
-def pod_spec(**container: Any) -> dict[str, Any]:
-    """The spec of a pod that runs guest/hog.pl. `container` has further fields of its container."""
-    mounts = [{"name": "hogs", "mountPath": "/hogs"}]
+def pod_spec(name: str, **container: Any) -> dict[str, Any]:
+    """The spec of a pod that runs guest/hog.pl as `name`. `container` has further fields of its container."""
+    env, mounts = [{"name": "HOSTNAME", "value": name}], [{"name": "hogs", "mountPath": "/hogs"}]
     return {
         "automountServiceAccountToken": False,
         "securityContext": {"runAsUser": 1000},
         "tolerations": [{"operator": "Exists"}],  # the memory pressure of an earlier test lasts five minutes
         "volumes": [{"name": "hogs", "hostPath": {"path": "/hogs"}}],
-        "containers": [{"name": "main", "image": "hog:1", "volumeMounts": mounts} | container],
+        "containers": [{"name": "main", "image": "hog:1", "env": env, "volumeMounts": mounts} | container],
     }
 
 

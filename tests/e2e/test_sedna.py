@@ -60,8 +60,8 @@ def start_job(node: Node, name: str, **trainer: Any) -> None:
     def sedna(kind: str, **spec: Any) -> dict[str, Any]:
         return {"apiVersion": "sedna.io/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec}
 
-    def template(hostname: str, **container: Any) -> dict[str, Any]:
-        return {"spec": pod_spec(**container) | {"nodeName": "cloud", "hostname": hostname}}
+    def template(hog: str, **container: Any) -> dict[str, Any]:
+        return {"spec": pod_spec(hog, **container) | {"nodeName": "cloud"}}
 
     node.apply(
         sedna("Model", url="/hogs/", format="npz"),
@@ -101,6 +101,7 @@ def test_a_job_is_not_training_while_its_trainer_keeps_crashing(node: Node) -> N
 
 
 def test_an_evicted_trainer_fails_its_job_although_it_exits_with_0(node: Node, hogs: Hogs) -> None:
+    node.host("kubectl delete --namespace kube-system daemonset/pysedna-qrm --ignore-not-found")  # it might evict first
     node.reserve(RESERVED)
     start_job(node, "evicted")
     node.wait("federatedlearningjob/evicted --for condition=Training")
