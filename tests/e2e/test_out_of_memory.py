@@ -64,8 +64,8 @@ def test_the_processes_of_a_container_keep_their_own_order(node: Node, hogs: Hog
 def test_an_eviction_by_the_kubelet_out_of_order_is_reported(node: Node, hogs: Hogs) -> None:
     node.reserve(RESERVED)
     install_agent(node)
-    hogs.start(Hog("web", 150, mib=500), Hog("report", -80))
-    hogs.grow("report", hogs.available() - 50)
+    hogs.start(Hog("web", 150, "BestEffort"), Hog("report", -80, "Guaranteed"))
+    hogs.grow("web", hogs.available() - 50)
     assert next(iter(hogs.ends_until("web").items())) == ("web", "evicted")
     assert "although default/report" in until(lambda: hogs.reports("web"), "the eviction is reported")[0]
 

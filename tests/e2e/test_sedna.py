@@ -63,12 +63,13 @@ def start_job(node: Node, name: str, **trainer: Any) -> None:
     def template(hog: str, **container: Any) -> dict[str, Any]:
         return {"spec": pod_spec(hog, **container) | {"nodeName": "cloud"}}
 
+    aggregator = template("aggregator", resources={"requests": {"memory": "50Mi"}})  # so that it is evicted last
     node.apply(
         sedna("Model", url="/hogs/", format="npz"),
         sedna("Dataset", url="/hogs/data", format="npz", nodeName="cloud"),
         sedna(
             "FederatedLearningJob",
-            aggregationWorker={"model": {"name": name}, "template": template("aggregator")},
+            aggregationWorker={"model": {"name": name}, "template": aggregator},
             trainingWorkers=[{"dataset": {"name": name}, "template": template("trainer", **trainer)}],
         ),
     )
