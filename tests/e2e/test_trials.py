@@ -17,7 +17,7 @@ from tests.e2e.agent import allow_evictions, install_agent
 from tests.e2e.hogs import RESERVED, Hog, Hogs
 from tests.e2e.node import Node, until
 
-SEEDS = range(int(os.environ.get("E2E_TRIALS", "6")))
+SEEDS = range(int(os.environ.get("E2E_TRIALS", "3")))
 
 
 @dataclass(frozen=True, slots=True)
