@@ -54,7 +54,7 @@ def pod_spec(name: str, **container: Any) -> dict[str, Any]:
     return {
         "automountServiceAccountToken": False,
         "securityContext": {"runAsUser": 1000},
-        "tolerations": [{"operator": "Exists"}],  # the memory pressure of an earlier test lasts five minutes
+        "tolerations": [{"operator": "Exists"}],  # the memory pressure of an earlier test may not have ended
         "volumes": [{"name": "hogs", "hostPath": {"path": "/hogs"}}],
         "containers": [{"name": "main", "image": "hog:1", "env": env, "volumeMounts": mounts} | container],
     }

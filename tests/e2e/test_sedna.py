@@ -82,8 +82,10 @@ def job_status(node: Node, name: str) -> dict[str, Any]:
 def test_the_federated_example_trains_in_containers(node: Node) -> None:
     node.host(shlex.join([sys.executable, "-B", str(EXAMPLE / "prepare.py"), "data"]))
     node.host("tar -C data -c nodes | ssh -F ssh_config cloud tar -C / -xm")
+    node.wait("node/cloud --for condition=MemoryPressure=False")  # the workers are BestEffort
     node.apply(*example_on_one_node())
-    node.wait("federatedlearningjob/faults --for condition=Complete")
+    until(lambda: job_status(node, "faults").get("phase") in ("Succeeded", "Failed"), "the job has finished")
+    assert job_status(node, "faults")["phase"] == "Succeeded"
     *_, last_round, saved = node.host("kubectl logs faults-aggregation-0").splitlines()
     assert last_round.startswith("round 30: accuracy"), saved
     assert float(last_round.split()[-1]) > 0.8  # each factory alone reaches about 0.4

@@ -57,6 +57,7 @@ cgroupDriver: systemd
 clusterDNS: [10.0.2.15]
 clusterDomain: cluster.local
 runtimeRequestTimeout: 10m
+evictionPressureTransitionPeriod: 5s # by default, it refuses BestEffort pods for five minutes after an eviction
 # The only way to the kubelet's port is the SSH connection of the tests.
 authentication: {anonymous: {enabled: true}}
 authorization: {mode: AlwaysAllow}
