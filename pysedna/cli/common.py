@@ -25,7 +25,6 @@ STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
 LOG_FORMATS = ("text", "json")
 LOG_LEVELS = ("debug", "info", "warning", "error")
 NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
-LOG_FORMAT = "%(asctime)s %(levelname)-7s %(name)s: %(message)s"
 
 
 class Failure(click.ClickException):
@@ -158,11 +157,12 @@ def print_yaml(documents: Iterable[object]) -> None:
     click.echo(yaml.dump_all(documents), nl=False)
 
 
-def set_up_logging(level: str, *, format: str = LOG_FORMAT, datefmt: str | None = None, as_json: bool = False) -> None:
-    """Log to stderr, at `level` and above, in this format or as one JSON object per line."""
+def set_up_logging(level: str, *, short: bool = False, as_json: bool = False) -> None:
+    """Log to stderr, at `level` and above, as text or as one JSON object per line. `short`: no date and logger."""
     from informers.redaction import redact_record
 
-    logging.basicConfig(level=level.upper(), format=format, datefmt=datefmt, stream=sys.stderr)
+    line = "%(asctime)s %(levelname)-7s " + ("%(message)s" if short else "%(name)s: %(message)s")
+    logging.basicConfig(level=level.upper(), format=line, datefmt="%H:%M:%S" if short else None, stream=sys.stderr)
     for handler in logging.getLogger().handlers:
         handler.addFilter(redact_record)
     if as_json:

@@ -1,4 +1,4 @@
-"""The configuration file of `pysedna manager` and `pysedna qrm`: the options of the command line as YAML.
+"""The configuration file of `pysedna run`, `pysedna manager` and `pysedna qrm`: their options as YAML.
 
 The keys are the names of the options in camelCase, and those that the configuration of Sedna's Global Manager has for
 the same settings. An option on the command line takes precedence over the file.

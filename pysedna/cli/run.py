@@ -2,84 +2,91 @@
 
 import logging
 import os
+import re
 import sys
 import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
+from click.core import ParameterSource
 
-from pysedna.cli.common import (
-    ControlPlaneName,
-    address,
-    connect,
-    connection_options,
-    control_plane_errors,
-    control_plane_option,
-    exit_at_once,
-    log_level_option,
-    namespace_option,
-    one_line_errors,
-    set_up_logging,
-)
+from pysedna.cli.common import ControlPlaneName, control_plane_errors, control_plane_option, set_up_logging
+from pysedna.cli.controller_file import ControllerFile
+from pysedna.cli.manager_options import ManagerOptions, manager_options, subdomain
+
+if TYPE_CHECKING:
+    from informers import Client
+    from pysedna.controller import Manager
 
 _ESTABLISH_SECONDS = 60.0
 
 
+@dataclass(frozen=True, kw_only=True)
+class RunOptions(ManagerOptions):
+    """The values of all options of the command. With --reload, each new process gets a copy."""
+
+    file: Path
+    local: bool
+    control_plane: ControlPlaneName
+    install_crds: bool
+    reload: bool
+
+
 @click.command("run")
 @click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
-@connection_options
-@namespace_option("objects")
 @click.option("--local", is_flag=True, help="Start a local cluster for the controllers. Implies --install-crds.")
 @control_plane_option
 @click.option("--install-crds", is_flag=True, help="Install the CRDs that the file defines.")
 @click.option("--reload", is_flag=True, help="Restart when a Python file in the directory of FILE changes.")
 @click.option(
-    "--http",
-    default="127.0.0.1:0",
-    metavar="HOST:PORT",
-    callback=address,
-    help="Address to serve /healthz, /readyz and /metrics on; port 0 picks a free one, '' disables them.",
+    "--name",
+    metavar="NAME",
+    show_default="that of FILE",
+    callback=subdomain,
+    help="Name of the manager and its Lease. Different programs in a namespace need different names.",
 )
-@log_level_option
-def command(
-    file: Path,
-    kubeconfig: str | None,
-    context: str | None,
-    namespaces: tuple[str, ...],
-    local: bool,
-    control_plane: ControlPlaneName,
-    install_crds: bool,
-    reload: bool,
-    http: str,
-    log_level: str,
-) -> None:
+@manager_options(http="127.0.0.1:0")
+def command(**values: Any) -> None:
     """Run the controllers that FILE defines until SIGTERM or Ctrl-C.
 
     FILE must have a function `setup(manager)`, which adds its controllers to the manager. The CRDs that it defines are
     those in its variables, such as `CRD = crd(BackupPlan)`.
+
+    --local and --reload are for development, and change the default to --no-leader-elect.
     """
-    if local and (kubeconfig or context):
+    values["name"] = values["name"] or name_of(values["file"])
+    if click.get_current_context().get_parameter_source("leader_elect") is ParameterSource.DEFAULT:
+        values["leader_elect"] = not (values["local"] or values["reload"])
+    options = RunOptions(**values)
+    if options.local and (options.kubeconfig or options.context):
         raise click.UsageError("--local starts its own cluster and cannot be used with --kubeconfig or --context")
-    if control_plane == "real" and not local:
+    if options.control_plane == "real" and not options.local:
         raise click.UsageError("--control-plane needs --local")
-    set_up_logging(log_level, format="%(asctime)s %(levelname)-7s %(message)s", datefmt="%H:%M:%S")
-    if reload:
+    _set_up_logging(options)
+    if options.reload:
         _start_fork_server()  # it works while the embedded cluster starts
     with ExitStack() as stack:
-        if local:
-            kubeconfig, install_crds = stack.enter_context(_local_cluster(control_plane)), True
-        if not reload:
-            _run(file, kubeconfig, context, namespaces, install_crds, http)
-            return
-        options = [f"--http={http}", f"--log-level={log_level}", *(f"--namespace={name}" for name in namespaces)]
-        options += [f"--kubeconfig={kubeconfig}"] if kubeconfig else []
-        options += [f"--context={context}"] if context else []
-        options += ["--install-crds"] if install_crds else []
-        _restart_on_change([*options, str(file)], file.absolute().parent)
+        if options.local:
+            kubeconfig = stack.enter_context(_local_cluster(options.control_plane))
+            options = replace(options, kubeconfig=kubeconfig, install_crds=True)
+        if options.reload:
+            _restart_on_change(options)
+        else:
+            _run(options)
+
+
+def name_of(file: Path) -> str:
+    """Return the default name of the manager that runs `file`: "shared-secrets" for shared_secrets.py."""
+    return "-".join(re.findall(r"[a-z0-9]+", file.stem.lower())) or "controller"
+
+
+def _set_up_logging(options: RunOptions) -> None:
+    set_up_logging(options.log_level, short=options.local or options.reload, as_json=options.log_format == "json")
 
 
 @contextmanager
@@ -92,30 +99,24 @@ def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
         yield cluster.kubeconfig
 
 
-def _run(
-    file: Path,
-    kubeconfig: str | None,
-    context: str | None,
-    namespaces: Sequence[str],
-    install_crds: bool,
-    http: str,
-) -> None:
-    from pysedna.cli.controller_file import ControllerFile
-    from pysedna.controller import LeadershipLost, Manager, ShutdownTimeout, create_or_update
+def _run(options: RunOptions) -> None:
+    controllers = ControllerFile(options.file)
 
-    controllers = ControllerFile(file)
-    with one_line_errors(), connect(kubeconfig, context) as client:
-        if install_crds:
-            definitions = client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
-            for definition in controllers.crds():
-                installed, _ = create_or_update(definitions, definition, partial(dict.update, spec=definition["spec"]))
-                definitions.wait_until(installed.key, _is_established, _ESTABLISH_SECONDS)
-        manager = Manager(client, name=file.stem, namespaces=namespaces or None, http=http or None)
+    def setup(manager: "Manager") -> None:
+        if options.install_crds:
+            _install(manager.client, controllers.crds())
         controllers.add_to(manager)
-        try:
-            manager.run()
-        except (LeadershipLost, ShutdownTimeout) as error:
-            exit_at_once(error)
+
+    options.run(setup)
+
+
+def _install(client: "Client", crds: Sequence[dict[str, Any]]) -> None:
+    from pysedna.controller import create_or_update
+
+    definitions = client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
+    for definition in crds:
+        installed, _ = create_or_update(definitions, definition, partial(dict.update, spec=definition["spec"]))
+        definitions.wait_until(installed.key, _is_established, _ESTABLISH_SECONDS)
 
 
 def _is_established(definition: Mapping[str, Any] | None) -> bool:
@@ -131,8 +132,8 @@ def _start_fork_server() -> None:
     forkserver.ensure_running()
 
 
-def _restart_on_change(arguments: Sequence[str], directory: Path) -> None:
-    """Run this command until SIGTERM or Ctrl-C, and restart it when a Python file in the directory changes."""
+def _restart_on_change(options: RunOptions) -> None:
+    """Run the controllers until SIGTERM or Ctrl-C, and restart them when a Python file in their directory changes."""
     from multiprocessing import get_context
 
     from informers.extras import needs_extra
@@ -142,11 +143,12 @@ def _restart_on_change(arguments: Sequence[str], directory: Path) -> None:
     from pysedna.controller.manager.signals import on_signals
 
     logging.getLogger("watchfiles").setLevel(logging.WARNING)  # it counts the changes that are reported below
+    directory = options.file.absolute().parent
     stop = threading.Event()
     with on_signals(lambda name: stop.set()):
         changes = watch(directory, watch_filter=PythonFilter(), stop_event=stop, raise_interrupt=False)
         while not stop.is_set():
-            process = get_context("forkserver").Process(target=_run_forked, args=(arguments,))
+            process = get_context("forkserver").Process(target=_run_forked, args=(options,))
             process.start()
             changed = next(changes, ())
             process.terminate()
@@ -155,7 +157,13 @@ def _restart_on_change(arguments: Sequence[str], directory: Path) -> None:
                 click.echo(f"{Path(path).relative_to(directory)} has changed, restarting", err=True)
 
 
-def _run_forked(arguments: Sequence[str]) -> None:
+def _run_forked(options: RunOptions) -> None:
     if sys.stdin is not None:
         sys.stdin = os.fdopen(0, closefd=False)  # multiprocessing has replaced it, but breakpoint() needs it
-    command.main(arguments)
+    _set_up_logging(options)
+    try:
+        _run(options)
+    except click.ClickException as error:
+        error.show()
+    except KeyboardInterrupt:
+        pass  # Ctrl-C before the manager has started
