@@ -57,12 +57,15 @@ from pysedna.controller.util.ownership import (
     set_controller_reference,
 )
 from pysedna.controller.util.pods import PodControl, is_pod_active, rank_for_deletion, slow_start_batch
+from pysedna.controller.webhooks.request import AdmissionRequest
+from pysedna.controller.webhooks.webhook import Webhook
 from pysedna.crd import crd, rule
 
 __all__ = [
     "ALL_NAMESPACES",
     "LOW_PRIORITY",
     "AddressUnavailable",
+    "AdmissionRequest",
     "AsyncClient",
     "AsyncResource",
     "CacheOptions",
@@ -98,6 +101,7 @@ __all__ = [
     "TemporaryError",
     "TerminalError",
     "Watch",
+    "Webhook",
     "all_of",
     "annotation_changed",
     "any_of",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Callable, Collection
 from contextlib import suppress
 
@@ -30,3 +31,14 @@ def is_kind(value: object) -> bool:
 def is_collection(value: object, of: Callable[[object], bool]) -> bool:
     """Return True if `value` is a collection whose items all pass `of`."""
     return isinstance(value, Collection) and all(of(item) for item in value)
+
+
+def takes_two_arguments(function: Callable[..., object]) -> bool:
+    """Return True if `function` can be called with two positional arguments."""
+    try:
+        inspect.signature(function).bind(None, None)
+    except TypeError:
+        return False
+    except ValueError:  # some functions written in C have no signature
+        return True
+    return True

@@ -5,7 +5,7 @@
     ├── TemporaryError          raised by a reconcile: an expected failure, retry later
     │   └── OwnershipConflict   an object with the name of a child does not belong to the owner
     ├── Cancelled               the manager is stopping, or the reconcile timed out
-    ├── DuplicateName           the manager already has a controller of that name
+    ├── DuplicateName           the manager already has a controller of that name, or that webhook
     ├── ManagerStopped          the manager is stopping, has stopped, or has already been run
     ├── AddressUnavailable      cannot listen on the HTTP address for health checks and metrics
     ├── LeadershipLost          the lease was lost: the process must exit
@@ -62,7 +62,7 @@ class Cancelled(ControllerError):
 
 
 class DuplicateName(ControllerError):
-    """The manager already has a controller of that name; names label metrics and logs, so they must be unique."""
+    """The manager already has a controller of that name, or that webhook. Names label metrics and logs."""
 
 
 class ManagerStopped(ControllerError):

@@ -45,6 +45,8 @@ from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMe
 from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.references import NamedBy
 from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, own_key
+from pysedna.controller.webhooks.request import AdmissionRequest, Operation
+from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
 from workqueue.clock import Deadline
 from workqueue.fork import after_fork
@@ -140,6 +142,7 @@ class Manager:
         self._inbox: SimpleQueue[str | BaseException] = SimpleQueue()
         self._lock = threading.Lock()
         self._controllers: dict[str, Controller] = {}
+        self._webhooks: dict[str, Webhook] = {}
         self._transforms: list[Callable[[Object], Object]] = []
         self._led: list[Controller] = []  # those that need leadership
         self._begun = self._caches_started = False
@@ -320,6 +323,67 @@ class Manager:
                 self.informers.start()
         group.add(controller)
         return controller
+
+    @overload
+    def webhook(
+        self,
+        kind: type[T],
+        *,
+        default: Callable[[T, AdmissionRequest[T]], None] | None = None,
+        validate: Callable[[T, AdmissionRequest[T]], None] | None = None,
+        operations: Sequence[Operation] = ("CREATE", "UPDATE"),
+        failure_policy: FailurePolicy = "Fail",
+    ) -> None: ...
+    @overload
+    def webhook(
+        self,
+        kind: tuple[str, str],
+        *,
+        default: Callable[[dict[str, Any], AdmissionRequest[dict[str, Any]]], None] | None = None,
+        validate: Callable[[dict[str, Any], AdmissionRequest[dict[str, Any]]], None] | None = None,
+        operations: Sequence[Operation] = ("CREATE", "UPDATE"),
+        failure_policy: FailurePolicy = "Fail",
+    ) -> None: ...
+    def webhook(
+        self,
+        kind: Kind,
+        *,
+        default: Callable[[Any, AdmissionRequest[Any]], None] | None = None,
+        validate: Callable[[Any, AdmissionRequest[Any]], None] | None = None,
+        operations: Sequence[Operation] = ("CREATE", "UPDATE"),
+        failure_policy: FailurePolicy = "Fail",
+    ) -> None:
+        """Declare admission webhooks: functions of (object, request) that the API server calls before it stores a kind.
+
+        `pysedna run` serves them on every replica; in a program of your own, call `pysedna.admission.serve_webhooks`.
+        They run on several threads at once, may be called repeatedly for one write, and must have no side effects. An
+        exception denies the request. They are not called for subresources such as status and scale, nor for an update
+        that only removes finalizers from an object that is being deleted.
+
+        :param kind: a model class; or (api_version, kind), for which the functions get dicts
+        :param default: changes the object in place. Only its changes are stored: fields that the class lacks are kept,
+            and the defaults of the class are not added
+        :param validate: calls `AdmissionRequest.deny` for each problem. It sees the object after all defaults
+        :param operations: when the functions are called. For "DELETE", `validate` gets the stored object
+        :param failure_policy: whether writes fail ("Fail") or pass ("Ignore") while no replica can be reached
+        :raises DuplicateName: the kind already has such a function
+        :raises TypeError: there is no function, or one is `async` or does not take two arguments
+        :raises ValueError: an operation or the policy is unknown, or `default` is combined with "DELETE"
+        """
+        functions = [(function, mutating) for function, mutating in ((default, True), (validate, False)) if function]
+        if not functions:
+            raise TypeError("webhook: expected default=, validate= or both")
+        added = [Webhook(kind, function, mutating, operations, failure_policy) for function, mutating in functions]
+        with self._lock:
+            for webhook in added:
+                if webhook.path in self._webhooks:
+                    raise DuplicateName(f"manager {self.name!r} already has a webhook at {webhook.path}")
+            self._webhooks |= {webhook.path: webhook for webhook in added}
+
+    def webhooks(self) -> list[Webhook]:
+        """Return the webhooks declared so far, one per function."""
+        with self._lock:
+            return [*self._webhooks.values()]
 
     def recorder(self, component: str) -> EventRecorder:
         """Return a recorder of Kubernetes events. They are written while the manager runs.

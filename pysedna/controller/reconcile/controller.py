@@ -26,7 +26,7 @@ from informers.errors import describe_exception
 from informers.objects.models import kind_of
 from informers.redaction import redact, redact_record
 from leaderelection import NotLeading
-from pysedna.controller.arguments import expect
+from pysedna.controller.arguments import expect, takes_two_arguments
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.reconcile.caches import Cache
@@ -462,18 +462,8 @@ def reconcile_function(reconcile: Reconcile, argument: str = "reconcile", first:
     expect(callable(function), argument, "a function or an object with a method reconcile", reconcile)
     has_yield = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
     expect(not has_yield, argument, "a function without yield", reconcile)
-    expect(_takes_two_arguments(function), argument, f"a function of ({first}, context)", reconcile)
+    expect(takes_two_arguments(function), argument, f"a function of ({first}, context)", reconcile)
     return cast(ReconcileFunction, function)
-
-
-def _takes_two_arguments(function: Callable[..., object]) -> bool:
-    try:
-        inspect.signature(function).bind(None, None)
-    except TypeError:
-        return False
-    except ValueError:  # some functions written in C have no signature
-        return True
-    return True
 
 
 class Throttle:

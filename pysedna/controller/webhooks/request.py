@@ -1,0 +1,70 @@
+"""`AdmissionRequest`: what the function of a webhook gets besides the object, and how it denies and warns."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Generic, Literal, NamedTuple, TypeVar
+
+from pysedna.controller.arguments import expect
+
+T = TypeVar("T")
+
+Operation = Literal["CREATE", "UPDATE", "DELETE"]
+
+
+class Denial(NamedTuple):
+    """One reason to deny a request. `field` is empty if the request is forbidden whatever the object contains."""
+
+    field: str
+    message: str
+
+
+@dataclass(kw_only=True, slots=True)
+class AdmissionRequest(Generic[T]):
+    """The second argument of the functions of `Manager.webhook`. It collects their denials and warnings.
+
+    Create one to call such a function in a test:
+
+    >>> request = AdmissionRequest()
+    >>> request.deny("must be at most 10, got 11", field="spec.replicas")
+    >>> request.denials
+    [Denial(field='spec.replicas', message='must be at most 10, got 11')]
+    """
+
+    operation: Operation = "CREATE"
+    """CREATE, UPDATE (which includes patches) or DELETE."""
+    old: T | None = field(default=None, repr=False)
+    """The stored object during an UPDATE, otherwise None. Also None if the stored object does not match its class,
+    so that it can be repaired."""
+    namespace: str = ""
+    """The namespace of the object; empty for a cluster-scoped kind."""
+    user: str = ""
+    """The name of the user who sent the request."""
+    groups: tuple[str, ...] = ()
+    """The groups of that user."""
+    dry_run: bool = False
+    """Whether the object will not be stored, as with ``kubectl apply --dry-run=server``."""
+    denials: list[Denial] = field(default_factory=list)
+    """The field and the message of each call of `deny`."""
+    warnings: list[str] = field(default_factory=list)
+    """The message of each call of `warn`."""
+
+    def deny(self, message: str, *, field: str = "") -> None:
+        """Deny the request. This does not raise, so that the client learns about all problems at once.
+
+        The client gets 422 Invalid if every denial has a field, and otherwise 403 Forbidden.
+
+        :param message: what is wrong, and what is allowed
+        :param field: the path of the invalid field in the JSON of the object, such as "spec.ports[0].targetPort"
+        """
+        expect(isinstance(message, str), "message", "a string", message)
+        expect(isinstance(field, str), "field", 'a path such as "spec.replicas"', field)
+        self.denials.append(Denial(field, message))
+
+    def warn(self, message: str) -> None:
+        """Send a warning to the client, whether or not the request is denied. kubectl prints it.
+
+        :param message: one line; the API server may cut it after 256 characters
+        """
+        expect(isinstance(message, str), "message", "a string", message)
+        self.warnings.append(message)

@@ -1,0 +1,52 @@
+"""`Webhook`: one function that an API server calls for the writes to one kind."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal, get_args
+
+from informers.objects.models import Kind, kind_of
+from pysedna.controller.arguments import KIND, expect, is_kind, takes_two_arguments
+from pysedna.controller.webhooks.request import AdmissionRequest, Operation
+
+FailurePolicy = Literal["Fail", "Ignore"]
+
+
+@dataclass(frozen=True, slots=True)
+class Webhook:
+    """A mutating or validating webhook, as `Manager.webhook` declares it."""
+
+    kind: Kind
+    """The class into which objects are decoded; or (api_version, kind), for dicts."""
+    function: Callable[[Any, AdmissionRequest[Any]], None]
+    """Called with the object and the request."""
+    mutating: bool = False
+    """Whether the changes that the function makes to the object are stored."""
+    operations: Sequence[Operation] = ("CREATE", "UPDATE")
+    """The operations for which the function is called."""
+    failure_policy: FailurePolicy = "Fail"
+    """Whether writes fail or pass while the webhook cannot be reached."""
+
+    def __post_init__(self) -> None:
+        expect(is_kind(self.kind), "kind", KIND, self.kind)
+        function, argument = self.function, "default" if self.mutating else "validate"
+        valid = callable(function) and takes_two_arguments(function)
+        expect(valid, argument, "a function of (object, request)", function)
+        deferred = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
+        expect(not any(test(function) for test in deferred), argument, "a function without async or yield", function)
+        allowed = ("CREATE", "UPDATE") if self.mutating else get_args(Operation)
+        if not self.operations or not set(self.operations) <= set(allowed):
+            raise ValueError(
+                f"operations: expected a list of {', '.join(allowed)} for {argument}, got {self.operations!r}"
+            )
+        if self.failure_policy not in get_args(FailurePolicy):
+            raise ValueError(f"failure_policy: expected 'Fail' or 'Ignore', got {self.failure_policy!r}")
+
+    @property
+    def path(self) -> str:
+        """Where it is served, as in controller-runtime: "/mutate-apps-v1-deployment", "/validate--v1-pod"."""
+        api_version, kind = kind_of(self.kind)
+        group, _, version = api_version.rpartition("/")
+        return f"/{'mutate' if self.mutating else 'validate'}-{group.replace('.', '-')}-{version}-{kind.lower()}"
