@@ -10,6 +10,7 @@ import msgspec
 
 from informers.objects.views import Json
 from pysedna.crd.structural import PRESERVE, json_schema, to_structural
+from pysedna.kinds import plural_of
 
 _ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}
 _ALWAYS_IN_METADATA = {"name", "uid", "resourceVersion", "generation", "creationTimestamp"}
@@ -80,7 +81,7 @@ def crd(
     if f".{group}".endswith((".k8s.io", ".kubernetes.io")):
         raise ValueError(f"api_version: the group {group} is reserved for Kubernetes; use a domain of your own")
     kind = type_.__name__
-    plural = plural or _plural(kind.lower())
+    plural = plural or plural_of(kind)
     for name in (kind.lower(), f"{kind.lower()}list", plural, *short_names, *categories):
         if not re.fullmatch(_LABEL, name):
             raise ValueError(f"{kind}: expected a name of at most 63 lower-case letters, digits and '-', got {name!r}")
@@ -167,12 +168,6 @@ def _shorten(schema: Json) -> None:
 def _children(schema: Json) -> list[Json]:
     values = [schema[keyword] for keyword in ("items", "additionalProperties") if keyword in schema]
     return [*schema.get("properties", {}).values(), *values]
-
-
-def _plural(noun: str) -> str:
-    if re.search(r"(s|x|z|ch|sh)$", noun):
-        return f"{noun}es"
-    return re.sub(r"(?<=[^aeiou])y$", "ie", noun) + "s"
 
 
 def _column(title: str, path: str, schema: Mapping[str, Any]) -> dict[str, Any]:

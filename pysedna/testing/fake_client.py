@@ -15,10 +15,11 @@ from informers.objects.source import FieldCache, ObjectSource
 from informers.objects.views import Json
 from informers.rest.client import Client
 from informers.rest.request import CommandResult
-from pysedna.apiserver.builtin.kinds import BUILT_IN, plural_of
+from pysedna.apiserver.builtin.kinds import BUILT_IN
 from pysedna.apiserver.registry import crd
 from pysedna.apiserver.registry.managed_fields import with_managers
 from pysedna.apiserver.registry.schema import PRESERVE
+from pysedna.kinds import plural_of
 from pysedna.testing.fake_backend import Action, FakeBackend
 from workqueue.clock import Clock, MonotonicClock
 

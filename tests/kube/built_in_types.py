@@ -12,7 +12,7 @@ from pathlib import Path
 
 from tests.kube.go_programs import go
 
-DIRECTORY = Path(__file__).parents[2] / "pysedna" / "apiserver" / "builtin"
+PACKAGE = Path(__file__).parents[2] / "pysedna"
 SUBRESOURCES = ("approval", "binding", "finalize", "scale", "status")
 """The subresources that the registry implements."""
 TRAITS = {
@@ -49,7 +49,7 @@ def generate() -> dict[Path, str]:
     rows = list(_kinds(source))
     lines = [f"{version:32}{kind:34}{' '.join(words)}".rstrip() + "\n" for version, kind, words in rows]
     roots = sorted([f"{version}/{kind}" for version, kind, _ in rows] + REQUESTS)
-    return {DIRECTORY / "kinds.txt": "".join(lines), DIRECTORY / "types.json": _types(source, roots)}
+    return {PACKAGE / "kinds.txt": "".join(lines), PACKAGE / "apiserver/builtin/types.json": _types(source, roots)}
 
 
 def _kinds(source: Path) -> Iterator[tuple[str, str, list[str]]]:

@@ -1,18 +1,14 @@
-"""The stable built-in kinds, with what the store and discovery need to know about them.
-
-The table `kinds.txt` is derived from the discovery documents and storage strategies of Kubernetes;
-tests/kube/built_in_types.py generates it. A line has the apiVersion, the kind, and words for its properties.
-"""
+"""The stable built-in kinds, with what the store and discovery need to know about them."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
 
 from pysedna.apiserver.store.types import ResourceType
+from pysedna.kinds import TRAITS, plural_of
 
-__all__ = ["BUILT_IN", "BuiltIn", "plural_of", "split_api_version"]
+__all__ = ["BUILT_IN", "BuiltIn", "split_api_version"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,8 +64,7 @@ _STATUS_KEEPS: Mapping[str, tuple[str, ...]] = {
 }
 
 
-def _parse_kind(line: str) -> BuiltIn:
-    api_version, kind, *words = line.split()
+def _parse_kind(api_version: str, kind: str, words: Sequence[str]) -> BuiltIn:
     group, version = split_api_version(api_version)
     lists = {name: tuple(values.split(",")) for name, _, values in (word.partition("=") for word in words)}
     subresources = lists.get("subresources", ())
@@ -93,26 +88,11 @@ def _parse_kind(line: str) -> BuiltIn:
     return BuiltIn(resource, short_names, categories, subresources, "returns_deleted" in words)
 
 
-def plural_of(kind: str) -> str:
-    """Return the regular English plural of a kind in lower case, which is the name of its resource."""
-    name = kind.lower()
-    if name == "endpoints":
-        return name
-    if name.endswith(("s", "x", "ch", "sh")):
-        return f"{name}es"
-    if name.endswith("y") and name[-2:-1] not in "aeiou":
-        return f"{name[:-1]}ies"
-    return f"{name}s"
-
-
 def split_api_version(api_version: str) -> tuple[str, str]:
     """Return the group ("" for the core group) and the version."""
     group, _, version = api_version.rpartition("/")
     return group, version
 
 
-BUILT_IN: Mapping[tuple[str, str], BuiltIn] = {
-    (kind.resource.api_version, kind.resource.kind): kind
-    for kind in map(_parse_kind, Path(__file__).with_name("kinds.txt").read_text().splitlines())
-}
+BUILT_IN: Mapping[tuple[str, str], BuiltIn] = {kind: _parse_kind(*kind, words) for kind, words in TRAITS.items()}
 """The built-in kinds by apiVersion and kind."""

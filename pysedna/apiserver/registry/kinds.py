@@ -7,10 +7,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
 from informers.objects.views import Json
-from pysedna.apiserver.builtin.kinds import BUILT_IN, BuiltIn, plural_of
+from pysedna.apiserver.builtin.kinds import BUILT_IN, BuiltIn
 from pysedna.apiserver.registry.jsonpath import JSONPath
 from pysedna.apiserver.registry.schema import StructuralSchema
 from pysedna.apiserver.store import ResourceType
+from pysedna.kinds import plural_of
 
 READ_VERBS = ("get", "list", "watch")
 WRITE_VERBS = ("create", "delete", "deletecollection", "patch", "update")
