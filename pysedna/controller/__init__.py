@@ -26,6 +26,7 @@ from pysedna.controller.manager.election import LeaderElection
 from pysedna.controller.manager.manager import Manager
 from pysedna.controller.manager.runnables import Runnable
 from pysedna.controller.operator.children import Child, Children
+from pysedna.controller.rbac.permission import Permission, rbac_manifests
 from pysedna.controller.reconcile.async_client import AsyncClient, AsyncResource
 from pysedna.controller.reconcile.context import Context
 from pysedna.controller.reconcile.controller import Controller, ControllerStatus, Reconcile, Reconciler
@@ -89,6 +90,7 @@ __all__ = [
     "ObjectMeta",
     "OwnershipConflict",
     "Owns",
+    "Permission",
     "PodControl",
     "Predicate",
     "Reconcile",
@@ -120,6 +122,7 @@ __all__ = [
     "owner_reference",
     "owners",
     "rank_for_deletion",
+    "rbac_manifests",
     "remove_finalizer",
     "resource_version_changed",
     "rfc3339",

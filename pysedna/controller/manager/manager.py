@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 
 from informers import Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.cache.wait_for_sync import by_reason
+from informers.key import as_key
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
 from informers.objects.models import Kind
 from leaderelection import NotLeading
@@ -39,6 +40,9 @@ from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import Runnable, RunnableGroup
 from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.operator.reconciler import ObjectReconciler, default_name
+from pysedna.controller.rbac.declarations import Permit, controller_permits, election_permits
+from pysedna.controller.rbac.permission import Permission, without_redundant
+from pysedna.controller.rbac.resources import Definition, Resources
 from pysedna.controller.reconcile.context import Context
 from pysedna.controller.reconcile.controller import Controller, Reconcile, ReconcileResult
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
@@ -143,6 +147,8 @@ class Manager:
         self._lock = threading.Lock()
         self._controllers: dict[str, Controller] = {}
         self._webhooks: dict[str, Webhook] = {}
+        self._owns: dict[str, list[Owns]] = {}  # by the name of the controller
+        self._permits = [] if leader_election is None else [*election_permits(as_key(leader_election.lock))]
         self._transforms: list[Callable[[Object], Object]] = []
         self._led: list[Controller] = []  # those that need leadership
         self._begun = self._caches_started = False
@@ -289,9 +295,10 @@ class Manager:
         valid = is_collection(owns, lambda child: isinstance(child, Owns) or is_kind(child))
         expect(valid, "owns", "a list of model classes, pairs (api_version, kind) or Owns", owns)
         expect(is_collection(watches, lambda watch: isinstance(watch, Watch)), "watches", "a list of Watch", watches)
+        owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
         sources = [
             Watch(kind, own_key, predicates, **(cache or CacheOptions()).keywords()),
-            *(self._watch_children(child if isinstance(child, Owns) else Owns(child), kind) for child in owns),
+            *(self._watch_children(child, kind) for child in owned),
             *watches,
         ]
         group = self._leaders if needs_leadership else self._others
@@ -316,7 +323,7 @@ class Manager:
             )
             if isinstance(reconcile, ObjectReconciler):
                 reconcile.bind(controller)
-            self._controllers[name] = controller
+            self._controllers[name], self._owns[name] = controller, owned
             if needs_leadership:
                 self._led.append(controller)
             if self._caches_started:
@@ -384,6 +391,46 @@ class Manager:
         """Return the webhooks declared so far, one per function."""
         with self._lock:
             return [*self._webhooks.values()]
+
+    def permit(
+        self,
+        kind: Kind,
+        *verbs: str,
+        subresource: str = "",
+        names: Sequence[str] = (),
+        namespace: str | None = None,
+    ) -> None:
+        """Declare requests that your own code sends, so that `permissions` includes them. This grants nothing.
+
+        It is the counterpart of a ``+kubebuilder:rbac`` marker.
+
+        :param kind: a model class, or (api_version, kind)
+        :param verbs: those of RBAC, such as "get". `Resource.replace` needs "update"; `Resource.apply` needs "patch",
+            and "create" for a new object
+        :param subresource: such as "status", "scale" or "log"
+        :param names: only the objects with these names. RBAC does not know the name in a `Resource.create`
+        :param namespace: by default those of the manager; `ALL_NAMESPACES` for all. Ignored for a cluster-scoped kind
+        :raises ValueError: there is no verb, or an unknown one
+        """
+        expect(isinstance(namespace, str | None), "namespace", "a name or None", namespace)
+        permit = Permit(kind, verbs, namespace, subresource, names)
+        with self._lock:
+            self._permits.append(permit)
+
+    def permissions(self, crds: Iterable[Definition] = ()) -> list[Permission]:
+        """Return what the controllers, leader election and `permit` need, sorted. Sends no request.
+
+        `rbac_manifests` turns the result into roles and bindings.
+
+        :param crds: the CustomResourceDefinitions of custom kinds, or their `informers.ResourceInfo`. A custom kind
+            that is not among them is taken to be namespaced, with the regular English plural as its resource name
+        """
+        resources = Resources(crds)
+        with self._lock:
+            permits = [*self._permits]
+            for name, controller in self._controllers.items():
+                permits += controller_permits(controller, self._owns[name], resources)
+        return without_redundant(each for permit in permits for each in permit.permissions(resources, self.namespaces))
 
     def recorder(self, component: str) -> EventRecorder:
         """Return a recorder of Kubernetes events. They are written while the manager runs.

@@ -76,7 +76,8 @@ class ObjectReconciler:
         self.name, self.kind, self.owns = name, kind, owns
         self.function: Function = reconcile_function(function, "reconcile", "object")
         self.finalize: Function | None = finalize and reconcile_function(finalize, "finalize", "object")
-        self._reported = status.REPORTED_FIELDS if _is_custom(kind) and _has_status(kind) else frozenset()
+        self.reports_status = _is_custom(kind) and _has_status(kind)
+        self._reported = status.REPORTED_FIELDS if self.reports_status else frozenset()
         self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
         self._peers = peers
         self._failing: dict[ObjectKey, str] = {}  # the uids of the objects whose last reconcile failed

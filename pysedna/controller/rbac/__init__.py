@@ -1,0 +1,1 @@
+"""The permissions that a manager needs, and the RBAC objects that grant them."""

@@ -1,0 +1,98 @@
+"""Derives permissions from what was added to a manager. Pure.
+
+Each rule here stands for a request that the library sends for a declaration. What depends on the code of a reconcile
+cannot be derived, and is declared with `Manager.permit`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import product
+
+from informers import FieldSelector, ObjectKey
+from informers.objects.models import Kind
+from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
+from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.rbac.permission import VERBS, Permission
+from pysedna.controller.rbac.resources import Resources
+from pysedna.controller.reconcile.controller import Controller
+from pysedna.controller.reconcile.watches import Owns
+
+_EVENT = ("v1", "Event")
+_LEASE = ("coordination.k8s.io/v1", "Lease")
+# `Context.get` asks the server what a cache cannot answer. `list` already reveals all that `get` does.
+_READ = ("get", "list", "watch")
+_RECORD = ("create", "patch")  # a repeated event is counted in the first one
+
+Namespaces = Sequence[str] | None
+
+
+@dataclass(frozen=True, slots=True)
+class Permit:
+    """Verbs on a kind whose resource name and scope are not known yet. `namespaces` is as in `CacheOptions`."""
+
+    kind: Kind
+    verbs: Sequence[str]
+    namespaces: Namespaces = None
+    subresource: str = ""
+    names: Sequence[str] = ()
+
+    def __post_init__(self) -> None:
+        expect(is_kind(self.kind), "kind", KIND, self.kind)
+        expect(isinstance(self.subresource, str), "subresource", 'a name such as "status"', self.subresource)
+        valid = not isinstance(self.names, str) and is_collection(self.names, _is_name)
+        expect(valid, "names", "a list of names", self.names)
+        if not self.verbs or any(verb not in VERBS for verb in self.verbs):
+            raise ValueError(f"verbs: expected one or more of {', '.join(VERBS)}; got {self.verbs!r}")
+
+    def permissions(self, resources: Resources, default_namespaces: Namespaces) -> Iterator[Permission]:
+        """Yield a permission per verb, name and namespace."""
+        group, plural, namespaced = resources[self.kind]
+        resource = f"{plural}/{self.subresource}".rstrip("/")
+        namespaces = default_namespaces if self.namespaces is None else self.namespaces
+        if not namespaced or namespaces is None:
+            namespaces = ""
+        scopes = [namespaces] if isinstance(namespaces, str) else namespaces
+        for verb, name, namespace in product(self.verbs, self.names or [""], scopes):
+            yield Permission(group, resource, verb, name, namespace)
+
+
+def _is_name(value: object) -> bool:
+    return isinstance(value, str) and value != ""
+
+
+def election_permits(lease: ObjectKey) -> Iterator[Permit]:
+    """Yield what leader election needs."""
+    yield Permit(_LEASE, ["create"], lease.namespace)  # RBAC cannot limit it to a name, which is only in the body
+    yield Permit(_LEASE, ["get", "watch", "update"], lease.namespace, names=[lease.name])
+    yield Permit(_EVENT, _RECORD, lease.namespace)
+
+
+def controller_permits(controller: Controller, owns: Sequence[Owns], resources: Resources) -> Iterator[Permit]:
+    """Yield what a controller needs. `owns` are those of `Manager.controller`, whose reconcile writes them itself."""
+    for cache in controller.caches:
+        name = FieldSelector.parse(str(cache.options.fields or "")).exact("metadata.name")
+        yield Permit(cache.kind, _READ, cache.options.namespaces, names=[name] if name else ())
+    kind, namespaces = controller.kind, controller.caches[0].options.namespaces
+    namespaced = resources[kind].namespaced
+    yield Permit(_EVENT, _RECORD, namespaces if namespaced else "default")
+    if isinstance(controller.reconciler, ObjectReconciler):
+        yield from _reconciler_permits(controller.reconciler, namespaces, resources)
+        owns = controller.reconciler.owns
+    if any(resources[child.kind].namespaced or not namespaced for child in owns):
+        # The admission plugin OwnerReferencesPermissionEnforcement requires it for blockOwnerDeletion.
+        yield Permit(kind, ["update"], namespaces, "finalizers")
+
+
+def _reconciler_permits(reconciler: ObjectReconciler, namespaces: Namespaces, resources: Resources) -> Iterator[Permit]:
+    kind = reconciler.kind
+    if reconciler.reports_status:
+        yield Permit(kind, ["update"], namespaces, "status")
+    # A child outside its owner's namespace cannot have an owner reference, so the owner gets a finalizer.
+    outside = (child.namespaces is not None or not resources[child.kind].namespaced for child in reconciler.owns)
+    if reconciler.finalize is not None or (resources[kind].namespaced and any(outside)):
+        yield Permit(kind, ["patch"], namespaces)
+    for child in reconciler.owns:
+        # A server-side apply is a patch, and is also authorized as a create if the object is new.
+        yield Permit(child.kind, ["create", "patch", "delete"], child.namespaces)

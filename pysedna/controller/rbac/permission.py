@@ -1,0 +1,114 @@
+"""`Permission`, and the roles and bindings that grant a set of them. Pure."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, replace
+from typing import Any
+
+from informers import ObjectKey
+from informers.key import as_key
+
+Json = dict[str, Any]
+
+VERBS = (
+    *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),
+    *("approve", "attest", "bind", "escalate", "impersonate", "sign", "use"),  # checked by admission, never sent
+)
+_GROUP = "rbac.authorization.k8s.io"
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Permission:
+    """One verb on one resource, in the terms of Kubernetes RBAC. See `Manager.permissions`.
+
+    :param api_group: such as "apps"; empty for the core group
+    :param resource: the plural, with its subresource if any: "deployments" or "deployments/status"
+    :param verb: such as "list"
+    :param name: limits it to the object of this name; empty for all objects
+    :param namespace: limits it to this namespace; empty for all namespaces, and for a cluster-scoped resource
+    """
+
+    api_group: str
+    resource: str
+    verb: str
+    name: str = ""
+    namespace: str = ""
+
+
+def allows(granted: Collection[Permission], wanted: Permission) -> bool:
+    """Whether `wanted` is among the granted permissions, or is part of a broader one."""
+    return wanted in granted or _has_broader(granted, wanted)
+
+
+def without_redundant(permissions: Iterable[Permission]) -> list[Permission]:
+    """Return the permissions that are not part of a broader one, sorted."""
+    granted = set(permissions)
+    return sorted(permission for permission in granted if not _has_broader(granted, permission))
+
+
+def _has_broader(granted: Collection[Permission], permission: Permission) -> bool:
+    broader = {
+        replace(permission, name=name, namespace=namespace)
+        for name in (permission.name, "")
+        for namespace in (permission.namespace, "")
+    }
+    return any(other in granted for other in broader - {permission})
+
+
+def policy_rules(permissions: Iterable[Permission]) -> dict[str, list[Json]]:
+    """Return the rules that grant exactly these permissions, by namespace. Those under "" are for a ClusterRole.
+
+    Resources of one API group share a rule if they have the same verbs and names.
+    """
+    verbs_of: dict[tuple[str, str, str, str], list[str]] = defaultdict(list)
+    for each in sorted(without_redundant(permissions), key=lambda each: VERBS.index(each.verb)):
+        verbs_of[each.namespace, each.api_group, each.resource, each.name].append(each.verb)
+    names_of: dict[tuple[str, str, str, bool, tuple[str, ...]], list[str]] = defaultdict(list)
+    for (namespace, group, resource, name), verbs in sorted(verbs_of.items()):
+        names_of[namespace, group, resource, bool(name), tuple(verbs)].append(name)
+    resources_of: dict[tuple[str, str, tuple[str, ...], tuple[str, ...]], list[str]] = defaultdict(list)
+    for (namespace, group, resource, limited, same_verbs), names in names_of.items():
+        resources_of[namespace, group, tuple(names) if limited else (), same_verbs].append(resource)
+    rules: dict[str, list[Json]] = {}
+    for (namespace, group, same_names, same_verbs), resources in resources_of.items():
+        limit = {"resourceNames": [*same_names]} if same_names else {}
+        rule = {"apiGroups": [group], "resources": resources, **limit, "verbs": [*same_verbs]}
+        rules.setdefault(namespace, []).append(rule)
+    return rules
+
+
+def rbac_manifests(permissions: Iterable[Permission], service_account: ObjectKey | str) -> list[dict[str, Any]]:
+    """Return a ServiceAccount, and the roles and bindings that grant it exactly these permissions.
+
+    Each namespace that a permission names gets a Role. There is a ClusterRole only if a permission has no namespace.
+
+    >>> manifests = rbac_manifests([Permission("", "secrets", "get", namespace="shop")], "operators/backup")
+    >>> [manifest["kind"] for manifest in manifests]
+    ['ServiceAccount', 'Role', 'RoleBinding']
+    >>> manifests[1]["rules"]
+    [{'apiGroups': [''], 'resources': ['secrets'], 'verbs': ['get']}]
+
+    :param permissions: such as those of `Manager.permissions`
+    :param service_account: an `ObjectKey` or "namespace/name"; the roles and bindings get the same name
+    :raises ValueError: `service_account` has no namespace
+    """
+    key = as_key(service_account)
+    if not key.namespace:
+        raise ValueError(f"service_account: expected 'namespace/name', got {str(key)!r}")
+    account = {"name": key.name, "namespace": key.namespace}
+    manifests: list[Json] = [{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": account}]
+    for namespace, rules in policy_rules(permissions).items():
+        kind = "Role" if namespace else "ClusterRole"
+        metadata = {"name": key.name, "namespace": namespace} if namespace else {"name": key.name}
+        role = {"apiVersion": f"{_GROUP}/v1", "kind": kind, "metadata": metadata, "rules": rules}
+        binding = {
+            "apiVersion": f"{_GROUP}/v1",
+            "kind": f"{kind}Binding",
+            "metadata": dict(metadata),
+            "roleRef": {"apiGroup": _GROUP, "kind": kind, "name": key.name},
+            "subjects": [{"kind": "ServiceAccount", **account}],
+        }
+        manifests += [role, binding]
+    return manifests

@@ -1,0 +1,51 @@
+"""Finds the resource name and the scope of a kind without discovery. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
+
+from informers import GroupVersionKind, ResourceInfo
+from informers.objects.models import Kind, kind_of
+from pysedna.controller.arguments import expect
+from pysedna.kinds import TRAITS, plural_of
+
+Definition = Mapping[str, Any] | ResourceInfo
+
+_CLUSTER_SCOPED = {
+    *((GroupVersionKind(*kind).group, kind[1]) for kind, traits in TRAITS.items() if "cluster" in traits),
+    # The table has only the kinds that are stored.
+    ("authentication.k8s.io", "TokenReview"),
+    ("authorization.k8s.io", "SubjectAccessReview"),
+}
+
+
+class GroupResource(NamedTuple):
+    """A kind as RBAC names it."""
+
+    group: str
+    plural: str
+    namespaced: bool
+
+
+class Resources:
+    """The built-in kinds and those of `definitions`. Any other kind counts as namespaced, with a regular plural."""
+
+    def __init__(self, definitions: Iterable[Definition]) -> None:
+        self._defined = dict(map(_entry, definitions))
+
+    def __getitem__(self, kind: Kind) -> GroupResource:
+        group, name = kind_of(kind).group, kind_of(kind).kind
+        regular = GroupResource(group, plural_of(name), (group, name) not in _CLUSTER_SCOPED)
+        return self._defined.get((group, name), regular)
+
+
+def _entry(definition: Definition) -> tuple[tuple[str, str], GroupResource]:
+    if isinstance(definition, ResourceInfo):
+        group = definition.group
+        return (group, definition.kind), GroupResource(group, definition.plural, definition.namespaced)
+    valid = isinstance(definition, Mapping) and definition.get("kind") == "CustomResourceDefinition"
+    expect(valid, "crds", "a list of CustomResourceDefinitions", definition)
+    spec = definition["spec"]
+    group, names = spec["group"], spec["names"]
+    return (group, names["kind"]), GroupResource(group, names["plural"], spec["scope"] == "Namespaced")
