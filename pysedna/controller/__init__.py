@@ -58,6 +58,7 @@ from pysedna.controller.util.ownership import (
     set_controller_reference,
 )
 from pysedna.controller.util.pods import PodControl, is_pod_active, rank_for_deletion, slow_start_batch
+from pysedna.controller.webhooks.conversion import Conversion
 from pysedna.controller.webhooks.request import AdmissionRequest
 from pysedna.controller.webhooks.webhook import Webhook
 from pysedna.crd import crd, rule
@@ -79,6 +80,7 @@ __all__ = [
     "ControllerError",
     "ControllerRefManager",
     "ControllerStatus",
+    "Conversion",
     "CustomResource",
     "DuplicateName",
     "EventRecorder",

@@ -1,7 +1,8 @@
-"""Builds the CustomResourceDefinition around the schema of a kind: names, columns and subresources."""
+"""Builds the CustomResourceDefinition around the schema of a kind: names, versions, columns and subresources."""
 
 from __future__ import annotations
 
+import copy
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import msgspec
 
 from informers.objects.views import Json
+from informers.redaction import brief_repr
 from pysedna.crd.structural import PRESERVE, json_schema, to_structural
 from pysedna.kinds import plural_of
 
@@ -31,6 +33,7 @@ def crd(
     type_: type,
     api_version: str = "",
     *,
+    versions: Sequence[type | Mapping[str, Any]] = (),
     plural: str = "",
     short_names: Sequence[str] = (),
     categories: Sequence[str] = (),
@@ -56,8 +59,10 @@ def crd(
     {'name': 'backups.example.com'}
 
     :param type_: a `CustomResource`, struct, dataclass or pydantic model with the name of the kind and its fields, such
-        as `spec`; without `status`, any status is allowed
+        as `spec`; without `status`, any status is allowed. A class attribute `kind` takes the place of its name
     :param api_version: "group/version"; by default the `api_version` of the class
+    :param versions: the other versions to serve; `type_` is the one that is stored. Each is a class, which gets the
+        same columns and scale, or the result of `crd` for it. If their schemas differ, see `Manager.conversion`
     :param plural: in lower case; by default the English plural of the kind
     :param short_names: abbreviations for kubectl
     :param categories: groups of kinds for `kubectl get`, such as "all"
@@ -68,7 +73,8 @@ def crd(
         ``(".spec.replicas", ".status.replicas")``, and for autoscalers that of a label selector as a string
     :param namespaced: False makes the kind cluster-scoped
     :raises TypeError: the API server cannot validate a field, such as a union; the message names the field
-    :raises ValueError: `api_version` or a name is invalid, or a path does not lead to a suitable field
+    :raises ValueError: `api_version` or a name is invalid, a path does not lead to a suitable field, or one of
+        `versions` is repeated or has another group, kind or scope
     """
     described = json_schema(type_)
     schema = _root_schema(described, type_.__name__, namespaced)
@@ -80,11 +86,12 @@ def crd(
     group, _, version = api_version.partition("/")
     if f".{group}".endswith((".k8s.io", ".kubernetes.io")):
         raise ValueError(f"api_version: the group {group} is reserved for Kubernetes; use a domain of your own")
-    kind = type_.__name__
+    kind = declared if isinstance(declared := getattr(type_, "kind", None), str) else type_.__name__
     plural = plural or plural_of(kind)
     for name in (kind.lower(), f"{kind.lower()}list", plural, *short_names, *categories):
         if not re.fullmatch(_LABEL, name):
             raise ValueError(f"{kind}: expected a name of at most 63 lower-case letters, digits and '-', got {name!r}")
+    shared: Json = {"columns": columns, "wide_columns": wide_columns, "scale": scale, "namespaced": namespaced}
     if columns is None and "conditions" in schema["properties"]["status"].get("properties", {}):
         columns = {"Ready": f"{_READY}.status", "Reason": f"{_READY}.reason"}
     shown = [_column(title, path, schema) for title, path in (columns or {}).items()]
@@ -104,11 +111,15 @@ def crd(
         "schema": {"openAPIV3Schema": schema},
     }
     scope = "Namespaced" if namespaced else "Cluster"
+    spec: Json = {"group": group, "names": names, "scope": scope, "versions": [served]}
+    for other in versions:
+        _add_version(spec, _definition_of(other, shared))
+    _shorten([version["schema"]["openAPIV3Schema"] for version in spec["versions"]])
     return {
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
         "metadata": {"name": f"{plural}.{group}"},
-        "spec": {"group": group, "names": names, "scope": scope, "versions": [served]},
+        "spec": spec,
     }
 
 
@@ -122,6 +133,54 @@ def rule(expression: str, message: str) -> msgspec.Meta:
     :param message: what the user reads after the path of the field
     """
     return msgspec.Meta(extra_json_schema={"x-kubernetes-validations": [{"rule": expression, "message": message}]})
+
+
+def needs_conversion(definition: Mapping[str, Any]) -> bool:
+    """Whether a definition needs a conversion webhook, and does not say where it is."""
+    conversion = definition["spec"].get("conversion") or {}
+    return conversion.get("strategy") == "Webhook" and not conversion.get("webhook")
+
+
+def without_descriptions(schema: Json) -> Json:
+    """Return a copy of a schema that equals that of another one if both allow the same objects."""
+    result = copy.deepcopy(schema)
+    parts = [result]
+    while parts:
+        part = parts.pop()
+        part.pop("description", None)
+        part.get("required", []).sort()
+        parts += _children(part)
+    return result
+
+
+def _definition_of(version: object, options: Json) -> Mapping[str, Any]:
+    if isinstance(version, Mapping) and version.get("kind") == "CustomResourceDefinition":
+        return version
+    if not isinstance(version, type):
+        raise TypeError(f"versions: expected classes or results of crd(), got {brief_repr(version)}")
+    try:
+        return crd(version, **options)
+    except ValueError as error:
+        own = f"; to give it its own paths, pass crd({version.__name__}, ...) instead of the class"
+        hint = own if str(error).startswith(("column", "scale")) else ""
+        raise ValueError(f"versions: {version.__name__}: {error}{hint}") from None
+
+
+def _add_version(spec: Json, definition: Mapping[str, Any]) -> None:
+    other, kind = definition["spec"], spec["names"]["kind"]
+    for field in ("group", "scope"):
+        if other[field] != spec[field]:
+            raise ValueError(f"versions: expected the {field} {spec[field]} of {kind}, got {other[field]}")
+    if (other_kind := other["names"]["kind"]) != kind:
+        raise ValueError(f'versions: expected the kind {kind}, got {other_kind}; add kind = "{kind}" to its class')
+    for version in copy.deepcopy(other["versions"]):
+        if any(known["name"] == version["name"] for known in spec["versions"]):
+            raise ValueError(f"versions: {kind} has the version {version['name']} twice; set another api_version")
+        spec["versions"].append({**version, "storage": False})
+        stored, added = (without_descriptions(v["schema"]["openAPIV3Schema"]) for v in (spec["versions"][0], version))
+        if added != stored:
+            # The default strategy would silently drop the fields that differ. This one is refused without a webhook.
+            spec["conversion"] = {"strategy": "Webhook"}
 
 
 def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
@@ -141,7 +200,6 @@ def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
     schema = to_structural(described, kind)
     schema.setdefault("properties", {}).update({name: {"type": type_} for name, type_ in _ROOT.items()})
     schema["properties"].setdefault("status", {"type": "object", PRESERVE: True})
-    _shorten(schema)
     return schema
 
 
@@ -155,12 +213,12 @@ def _check_empty_status(type_: type) -> None:
                 raise TypeError(f"{type_.__name__}.status: each field needs a default: {error}") from None
 
 
-def _shorten(schema: Json) -> None:
-    """Remove descriptions, the most deeply nested first, until the schema is small enough."""
-    levels = [[schema]]
+def _shorten(schemas: list[Json]) -> None:
+    """Remove descriptions, the most deeply nested first, until the schemas together are small enough."""
+    levels = [schemas]
     while levels[-1]:
         levels.append([child for part in levels[-1] for child in _children(part)])
-    while levels and len(msgspec.json.encode(schema)) > _SCHEMA_BYTES:
+    while levels and len(msgspec.json.encode(schemas)) > _SCHEMA_BYTES:
         for part in levels.pop():
             part.pop("description", None)
 

@@ -49,6 +49,7 @@ from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMe
 from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.references import NamedBy
 from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, own_key
+from pysedna.controller.webhooks.conversion import Conversion, check_addition
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
@@ -61,6 +62,7 @@ if TYPE_CHECKING:
     from leaderelection import Leadership
 
 T = TypeVar("T")
+S = TypeVar("S")
 
 _log = logging.getLogger(__name__)
 _POLL = 0.05
@@ -142,6 +144,7 @@ class Manager:
         )
         self._clock = clock if clock is not None else MonotonicClock()
         self._reconcilers: list[ObjectReconciler] = []
+        self._conversions: list[Conversion] = []
         self._graceful_timeout = graceful_timeout
         self._inbox: SimpleQueue[str | BaseException] = SimpleQueue()
         self._lock = threading.Lock()
@@ -431,6 +434,33 @@ class Manager:
             for name, controller in self._controllers.items():
                 permits += controller_permits(controller, self._owns[name], resources)
         return without_redundant(each for permit in permits for each in permit.permissions(resources, self.namespaces))
+
+    def conversion(self, hub: type[T], spoke: type[S], *, to_hub: Callable[[S], T], from_hub: Callable[[T], S]) -> None:
+        """Declare how objects convert between two versions of a kind. `pysedna run` serves the conversion webhook.
+
+        A function gets its own copy of an object, and returns the other class with the `spec` filled in. The metadata
+        is carried over, and so is the status if both versions have the same schema for it. To keep a value that the
+        other version has no field for, add it to the annotations of the argument, and pop it on the way back.
+
+        The functions run on every replica, on several threads, before the caches have synced. They must not make
+        requests. If one raises, the request to the API server fails.
+
+        :param hub: the class of the version that all others convert to and from, usually the stored one
+        :param spoke: the class of another version; call this method once for each
+        :param to_hub: returns a `hub` for a `spoke`
+        :param from_hub: returns a `spoke` for a `hub`
+        :raises ValueError: the classes are not two versions of one kind, the kind already has another hub, or the
+            spoke already has a conversion
+        """
+        conversion = Conversion(hub, spoke, to_hub=to_hub, from_hub=from_hub)
+        with self._lock:
+            check_addition(self._conversions, conversion)
+            self._conversions.append(conversion)
+
+    def conversions(self) -> list[Conversion]:
+        """Return the conversions declared so far."""
+        with self._lock:
+            return [*self._conversions]
 
     def recorder(self, component: str) -> EventRecorder:
         """Return a recorder of Kubernetes events. They are written while the manager runs.

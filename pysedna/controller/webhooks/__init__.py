@@ -1,1 +1,1 @@
-"""Admission webhooks as a manager declares them. No I/O: `pysedna.admission` serves them."""
+"""Admission and conversion webhooks as a manager declares them. No I/O: `pysedna.admission` serves them."""

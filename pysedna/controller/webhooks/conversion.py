@@ -1,0 +1,188 @@
+"""Converts objects between the versions of a custom kind, and points definitions at the conversion webhook.
+
+As in controller-runtime, one version of a kind is the hub, and each other version (a spoke) converts to and from it.
+The user's functions convert what differs. Everything else is carried over here.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
+from functools import cache
+from typing import Any
+
+from informers.errors import MalformedObjectError
+from informers.objects.models import from_object, kind_of, to_json
+from informers.objects.views import Json
+from pysedna.controller.arguments import expect
+from pysedna.controller.webhooks.configurations import with_path
+from pysedna.crd.definition import needs_conversion, without_descriptions
+from pysedna.crd.structural import structural_schema
+
+CONVERSION_PATH = "/convert"
+
+
+@dataclass(frozen=True, slots=True)
+class Conversion:
+    """The functions that convert between two versions of a kind. See `Manager.conversion`.
+
+    :param hub: the class of the version that all others convert to and from
+    :param spoke: the class of another version of the same kind
+    :param to_hub: returns a `hub` for a `spoke`
+    :param from_hub: returns a `spoke` for a `hub`
+    :raises TypeError: a class does not stand for a kind, or a function is missing or async
+    :raises ValueError: the classes are not two versions of one kind
+    """
+
+    hub: type[Any]
+    spoke: type[Any]
+    _: KW_ONLY
+    to_hub: Callable[[Any], Any]
+    from_hub: Callable[[Any], Any]
+
+    def __post_init__(self) -> None:
+        for name, cls in (("hub", self.hub), ("spoke", self.spoke)):
+            expect(isinstance(cls, type), name, "the class of a version", cls)
+        for name, function in (("to_hub", self.to_hub), ("from_hub", self.from_hub)):
+            valid = callable(function) and not inspect.iscoroutinefunction(function)
+            expect(valid, name, "a function that is not async", function)
+        if _name(self.hub) != _name(self.spoke):
+            raise ValueError(f"spoke: expected a version of {_name(self.hub)}, got {_name(self.spoke)}")
+        if _version(self.hub) == _version(self.spoke):
+            raise ValueError(f"spoke: expected another version than that of the hub, got {_version(self.spoke)}")
+
+
+def check_addition(conversions: Iterable[Conversion], new: Conversion) -> None:
+    """Raise ValueError if `new` would give its kind a second hub, or its spoke a second conversion."""
+    name = _name(new.hub)
+    for known in _of_kind(conversions, name):
+        if _version(known.hub) != _version(new.hub):
+            raise ValueError(f"hub: {name} already has the hub {_version(known.hub)}, got {_version(new.hub)}")
+        if _version(known.spoke) == _version(new.spoke):
+            raise ValueError(f"spoke: {name} already has a conversion for {_version(new.spoke)}")
+
+
+def with_conversion_webhook(
+    definitions: Iterable[Mapping[str, Any]], conversions: Sequence[Conversion], client_config: Mapping[str, Any]
+) -> list[Json]:
+    """Return the definitions, with ``spec.conversion`` set in those whose kind has conversions.
+
+    :param client_config: a ``WebhookClientConfig`` with a ``url`` or a ``service``; the path is added to it
+    :raises ValueError: see `check_conversions`
+    """
+    result = [dict(definition) for definition in definitions]
+    check_conversions(result, conversions)
+    webhook = {"conversionReviewVersions": ["v1"], "clientConfig": with_path(client_config, CONVERSION_PATH)}
+    for definition in result:
+        if _of_kind(conversions, _defined_name(definition)):
+            definition["spec"] = {**definition["spec"], "conversion": {"strategy": "Webhook", "webhook": webhook}}
+    return result
+
+
+def check_conversions(definitions: Iterable[Mapping[str, Any]], conversions: Sequence[Conversion]) -> None:
+    """Raise ValueError if a version lacks a conversion that it needs, or a conversion has no version in a CRD."""
+    by_name = {_defined_name(definition): definition for definition in definitions}
+    for conversion in conversions:
+        if _name(conversion.hub) not in by_name:
+            call = f"crd({conversion.hub.__name__}, versions=[{conversion.spoke.__name__}])"
+            raise ValueError(f"{_name(conversion.hub)} has a conversion but no CRD: add CRD = {call}")
+    for name, definition in by_name.items():
+        defined = [version["name"] for version in definition["spec"]["versions"]]
+        converted = {_version(cls): cls for each in _of_kind(conversions, name) for cls in (each.hub, each.spoke)}
+        for version, cls in converted.items():
+            if version not in defined:
+                raise ValueError(
+                    f"{name} has a conversion for {version}, but its CRD has only {', '.join(defined)}: "
+                    f"add {cls.__name__} to crd(..., versions=[...])"
+                )
+        missing = [version for version in defined if version not in converted]
+        if missing and (converted or needs_conversion(definition)):
+            raise ValueError(
+                f"{name} needs a conversion for {', '.join(missing)}, because its versions differ: "
+                "call manager.conversion(Hub, Spoke, to_hub=..., from_hub=...) in setup"
+            )
+
+
+def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> Json:
+    """Return an object in another version, through the hub if neither version is the hub. `obj` is not changed.
+
+    Besides the exceptions of the conversion functions, it raises:
+
+    :raises LookupError: there is no conversion for one of the versions
+    :raises MalformedObjectError: the object, or what a function returns, does not match its class
+    :raises TypeError: a function returns an instance of another class
+    """
+    if obj["apiVersion"] == api_version:
+        return obj
+    name = f"{obj['kind']}.{obj['apiVersion'].partition('/')[0]}"
+    known = _of_kind(conversions, name)
+    spokes = {kind_of(conversion.spoke).api_version: conversion for conversion in known}
+    hubs = {kind_of(conversion.hub).api_version for conversion in known}
+    for version in (obj["apiVersion"], api_version):
+        if version not in spokes and version not in hubs:
+            raise LookupError(f"{name} has no conversion for {version}")
+    if first := spokes.get(obj["apiVersion"]):
+        obj = _call(first.to_hub, obj, first.spoke, first.hub)
+    if second := spokes.get(api_version):
+        obj = _call(second.from_hub, obj, second.hub, second.spoke)
+    return obj
+
+
+def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type) -> Json:
+    """Convert an object with a function, and add what the function may leave out."""
+    argument: object = from_object(obj, source)
+    before = to_json(argument)
+    returned = function(argument)
+    called = getattr(function, "__name__", "the conversion function")
+    if returned.__class__ is not target:  # a subclass may be another version
+        raise TypeError(f"{called} must return a {target.__name__}, got {type(returned).__name__}")
+    result = to_json(returned)
+    result["metadata"] = _metadata(obj, before, to_json(argument), result)
+    try:
+        from_object(result, target)  # the API server would store it without validation
+    except MalformedObjectError as error:
+        raise MalformedObjectError(f"{called} returned an invalid object: {error}") from None
+    status = result.pop("status", None)
+    unset = to_json(from_object(result, target)).get("status")
+    if "status" in obj and status in (unset, before.get("status")) and _same_status_schema(source, target):
+        return {**result, "status": obj["status"]}
+    return result if status == unset else {**result, "status": status}
+
+
+def _metadata(obj: Json, before: Json, after: Json, result: Json) -> Json:
+    """Return the metadata of `obj` with the changes to labels and annotations; the API server allows no others.
+
+    `before` and `after` are the argument of the function. They lack the metadata that its class does not declare.
+    """
+    metadata = dict(obj.get("metadata", {}))
+    for field in ("labels", "annotations"):
+        given, left, returned = (part.get("metadata", {}).get(field, {}) for part in (before, after, result))
+        undeclared = {key: value for key, value in (metadata.pop(field, None) or {}).items() if key not in given}
+        if merged := undeclared | left | returned:
+            metadata[field] = merged
+    return metadata
+
+
+@cache
+def _same_status_schema(*classes: type) -> bool:
+    first, second = (without_descriptions(structural_schema(cls)["properties"].get("status", {})) for cls in classes)
+    return first == second
+
+
+def _of_kind(conversions: Iterable[Conversion], name: str) -> list[Conversion]:
+    return [conversion for conversion in conversions if _name(conversion.hub) == name]
+
+
+def _name(cls: type[Any]) -> str:
+    """Return the kind and the group, such as "CronJob.example.com"."""
+    api_version, kind = kind_of(cls)
+    return f"{kind}.{api_version.partition('/')[0]}"
+
+
+def _defined_name(definition: Mapping[str, Any]) -> str:
+    return f"{definition['spec']['names']['kind']}.{definition['spec']['group']}"
+
+
+def _version(cls: type[Any]) -> str:
+    return kind_of(cls).api_version.partition("/")[2]
