@@ -15,7 +15,13 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
-from pysedna.cli.common import ControlPlaneName, control_plane_errors, control_plane_option, set_up_logging
+from pysedna.cli.common import (
+    ControlPlaneName,
+    control_plane_errors,
+    control_plane_option,
+    label_selector,
+    set_up_logging,
+)
 from pysedna.cli.controller_file import ControllerFile
 from pysedna.cli.manager_options import ManagerOptions, manager_options, subdomain
 
@@ -50,6 +56,13 @@ class RunOptions(ManagerOptions):
     callback=subdomain,
     help="Name of the manager and its Lease. Different programs in a namespace need different names.",
 )
+@click.option(
+    "--selector",
+    metavar="SELECTOR",
+    show_default="all objects",
+    callback=label_selector,
+    help="Run as a shard: reconcile only the objects with matching labels, such as example.com/shard=a.",
+)
 @manager_options(http="127.0.0.1:0")
 def command(**values: Any) -> None:
     """Run the controllers that FILE defines until SIGTERM or Ctrl-C.
@@ -57,9 +70,12 @@ def command(**values: Any) -> None:
     FILE must have a function `setup(manager)`, which adds its controllers to the manager. The CRDs that it defines are
     those in its variables, such as `CRD = crd(BackupPlan)`.
 
+    Processes with different values of --selector or --namespace use different Leases, and so work at the same time.
+
     --local and --reload are for development, and change the default to --no-leader-elect.
     """
     values["name"] = values["name"] or name_of(values["file"])
+    values["lease_name"] = values["lease_name"] or lease_name(values["name"], values["namespaces"])
     if click.get_current_context().get_parameter_source("leader_elect") is ParameterSource.DEFAULT:
         values["leader_elect"] = not (values["local"] or values["reload"])
     options = RunOptions(**values)
@@ -83,6 +99,13 @@ def command(**values: Any) -> None:
 def name_of(file: Path) -> str:
     """Return the default name of the manager that runs `file`: "shared-secrets" for shared_secrets.py."""
     return "-".join(re.findall(r"[a-z0-9]+", file.stem.lower())) or "controller"
+
+
+def lease_name(name: str, namespaces: Sequence[str]) -> str:
+    """Return the default of --lease-name, which differs for each set of namespaces. `Manager` adds the selector."""
+    from pysedna.controller.reconcile.shard import shard_name
+
+    return shard_name(name, ",".join(sorted(set(namespaces)))) if namespaces else name
 
 
 def _set_up_logging(options: RunOptions) -> None:

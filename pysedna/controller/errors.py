@@ -54,7 +54,10 @@ class OwnershipConflict(TemporaryError):
 
 
 class Cancelled(ControllerError):
-    """The reconcile must end: it timed out (`timed_out` is True), or the manager is stopping (False)."""
+    """The reconcile must end: it timed out (`timed_out` is True), or it is no longer needed (False).
+
+    The latter happens when the manager is stopping, or the object has left its shard.
+    """
 
     def __init__(self, message: str, *, timed_out: bool = False) -> None:
         super().__init__(message)

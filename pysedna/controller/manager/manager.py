@@ -15,7 +15,7 @@ from dataclasses import replace
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 
-from informers import Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
+from informers import LabelSelector, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.cache.wait_for_sync import by_reason
 from informers.key import as_key
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
@@ -48,6 +48,7 @@ from pysedna.controller.reconcile.controller import Controller, Reconcile, Recon
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.references import NamedBy
+from pysedna.controller.reconcile.shard import Shard, shard_name
 from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, own_key
 from pysedna.controller.webhooks.conversion import Conversion, check_addition
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
@@ -106,12 +107,16 @@ class Manager:
     :param client: used for all requests; the manager does not close it
     :param name: labels logs and threads
     :param namespaces: the namespaces to cache; None means all. Cluster-scoped kinds are not affected
+    :param selector: makes the manager a shard, whose controllers reconcile only the objects with matching labels, such
+        as "example.com/shard=a". The name of its Lease gets a suffix that is derived from the selector. Controllers
+        with ``needs_leadership=False`` are not affected
     :param leader_election: without it, the manager acts at once
     :param http: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables them
     :param graceful_timeout: seconds to wait for runnables on shutdown; 0 does not wait, a negative number has no limit
     :param registry: for Prometheus metrics, by default a new one; two managers cannot share one
     :param reflector_config: how the caches list, watch and retry
     :param clock: for queues and the deadlines of reconciles; monotonic time by default
+    :raises SelectorError: `selector` is invalid
     """
 
     def __init__(
@@ -120,6 +125,7 @@ class Manager:
         *,
         name: str,
         namespaces: Sequence[str] | None = None,
+        selector: LabelSelector | str | None = None,
         leader_election: LeaderElection | None = None,
         http: str | None = "127.0.0.1:0",
         graceful_timeout: float = 30.0,
@@ -132,6 +138,11 @@ class Manager:
         expect(valid, "leader_election", "a LeaderElection or None", leader_election)
         expect(http is None or isinstance(http, str), "http", "'host:port' or None", http)
         expect(isinstance(graceful_timeout, int | float), "graceful_timeout", "a number of seconds", graceful_timeout)
+        expect(isinstance(selector, LabelSelector | str | None), "selector", 'a selector such as "a=b"', selector)
+        parsed = LabelSelector.parse(str(selector or ""))
+        self._shard = None if parsed.empty else Shard(parsed)
+        if self._shard is not None and leader_election is not None:
+            leader_election = replace(leader_election, lock=shard_name(str(leader_election.lock), parsed))
         self.client = client
         self.name = name
         self.registry = registry if registry is not None else CollectorRegistry()
@@ -250,8 +261,16 @@ class Manager:
         expect(isinstance(owns, Sequence), "owns", "a list of kinds", owns)
         name = name or default_name(kind, self.name)
         owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
+        shard = self._shard if options.get("needs_leadership", True) else None
         adapter = ObjectReconciler(
-            name, kind, reconcile, finalize=finalize, owns=owned, clock=self._clock, peers=self._reconcilers
+            name,
+            kind,
+            reconcile,
+            finalize=finalize,
+            owns=owned,
+            clock=self._clock,
+            peers=self._reconcilers,
+            shard=shard,
         )
         options["watches"] = [*adapter.watches(), *options.get("watches", ())]
         options["predicates"] = [adapter.observe, adapter.is_news, *options.get("predicates", ())]
@@ -299,8 +318,11 @@ class Manager:
         expect(valid, "owns", "a list of model classes, pairs (api_version, kind) or Owns", owns)
         expect(is_collection(watches, lambda watch: isinstance(watch, Watch)), "watches", "a list of Watch", watches)
         owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
+        cache, shard = cache or CacheOptions(), self._shard if needs_leadership else None
+        if shard is not None:
+            cache = replace(cache, labels=shard.narrow(cache.labels))
         sources = [
-            Watch(kind, own_key, predicates, **(cache or CacheOptions()).keywords()),
+            Watch(kind, own_key, predicates, **cache.keywords()),
             *(self._watch_children(child, kind) for child in owned),
             *watches,
         ]
@@ -323,9 +345,10 @@ class Manager:
                 workers=workers,
                 timeout=timeout,
                 min_interval=min_interval,
+                shard=None if isinstance(reconcile, ObjectReconciler) else shard,  # that one handles moves itself
             )
             if isinstance(reconcile, ObjectReconciler):
-                reconcile.bind(controller)
+                reconcile.bind(controller, self.client)
             self._controllers[name], self._owns[name] = controller, owned
             if needs_leadership:
                 self._led.append(controller)

@@ -26,12 +26,13 @@ from informers import (
 )
 from informers.objects.models import Kind, from_object, kind_of, to_json
 from pysedna.controller.arguments import expect
-from pysedna.controller.errors import OwnershipConflict, TemporaryError
+from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
 from pysedna.controller.operator import manifests
 from pysedna.controller.operator.manifests import Json
 from pysedna.controller.operator.strays import Strays
 from pysedna.controller.reconcile.caches import Cache, get_live
 from pysedna.controller.reconcile.seen_secrets import SeenSecrets
+from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.ownership import add_finalizer
 
 T = TypeVar("T")
@@ -105,15 +106,17 @@ class ChildSet:
         client: Client,
         secrets: SeenSecrets,
         strays: Strays,
+        shard: Shard | None = None,
     ) -> None:
         self.owner = owner
-        self.finalizer = f"pysedna.io/{controller}"
+        self.finalizer = manifests.finalizer_of(controller)
         self.changed: Object | None = None  # the last child that an apply has created or changed
         self._controller = controller
         self._kinds = kinds
         self._client = client
         self._secrets = secrets
         self._strays = strays
+        self._shard = shard
         self._known_strays = strays.of(owner)  # later ones cause another reconcile
         self._named: set[tuple[Kind, ObjectKey]] = set()
         self._applied: list[Object] = []
@@ -176,6 +179,9 @@ class ChildSet:
     def _manifest(self, resource: Resource, child: Json) -> Json:
         manifest = manifests.manifest_of(child, self.owner, self._controller, namespaced=resource.info().namespaced)
         kind, key = _kind(manifest), _key(manifest)
+        if self._shard is not None:
+            self._check_shard_labels(self._shard, child, f"{kind[1]} {key}")
+            manifest = manifests.with_shard_labels(manifest, self.owner, self._shard.keys)
         namespaces = self._kinds[kind].cache.informer.namespaces
         if key.namespace and namespaces and key.namespace not in namespaces:
             raise ValueError(f"the namespace of {kind[1]} {key} is not watched: add it to Owns(..., namespaces=)")
@@ -186,6 +192,18 @@ class ChildSet:
             raise ValueError(f"{kind[1]} {key} is named twice: give each child of a kind its own metadata.name")
         self._named.add((kind, key))
         return manifest
+
+    def _check_shard_labels(self, shard: Shard, child: Json, name: str) -> None:
+        metadata = child.get("metadata") or {}
+        if metadata.get("uid"):
+            return  # built from its stored state, which may be from before a move
+        for key in shard.keys:
+            value = (metadata.get("labels") or {}).get(key)
+            if value not in (None, self.owner.labels.get(key)):
+                raise ValueError(
+                    f"{name} cannot have the label {key}={value}: the selector {shard.selector} names it, so it is "
+                    "copied from the owner. Select the shards by another label"
+                )
 
     def _apply(self, resource: Resource, manifest: Json) -> Object:
         key = _key(manifest)
@@ -203,8 +221,11 @@ class ChildSet:
 
     def _write(self, resource: Resource, manifest: Json, current: Object | None) -> Object:
         if current is None:
-            return self._send(resource, manifest, resourceVersion=_ONLY_IF_ABSENT)
+            return self._create(resource, manifest)
         self._check_owner(current)
+        if self._shard is not None:
+            self._check_shard(current)
+            current = relabel(resource, current, self._shard.label_patch(current, self.owner))
         marks = manifests.missing_marks(current, manifest)
         version = {"uid": current.uid, "resourceVersion": current.resource_version}
         if not self._kinds[_kind(manifest)].update or current.deletion_timestamp is not None:
@@ -223,6 +244,17 @@ class ChildSet:
                 raise
         claimed = resource.patch(current.key, {"metadata": {"managedFields": entries, **version}})
         return self._send(resource, manifest, uid=claimed.uid, resourceVersion=claimed.resource_version)
+
+    def _create(self, resource: Resource, manifest: Json) -> Object:
+        child = self._send(resource, manifest, resourceVersion=_ONLY_IF_ABSENT)
+        if self._shard is not None and not manifests.can_reference(self.owner, child.namespace):
+            # Another shard may have finalized the owner meanwhile, and the garbage collector does not know this child.
+            owner = self._live_owner()
+            if owner is None or (owner.deletion_timestamp is not None and not self._shard.has(owner)):
+                with suppress(NotFoundError):
+                    resource.delete(child.key, uid=child.uid, propagation="Background")
+                raise Cancelled("the object has been deleted")
+        return child
 
     def _send(self, resource: Resource, manifest: Json, **preconditions: str) -> Object:
         body = {**manifest, "metadata": manifest["metadata"] | preconditions}
@@ -245,6 +277,17 @@ class ChildSet:
                 f"{whose}: delete it, or use another name"
             )
 
+    def _check_shard(self, child: Object) -> None:
+        """Raise Cancelled if `child` is in another shard because its owner is, which our cache may not show yet."""
+        if self._shard is not None and not self._shard.has(child):
+            owner = self._live_owner()
+            if owner is not None and not self._shard.has(owner):
+                raise Cancelled(f"the object has left the shard {self._shard.selector}")
+
+    def _live_owner(self) -> Object | None:
+        owner = get_live(self._client.resource(_kind(self.owner)), self.owner.key)
+        return owner if owner is not None and owner.uid == self.owner.uid else None
+
     def _rival(self, child: Object) -> str | None:
         name = manifests.controller_of(child)
         return None if name == self._controller else name
@@ -256,14 +299,13 @@ class ChildSet:
             return True
         # It has lost its owner reference: by an edit, or by `kubectl delete --cascade=orphan`, which our cache may not
         # show yet. client-go's RecheckDeletionTimestamp makes the same live read.
-        owner = get_live(self._client.resource(_kind(self.owner)), self.owner.key)
-        return owner is not None and owner.uid == self.owner.uid and owner.deletion_timestamp is None
+        owner = self._live_owner()
+        return owner is not None and owner.deletion_timestamp is None
 
     def _cached(self) -> Iterator[Object]:
         for owned in self._kinds.values():
             for child in self._indexed(owned.cache):
-                # Anybody who copies a child copies its label and annotations too.
-                if child.controller is not None or manifests.applied_fields(child, self._controller) is not None:
+                if not manifests.is_copy(child, self._controller):
                     yield child
 
     def _unnamed_strays(self) -> Iterator[Object]:
@@ -274,16 +316,15 @@ class ChildSet:
                     yield child
 
     def _indexed(self, cache: Cache) -> list[Object]:
-        informer = cache.informer
-        find = partial(informer.lister.by_index, BY_OWNER, self.owner.uid)
-        if informer.has_synced() or self.owner.deletion_timestamp is not None:
-            return find()
+        if self.owner.deletion_timestamp is not None:
+            return cache.informer.lister.by_index(BY_OWNER, self.owner.uid)
         # The children in a namespace that syncs later cause another reconcile, as long as the owner exists.
-        return [child for name in informer.namespaces if informer.has_synced(name) for child in find(namespace=name)]
+        return cache.by_index(BY_OWNER, self.owner.uid)
 
     def _delete(self, children: Iterable[Object]) -> None:
         def delete(resource: Resource, child: Object | None) -> None:
             if child is not None and child.deletion_timestamp is None and self._is_ours(child):
+                self._check_shard(child)
                 version = child.resource_version
                 resource.delete(child.key, uid=child.uid, resource_version=version, propagation="Background")
                 self._strays.mark_deleted(child)
@@ -291,6 +332,12 @@ class ChildSet:
         for child in children:
             resource = self._client.resource(_kind(child))
             write_checked(resource, child.key, child, partial(delete, resource))
+
+
+def relabel(resource: Resource, child: Object, labels: Mapping[str, str | None]) -> Object:
+    """Merge `labels`, if there are any, into those of this version of `child`, and return it as stored."""
+    metadata = {"labels": labels, "uid": child.uid, "resourceVersion": child.resource_version}
+    return resource.patch(child.key, {"metadata": metadata}) if labels else child
 
 
 def write_checked(resource: Resource, key: ObjectKey, known: Object | None, write: Callable[[Object | None], T]) -> T:

@@ -11,7 +11,7 @@ from __future__ import annotations
 import base64
 import copy
 import hashlib
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 import msgspec
@@ -24,8 +24,12 @@ Json = dict[str, Any]
 
 CONTROLLER = "pysedna.io/controller"  # the label that the caches select, and an annotation
 OWNER = "pysedna.io/owner"  # an annotation, because a key does not fit into a label
-OWNER_UID = "pysedna.io/owner-uid"
+OWNER_UID = "pysedna.io/owner-uid"  # an annotation, and a label by which a shard finds the children of an object
 DIGEST = "pysedna.io/digest"
+_MARKS = (
+    *(("labels", name) for name in (CONTROLLER, OWNER_UID)),
+    *(("annotations", name) for name in (CONTROLLER, OWNER, OWNER_UID)),
+)
 
 
 def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool) -> Json:
@@ -39,7 +43,7 @@ def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool
     annotations.pop(DIGEST, None)  # a child may be built from its stored state
     metadata: Json = {
         "name": given.get("name") or owner.name,
-        "labels": {**(given.get("labels") or {}), CONTROLLER: controller},
+        "labels": {**(given.get("labels") or {}), CONTROLLER: controller, OWNER_UID: owner.uid},
         "annotations": annotations,
     }
     if namespaced:
@@ -59,6 +63,17 @@ def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool
         public = {**manifest, "data": sorted(manifest["data"])}  # a digest of the values would let readers guess them
     annotations[DIGEST] = hashlib.sha256(msgspec.json.encode(public, order="sorted")).hexdigest()[:32]
     return manifest
+
+
+def with_shard_labels(manifest: Json, owner: Object, keys: Iterable[str]) -> Json:
+    """Return `manifest` with the values of `owner` for these labels. The digest is kept: a move needs no apply."""
+    labels = manifest["metadata"]["labels"] | {key: owner.labels.get(key) for key in keys}
+    return manifest | {"metadata": manifest["metadata"] | {"labels": _without_nulls(labels)}}
+
+
+def finalizer_of(controller: str) -> str:
+    """Return the finalizer of the reconciler with this name."""
+    return f"pysedna.io/{controller}"
 
 
 def can_reference(owner: Object, namespace: str) -> bool:
@@ -86,6 +101,11 @@ def controller_of(child: Object) -> str | None:
     return name if name == child.annotations.get(CONTROLLER) else None
 
 
+def is_copy(child: Object, controller: str) -> bool:
+    """Whether `child` has the marks of `controller` only because they were copied with the rest of a child."""
+    return child.controller is None and applied_fields(child, controller) is None
+
+
 def applied_fields(child: Object, controller: str) -> Mapping[str, Any] | None:
     """Return the fields that `controller` has applied and still manages, as FieldsV1; None if there are none."""
     for entry in child.metadata.get("managedFields") or ():
@@ -105,10 +125,10 @@ def is_up_to_date(child: Object, manifest: Json, controller: str) -> bool:
 
 
 def missing_marks(child: Object, manifest: Json) -> Json:
-    """Return a merge patch for the metadata of `child` that restores its label and owner; empty if it has them."""
+    """Return a merge patch for the metadata of `child` that restores its labels and owner; empty if it has them."""
     wanted = manifest["metadata"]
     patch: Json = {}
-    for field, name in (("labels", CONTROLLER), *(("annotations", name) for name in (CONTROLLER, OWNER, OWNER_UID))):
+    for field, name in _MARKS:
         if (child.metadata.get(field) or {}).get(name) != wanted[field][name]:
             patch.setdefault(field, {})[name] = wanted[field][name]
     if child.controller is None and "ownerReferences" in wanted:

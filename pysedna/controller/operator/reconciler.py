@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from informers import ConflictError, Event, InformersError, MalformedObjectError, Object, ObjectKey, Reason
+from informers import Client, ConflictError, Event, InformersError, MalformedObjectError, Object, ObjectKey, Reason
 from informers.errors import describe_exception
 from informers.objects.models import Kind, from_object, kind_of, to_json
 from informers.objects.timestamps import rfc3339
@@ -19,6 +19,7 @@ from pysedna.controller.custom_resource import CustomResource
 from pysedna.controller.errors import ControllerError, TerminalError
 from pysedna.controller.operator import manifests, status
 from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind, write_checked
+from pysedna.controller.operator.handover import Handover
 from pysedna.controller.operator.loop_guard import LoopGuard
 from pysedna.controller.operator.status import Failure, Json
 from pysedna.controller.operator.strays import Strays
@@ -27,6 +28,7 @@ from pysedna.controller.reconcile.context import Context
 from pysedna.controller.reconcile.controller import Controller, ReconcileResult, reconcile_function
 from pysedna.controller.reconcile.predicates import api_group
 from pysedna.controller.reconcile.result import Result, Verdict, decide
+from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.reconcile.watches import Owns, Watch
 from pysedna.controller.util.ownership import remove_finalizer
 from workqueue import Clock
@@ -53,7 +55,8 @@ class ObjectReconciler:
     """A `Reconciler` that decodes the object, calls a function, and writes what follows from it.
 
     `kind`, `owns` and `finalize` are kept as they were declared. Call `bind` before the first reconcile. `peers` are
-    the reconcilers of the same manager, whose failures this one does not remove.
+    the reconcilers of the same manager, whose failures this one does not remove. With a `shard`, it caches only the
+    children of the objects in that shard.
     """
 
     _controller: Controller
@@ -68,6 +71,7 @@ class ObjectReconciler:
         owns: Sequence[Owns],
         clock: Clock,
         peers: Sequence[ObjectReconciler] = (),
+        shard: Shard | None = None,
     ) -> None:
         if not _NAME.fullmatch(name):
             raise ValueError(f"name must be a label value (at most 63 letters, digits, '-', '_' or '.'), not {name!r}")
@@ -80,6 +84,8 @@ class ObjectReconciler:
         self._reported = status.REPORTED_FIELDS if self.reports_status else frozenset()
         self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
         self._peers = peers
+        self._shard = shard
+        self._handover: Handover | None = None
         self._failing: dict[ObjectKey, str] = {}  # the uids of the objects whose last reconcile failed
         self._owned: dict[Kind, OwnedKind] = {}
         self._finalized: deque[tuple[ObjectKey, Object]] = deque(maxlen=_FINALIZED_LIMIT)
@@ -93,18 +99,19 @@ class ObjectReconciler:
         watches = []
         for child in self.owns:
             labels = f"{manifests.CONTROLLER}={self.name},{child.labels or ''}".rstrip(",")
+            labels = labels if self._shard is None else self._shard.narrow(labels)
             options = child.keywords() | {"labels": labels, "managed_fields": True}
-            watches.append(
-                Watch(child.kind, manifests.owner_keys, [self._strays.observe, *child.predicates], **options)
-            )
+            watches.append(Watch(child.kind, manifests.owner_keys, [self._observe_child, *child.predicates], **options))
         return watches
 
-    def bind(self, controller: Controller) -> None:
+    def bind(self, controller: Controller, client: Client) -> None:
         """Use the caches of `controller`: first that of `kind`, then those of `watches`."""
         self._controller = controller
         for child, cache in zip(self.owns, controller.caches[1:], strict=False):
             cache.informer.add_index(BY_OWNER, manifests.owner_uids)
             self._owned[kind_of(child.kind)] = OwnedKind(cache, child.update)
+        if self._shard is not None and self.owns:
+            self._handover = Handover(self._shard, controller, self.owns, client)
 
     def observe(self, event: Event) -> bool:
         """Note what the cache may no longer show when the object is reconciled. A predicate that passes every event."""
@@ -118,7 +125,14 @@ class ObjectReconciler:
             self._orphaning.add(obj.uid)
         if event.reason is Reason.INITIAL and self.owns:
             self._missed_changes |= deleting or _status(obj).get("observedGeneration") not in (None, obj.generation)
+        if self._handover is not None:
+            self._handover.observe_owner(event)
         return True
+
+    def _observe_child(self, event: Event) -> bool:
+        if self._handover is not None:
+            self._handover.observe_child(event)
+        return self._strays.observe(event)
 
     def is_news(self, event: Event) -> bool:
         """Drop the changes of a status that would start an endless loop.
@@ -141,25 +155,34 @@ class ObjectReconciler:
         if obj is not None and (cache.options.metadata_only or cache.informer.transform):
             obj = get_live(context.client.resource(kind_of(self.kind)), key)  # the status must be written back whole
         self._delete_late_children(key, obj, context)
-        if obj is None:
+        if obj is None or not self._is_in_shard(obj):
             self._failing.pop(key, None)
+            if self._handover is not None:
+                self._handover.send_on(key, context)
             return None
         if delay := self._loop_guard.delay(obj):
             return Result(requeue_after=delay)
         if self._missed_changes:
             self._strays.search(context.client, (owned.cache for owned in self._owned.values()))
-        children = ChildSet(obj, self.name, self._owned, context.client, context.seen_secrets, self._strays)
-        context.child_set = children
+        children = context.child_set = self._children(obj, context)
         deleting = obj.deletion_timestamp is not None
         if deleting and children.finalizer not in obj.finalizers:
             self._failing.pop(key, None)
             return None
         if deleting and children.is_loading():
             return _LOADING
+        if self._handover is not None and not self._handover.fetch(obj, context):
+            return _LOADING
         try:
             return self._run(obj, children, context)
         finally:
             self._count_changes(obj, children.changed, context)
+
+    def _is_in_shard(self, obj: Object) -> bool:
+        return self._shard is None or self._shard.has(obj)
+
+    def _children(self, owner: Object, context: Context) -> ChildSet:
+        return ChildSet(owner, self.name, self._owned, context.client, context.seen_secrets, self._strays, self._shard)
 
     def _count_changes(self, obj: Object, changed: Object | None, context: Context) -> None:
         if changed is None or obj.key not in self._controller.caches[0].informer.lister:
@@ -204,8 +227,7 @@ class ObjectReconciler:
         """
         for owner_key, owner in self._finalized.copy():  # other workers append to it
             if owner_key == key and (current is None or current.uid != owner.uid):
-                children = ChildSet(owner, self.name, self._owned, context.client, context.seen_secrets, self._strays)
-                children.delete_unreferenced()
+                self._children(owner, context).delete_unreferenced()
 
     def _decode(self, obj: Object) -> Any:
         try:
@@ -266,7 +288,7 @@ class ObjectReconciler:
             return
 
         def write(current: Object | None) -> None:
-            if current is None or current.uid != obj.uid:
+            if current is None or current.uid != obj.uid or not self._is_in_shard(current):
                 return
             if _status(current) != stored:  # another client has written it: decide again
                 self._controller.enqueue(obj.key, after=_STALE_SECONDS)

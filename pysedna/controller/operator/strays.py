@@ -7,15 +7,14 @@ from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from informers import Client, Event, Object, ObjectKey
 from pysedna.controller.operator import manifests
-from pysedna.controller.reconcile.caches import Cache
+from pysedna.controller.reconcile.caches import Cache, list_metadata
 
 _LIMIT = 1000  # of owners, of the strays of each, and of our own deletions
-_PAGE_SIZE = 500
 
 
 class Stray(NamedTuple):
@@ -50,7 +49,7 @@ class Strays:
             if not self._searched:
                 self._searched = True  # even if it fails: it might outlast the timeout of every reconcile
                 for cache in caches:
-                    for child in self._unlabeled(client, cache):
+                    for child in list_metadata(client, cache, f"{manifests.CONTROLLER}!={self._controller}"):
                         self._add(child)
 
     def of(self, owner: Object) -> list[Stray]:
@@ -80,18 +79,3 @@ class Strays:
                 self._by_owner.setdefault(uid, deque(maxlen=_LIMIT)).append(stray)
             if len(self._by_owner) > _LIMIT:
                 del self._by_owner[next(iter(self._by_owner))]
-
-    def _unlabeled(self, client: Client, cache: Cache) -> Iterator[Object]:
-        if cache.is_absent():
-            return
-        resource, selector = client.resource(cache.kind), f"{manifests.CONTROLLER}!={self._controller}"
-        namespaces = cache.informer.namespaces if resource.info().namespaced else ()
-        for namespace in filter(cache.informer.has_synced, namespaces or [None]):
-            source = resource.list_watch(
-                namespace=namespace, label_selector=selector, managed_fields=True, metadata_only=True
-            )
-            page = source.list(limit=_PAGE_SIZE)
-            yield from page.items
-            while page.continue_:
-                page = source.list(limit=_PAGE_SIZE, continue_=page.continue_)
-                yield from page.items

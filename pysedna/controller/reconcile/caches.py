@@ -20,6 +20,8 @@ from pysedna.controller.reconcile.watches import CacheOptions
 if TYPE_CHECKING:
     from informers import Client, Resource
 
+_PAGE_SIZE = 500
+
 
 @dataclass(frozen=True)
 class Cache:
@@ -61,6 +63,14 @@ class Cache:
         covered = informer.has_synced(namespace) and (namespace is not None or not informer.namespaces)
         implied = set(self._labels.requirements).issubset(selector.requirements if selector else ())
         return covered and implied and self._fields.empty and not informer.status().unreadable
+
+    def by_index(self, index: str, value: str) -> list[Object]:
+        """Return the objects with `value` in an index, from the namespaces that have synced."""
+        informer = self.informer
+        if informer.has_synced():
+            return informer.lister.by_index(index, value)
+        synced = filter(informer.has_synced, informer.namespaces)
+        return [obj for name in synced for obj in informer.lister.by_index(index, value, namespace=name)]
 
     @cached_property
     def _labels(self) -> LabelSelector:
@@ -137,3 +147,34 @@ def get_live(resource: Resource, key: ObjectKey) -> Object | None:
         return resource.get(key)
     except NotFoundError:
         return None
+
+
+def list_metadata(
+    client: Client,
+    cache: Cache,
+    labels: str,
+    *,
+    fields: FieldSelector | str | None = None,
+    namespace: str | None = None,
+) -> Iterator[Object]:
+    """Ask the server for the metadata of objects that `cache` may lack, in the namespaces that it has synced.
+
+    With `namespace`, only objects in that namespace are returned.
+    """
+    if cache.is_absent():
+        return
+    resource = client.resource(cache.kind)
+    namespaced = resource.info().namespaced
+    if namespace and not namespaced:
+        return
+    watched = cache.informer.namespaces if namespaced else ()
+    names: Sequence[str | None] = watched if watched and not namespace else [namespace]
+    for name in filter(cache.informer.has_synced, names):
+        source = resource.list_watch(
+            namespace=name, label_selector=labels, field_selector=fields, managed_fields=True, metadata_only=True
+        )
+        page = source.list(limit=_PAGE_SIZE)
+        yield from page.items
+        while page.continue_:
+            page = source.list(limit=_PAGE_SIZE, continue_=page.continue_)
+            yield from page.items

@@ -29,11 +29,12 @@ from leaderelection import NotLeading
 from pysedna.controller.arguments import expect, takes_two_arguments
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.events.recorder import EventRecorder
-from pysedna.controller.reconcile.caches import Cache
+from pysedna.controller.reconcile.caches import Cache, get_live
 from pysedna.controller.reconcile.context import Context, Gate, ReconcileLog
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.controller.reconcile.result import Decision, Requeue, Result, Verdict, decide
+from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 
@@ -112,6 +113,7 @@ class Controller:
     :param workers: how many keys are reconciled at once
     :param timeout: seconds that a reconcile may take; None means no limit
     :param min_interval: the least seconds between the starts of two reconciles of a key
+    :param shard: `reconcile` is not called for an object that exists outside it, which it might take for deleted
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
     """
 
@@ -130,6 +132,7 @@ class Controller:
         workers: int = 1,
         timeout: float | None = None,
         min_interval: float = 0.0,
+        shard: Shard | None = None,
     ) -> None:
         expect(isinstance(workers, int), "workers", "a whole number", workers)
         expect(isinstance(min_interval, int | float), "min_interval", "a number of seconds", min_interval)
@@ -149,6 +152,7 @@ class Controller:
         self._client = client
         self._clock = clock
         self._gate = gate
+        self._shard = shard
         self._workers = workers
         self._request_threads = _REQUESTS + workers
         self._cache_timeout = _CACHE_SECONDS
@@ -393,7 +397,7 @@ class Controller:
     def _call(self, key: ObjectKey, context: Context) -> Result | Exception | None:
         token = on_unsynced_read.set(self._require_sync)
         try:
-            result: object = self._reconcile(key, context)
+            result: object = None if self._has_moved(key, context) else self._reconcile(key, context)
             if result is not None and inspect.isawaitable(result):
                 result = self.wait_for(result, context)
         except Exception as error:  # noqa: BLE001 - any failure of a reconcile is an outcome: counted, logged, retried
@@ -403,6 +407,14 @@ class Controller:
         if result is None or isinstance(result, Result):
             return result
         return TypeError(f"reconcile must return a Result or None, not {type(result).__name__}")
+
+    def _has_moved(self, key: ObjectKey, context: Context) -> bool:
+        """Whether the object is missing from the cache because it is in another shard, or has only just come back."""
+        own = self.caches[0]
+        if self._shard is None or key in own.informer.lister:
+            return False
+        obj = get_live(context.client.resource(own.kind), key)
+        return obj is not None and (not self._shard.has(obj) or own.selects(obj))
 
     def wait_for(self, result: Awaitable[object], context: Context) -> object:
         """Run a coroutine on the controller's event loop and return its result. For a plain reconcile; blocks.

@@ -4,14 +4,15 @@ from typing import Any
 
 import pytest
 
-from informers import Object, SharedInformerFactory
+from informers import LabelSelector, Object, SharedInformerFactory
 from informers.objects.models import kind_of
-from pysedna.controller import CacheOptions, OwnershipConflict
+from pysedna.controller import CacheOptions, Cancelled, OwnershipConflict
 from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind
 from pysedna.controller.operator.manifests import owner_uids
 from pysedna.controller.operator.strays import Strays
 from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.seen_secrets import SeenSecrets
+from pysedna.controller.reconcile.shard import Shard
 from pysedna.testing import FakeClient
 from tests.support.waiting import TIMEOUT
 
@@ -20,13 +21,13 @@ CHILD: dict[str, Any] = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"
 CHANGED = {**CHILD, "data": {"a": "b"}}
 
 
-def snapshot(client: FakeClient, owner: Object) -> ChildSet:
+def snapshot(client: FakeClient, owner: Object, shard: Shard | None = None) -> ChildSet:
     """Return the children of `owner` with a cache that is no longer updated."""
     with SharedInformerFactory(client) as factory:
         informer = factory.informer(MAP, managed_fields=True, indexers={BY_OWNER: owner_uids})
         factory.wait_for_sync(timeout=TIMEOUT)
     kind = OwnedKind(Cache(MAP, CacheOptions(), informer), update=True)
-    return ChildSet(owner, "test", {MAP: kind}, client, SeenSecrets(), Strays("test"))
+    return ChildSet(owner, "test", {MAP: kind}, client, SeenSecrets(), Strays("test"), shard)
 
 
 @pytest.fixture
@@ -88,3 +89,13 @@ def test_a_mistake_is_explained(client: FakeClient, children: ChildSet, given: A
     with pytest.raises((TypeError, ValueError), match=message):
         children.apply(given)
     assert len(client.writes) == writes
+
+
+def test_a_child_that_another_shard_has_taken_is_not_pruned(client: FakeClient, children: ChildSet) -> None:
+    stale = snapshot(client, children.owner, Shard(LabelSelector.parse("!shard")))
+    for name in ("owner", "child"):
+        client.resource(MAP).patch(f"default/{name}", {"metadata": {"labels": {"shard": "b"}}})
+    stale.apply([])
+    with pytest.raises(Cancelled, match="has left the shard"):
+        stale.prune()
+    assert client.stored(*MAP, "default/child")
