@@ -25,6 +25,7 @@ from pysedna.testing.errors import (
 )
 from pysedna.testing.fake_recorder import FakeRecorder, RecordedEvent
 from pysedna.testing.reconcile import reconcile_once
+from pysedna.testing.round_trips import assert_round_trips
 
 if TYPE_CHECKING:
     from pysedna.testing.fake_client import Action, FakeClient
@@ -56,6 +57,7 @@ __all__ = [
     "Settings",
     "User",
     "assert_converges",
+    "assert_round_trips",
     "install_binaries",
     "install_webhooks",
     "reconcile_once",

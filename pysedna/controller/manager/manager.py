@@ -466,7 +466,7 @@ class Manager:
         other version has no field for, add it to the annotations of the argument, and pop it on the way back.
 
         The functions run on every replica, on several threads, before the caches have synced. They must not make
-        requests. If one raises, the request to the API server fails.
+        requests. If one raises, the request to the API server fails. See `pysedna.testing.assert_round_trips`.
 
         :param hub: the class of the version that all others convert to and from, usually the stored one
         :param spoke: the class of another version; call this method once for each

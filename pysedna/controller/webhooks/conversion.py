@@ -12,6 +12,8 @@ from dataclasses import KW_ONLY, dataclass
 from functools import cache
 from typing import Any
 
+import msgspec
+
 from informers.errors import MalformedObjectError
 from informers.objects.models import from_object, kind_of, to_json
 from informers.objects.views import Json
@@ -129,22 +131,46 @@ def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> J
     return obj
 
 
+def encode(model: object) -> Json:
+    """Like `to_json`, but keeps None in a nullable field: without it, the field would be missing or get its default."""
+    cls: type = type(model)
+    data = to_json(model)
+    if hasattr(model, "model_dump"):  # pydantic
+        with_nulls = model.model_dump(mode="json", by_alias=True)
+    else:
+        with_nulls = msgspec.json.decode(msgspec.json.encode(model))
+    _restore_nulls(data, with_nulls, _schema(cls))
+    return data
+
+
+def _restore_nulls(data: Any, with_nulls: Any, schema: Json) -> None:
+    if isinstance(data, list):
+        for item, full in zip(data, with_nulls, strict=True):
+            _restore_nulls(item, full, schema.get("items", {}))
+    elif isinstance(data, dict):
+        for name, full in with_nulls.items():
+            field = schema.get("properties", {}).get(name) or schema.get("additionalProperties", {})
+            if full is None and field.get("nullable"):
+                data[name] = None
+            _restore_nulls(data.get(name), full, field)
+
+
 def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type) -> Json:
     """Convert an object with a function, and add what the function may leave out."""
     argument: object = from_object(obj, source)
-    before = to_json(argument)
+    before = encode(argument)
     returned = function(argument)
     called = getattr(function, "__name__", "the conversion function")
     if returned.__class__ is not target:  # a subclass may be another version
         raise TypeError(f"{called} must return a {target.__name__}, got {type(returned).__name__}")
-    result = to_json(returned)
+    result = encode(returned)
     result["metadata"] = _metadata(obj, before, to_json(argument), result)
     try:
         from_object(result, target)  # the API server would store it without validation
     except MalformedObjectError as error:
         raise MalformedObjectError(f"{called} returned an invalid object: {error}") from None
     status = result.pop("status", None)
-    unset = to_json(from_object(result, target)).get("status")
+    unset = encode(from_object(result, target)).get("status")
     if "status" in obj and status in (unset, before.get("status")) and _same_status_schema(source, target):
         return {**result, "status": obj["status"]}
     return result if status == unset else {**result, "status": status}
@@ -165,8 +191,13 @@ def _metadata(obj: Json, before: Json, after: Json, result: Json) -> Json:
 
 
 @cache
+def _schema(cls: type) -> Json:
+    return structural_schema(cls)
+
+
+@cache
 def _same_status_schema(*classes: type) -> bool:
-    first, second = (without_descriptions(structural_schema(cls)["properties"].get("status", {})) for cls in classes)
+    first, second = (without_descriptions(_schema(cls)["properties"].get("status", {})) for cls in classes)
     return first == second
 
 

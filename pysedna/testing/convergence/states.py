@@ -142,22 +142,22 @@ def difference(expected: State, actual: State) -> list[str]:
     for name, pattern in missing:
         if (name, ANY) in extra:
             _, content = extra.pop(extra.index((name, ANY)))
-            lines += [f"  {name}", *_changes(pattern, content, "")]
+            lines += [f"  {name}", *changes(pattern, content)]
         else:
             lines.append(f"- {name}")
     return lines + [f"+ {name}" for name, _ in extra]
 
 
-def _changes(expected: Any, actual: Any, path: str) -> Iterator[str]:
-    """Yield the lines for one value. An ellipsis stands for one that is absent."""
+def changes(expected: Any, actual: Any, path: str = "") -> Iterator[str]:
+    """Yield the lines of a diff for one value. An ellipsis stands for one that is absent."""
     if actual is not ... and expected == actual:
         return
     if isinstance(expected, dict) and isinstance(actual, dict):
         for key in expected | actual:
-            yield from _changes(expected.get(key, ...), actual.get(key, ...), f"{path}.{key}")
+            yield from changes(expected.get(key, ...), actual.get(key, ...), f"{path}.{key}")
     elif isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
         for index, item in enumerate(expected):
-            yield from _changes(item, actual[index], f"{path}[{index}]")
+            yield from changes(item, actual[index], f"{path}[{index}]")
     else:
         for sign, value in (("-", expected), ("+", actual)):
             if value is not ...:

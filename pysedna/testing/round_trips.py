@@ -1,0 +1,146 @@
+"""`assert_round_trips`: searches for an object that the conversions of a kind do not preserve."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from difflib import get_close_matches
+from typing import TYPE_CHECKING, Any
+
+from informers.errors import describe_exception
+from informers.extras import needs_extra
+from informers.objects.models import from_object, kind_of
+from informers.objects.views import Json
+from pysedna.controller import Conversion, Manager, crd
+from pysedna.controller.webhooks.conversion import convert, encode
+from pysedna.testing.convergence.states import changes
+
+if TYPE_CHECKING:
+    from hypothesis.strategies import SearchStrategy
+
+_METADATA = {"name": "example", "namespace": "default"}
+
+
+def assert_round_trips(
+    setup: Callable[[Manager], object],
+    *,
+    strategies: Mapping[type, Mapping[str, SearchStrategy[Any]]] | None = None,
+    max_examples: int = 100,
+) -> None:
+    """Check that objects are unchanged after a conversion to another version and back, as Kubernetes requires.
+
+    Each conversion is checked in both directions. Hypothesis generates objects that the schema and its rules allow,
+    including their status, from a fixed seed. Needs the extra ``localcluster``.
+
+    :param setup: calls `Manager.conversion`
+    :param strategies: for fields that allow less than their schema says, by class and path:
+        ``{CronJob: {".spec.schedule": st.sampled_from(["0 * * * *"])}}``. They generate JSON values. ``[]`` stands for
+        the items of a list or dict, as in ".spec.ports[].name"
+    :param max_examples: the number of objects per conversion and direction
+    :raises AssertionError: with the smallest object that fails, and the fields that changed or the exception
+    :raises ValueError: `setup` declares no conversion, `strategies` has an unknown class or path, or no generated
+        object satisfies the rules
+    """
+    __tracebackhide__ = True
+    with needs_extra("localcluster", "assert_round_trips"):
+        import hypothesis  # noqa: F401
+
+        from pysedna.testing.fake_client import FakeClient
+
+    manager = Manager(FakeClient(), name="test", http=None)
+    setup(manager)
+    conversions, strategies = manager.conversions(), strategies or {}
+    if not conversions:
+        raise ValueError("setup must declare a conversion with manager.conversion(...)")
+    for cls in strategies:
+        if not any(cls in (conversion.hub, conversion.spoke) for conversion in conversions):
+            raise ValueError(f"strategies: expected the hub or a spoke of a conversion, got {cls!r}")
+    for conversion in conversions:
+        for source, target in ((conversion.hub, conversion.spoke), (conversion.spoke, conversion.hub)):
+            trip = _RoundTrip(conversion, source, target)
+            if (smallest := trip.search(strategies.get(source, {}), max_examples)) is not None:
+                trip.check(smallest)
+
+
+class _RoundTrip:
+    """The conversion of objects from one version to another and back."""
+
+    def __init__(self, conversion: Conversion, source: type[Any], target: type[Any]) -> None:
+        self._conversions, self._source = [conversion], source
+        (self._start, self._kind), self._other = kind_of(source), kind_of(target).api_version
+
+    def search(self, overrides: Mapping[str, SearchStrategy[Any]], max_examples: int) -> Json | None:
+        """Return the smallest object that fails the check, or None."""
+        from hypothesis import HealthCheck, Phase, errors, find, settings
+
+        options = settings(
+            max_examples=max_examples,
+            derandomize=True,
+            database=None,
+            deadline=None,
+            phases=[Phase.generate, Phase.shrink],
+            suppress_health_check=list(HealthCheck),
+        )
+        try:
+            return find(self._objects(overrides), self._fails, settings=options)
+        except errors.NoSuchExample:
+            return None
+        except errors.Unsatisfiable:
+            name = self._source.__name__
+            raise ValueError(f"no generated {name} is valid: pass strategies for the fields that have rules") from None
+
+    def check(self, obj: Json) -> None:
+        """Raise AssertionError unless the object comes back unchanged."""
+        __tracebackhide__ = True
+        lines = [_show(obj)]
+        title = f"{self._kind} from {_version(self._start)} to {_version(self._other)} and back"
+        try:
+            converted = convert(obj, self._other, self._conversions)
+            lines.append(_show(converted))
+            back = convert(converted, self._start, self._conversions)
+        except Exception as error:
+            lines.append(describe_exception(error))
+            lines.append("If your webhook denies such objects, pass strategies for their fields.")
+            raise AssertionError("\n".join([f"converting a {title} fails. The smallest example:", *lines])) from error
+        before, after = from_object(obj, self._source), from_object(back, self._source)
+        if before != after and (changed := [*changes(encode(before), encode(after))]):
+            lines += ["Before (-) and after (+):", *changed]
+            raise AssertionError("\n".join([f"converting a {title} changes it. The smallest example:", *lines]))
+
+    def _fails(self, obj: Json) -> bool:
+        try:
+            self.check(obj)
+        except AssertionError:
+            return True
+        return False
+
+    def _objects(self, overrides: Mapping[str, SearchStrategy[Any]]) -> SearchStrategy[Json]:
+        """Return a strategy for objects as the API server would store them: with defaults, and valid."""
+        from pysedna.apiserver.registry.schema import StructuralSchema
+        from pysedna.testing.schema_strategies import paths, values
+
+        schema = crd(self._source)["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+        header = {"apiVersion": self._start, "kind": self._kind, "metadata": _METADATA}
+        fields = {name: field for name, field in schema["properties"].items() if name not in header}
+        required = [name for name in schema.get("required", ()) if name in fields]
+        body = {"type": "object", "properties": fields, "required": required}
+        known = paths(body)
+        for path in overrides:
+            if path not in known:
+                hint = "".join(f"; did you mean {close!r}?" for close in get_close_matches(path, known, n=1))
+                raise ValueError(f"strategies: {self._source.__name__} has no field {path!r}{hint}")
+        server = StructuralSchema(schema)
+        objects = values(body, overrides).map(lambda generated: server.default(header | generated))
+        return objects.filter(lambda obj: not server.problems(obj))
+
+
+def _version(api_version: str) -> str:
+    return api_version.partition("/")[2]
+
+
+def _show(obj: Json) -> str:
+    """Return an object as one line, without what all examples have in common."""
+    shown = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind", "metadata")}
+    if added := {name: value for name, value in obj["metadata"].items() if name not in _METADATA}:
+        shown["metadata"] = added
+    return f"    {_version(obj['apiVersion'])}: {json.dumps(shown, sort_keys=True)}"

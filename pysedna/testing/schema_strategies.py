@@ -1,0 +1,117 @@
+"""Hypothesis strategies for the values that a structural schema allows.
+
+Such a schema has no references and no unions, so each type maps to one of Hypothesis's strategies. ``from_type`` would
+ignore the constraints of msgspec. CEL rules are not considered here.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Mapping
+from datetime import UTC
+from typing import Any
+
+from hypothesis import strategies as st
+
+from informers.objects.views import Json
+from pysedna.apiserver.registry.schema import INT_OR_STRING
+
+Overrides = Mapping[str, st.SearchStrategy[Any]]
+
+# Without these limits, a pod template exceeds the size that Hypothesis allows for an example.
+_EXTRA_ITEMS = 2  # of a list or dict, beyond its minimum
+_DEEP, _DEEP_FIELDS = 3, 3  # an object at this depth or below has at most this many optional fields
+_INT64 = 2**63
+_ANY = st.booleans() | st.integers(-_INT64, _INT64 - 1) | st.text()
+
+
+def values(schema: Json, overrides: Overrides, path: str = "") -> st.SearchStrategy[Any]:
+    """Return a strategy for the part of a schema at `path`. `overrides` has strategies by path, as in `paths`."""
+    if path in overrides:
+        return overrides[path]
+    strategy = st.deferred(lambda: _not_null(schema, overrides, path))
+    return st.none() | strategy if schema.get("nullable") else strategy
+
+
+def paths(schema: Json, path: str = "") -> list[str]:
+    """Return the paths of all values below a schema, such as ".spec.ports[].name"."""
+    children = {f"{path}.{name}": child for name, child in schema.get("properties", {}).items()}
+    children |= {f"{path}[]": schema[word] for word in ("items", "additionalProperties") if word in schema}
+    return [found for where, child in children.items() for found in (where, *paths(child, where))]
+
+
+def _not_null(schema: Json, overrides: Overrides, path: str) -> st.SearchStrategy[Any]:
+    if "enum" in schema:
+        return st.sampled_from(schema["enum"])
+    if schema.get(INT_OR_STRING):
+        return _integers(schema) | _strings(schema)
+    match schema.get("type"):
+        case "object" if "properties" in schema:
+            return _objects(schema, overrides, path)
+        case "object":
+            item = values(schema.get("additionalProperties", {}), overrides, f"{path}[]")
+            return st.dictionaries(st.text(), item, **_size(schema, "Properties"))
+        case "array":
+            return _lists(schema, values(schema["items"], overrides, f"{path}[]"))
+        case "string":
+            return _strings(schema)
+        case "integer":
+            return _integers(schema)
+        case "number":
+            return _numbers(schema)
+        case "boolean":
+            return st.booleans()
+    return _ANY
+
+
+def _objects(schema: Json, overrides: Overrides, path: str) -> st.SearchStrategy[Json]:
+    fields = {name: values(child, overrides, f"{path}.{name}") for name, child in schema["properties"].items()}
+    required = {name: fields.pop(name) for name in schema.get("required", ())}
+    if path.count(".") < _DEEP or len(fields) <= _DEEP_FIELDS:
+        return st.fixed_dictionaries(required, optional=fields)
+    chosen = st.lists(st.sampled_from(list(fields)), max_size=_DEEP_FIELDS, unique=True)
+    return chosen.flatmap(lambda names: st.fixed_dictionaries(required | {name: fields[name] for name in names}))
+
+
+def _lists(schema: Json, item: st.SearchStrategy[Any]) -> st.SearchStrategy[list[Any]]:
+    size = _size(schema, "Items")
+    if keys := schema.get("x-kubernetes-list-map-keys"):
+        return st.lists(item, unique_by=lambda entry: tuple(map(entry.get, keys)), **size)
+    return st.lists(item, unique=schema.get("x-kubernetes-list-type") == "set", **size)
+
+
+def _size(schema: Json, unit: str) -> dict[str, Any]:
+    least = schema.get(f"min{unit}", 0)
+    return {"min_size": least, "max_size": min(least + _EXTRA_ITEMS, schema.get(f"max{unit}", math.inf))}
+
+
+def _strings(schema: Json) -> st.SearchStrategy[str]:
+    least, most = schema.get("minLength", 0), schema.get("maxLength")
+    if schema.get("format") == "date-time":
+        return st.datetimes(timezones=st.just(UTC)).map(lambda time: time.isoformat().replace("+00:00", "Z"))
+    if schema.get("format") == "date":
+        return st.dates().map(str)
+    if "pattern" not in schema:
+        return st.text(min_size=least, max_size=most)
+    # In the API server's syntax, \d and \w are ASCII, and $ does not match before a final newline.
+    matches = st.from_regex(re.compile(schema["pattern"], re.ASCII)).map(lambda text: text.removesuffix("\n"))
+    return matches.filter(lambda text: least <= len(text) <= (math.inf if most is None else most))
+
+
+def _integers(schema: Json) -> st.SearchStrategy[int]:
+    step = schema.get("multipleOf", 1)
+    least = schema.get("minimum", -_INT64) + schema.get("exclusiveMinimum", False)
+    most = schema.get("maximum", _INT64 - 1) - schema.get("exclusiveMaximum", False)
+    return st.integers(-(-least // step), most // step).map(lambda factor: factor * step)
+
+
+def _numbers(schema: Json) -> st.SearchStrategy[float]:
+    return st.floats(
+        schema.get("minimum"),
+        schema.get("maximum"),
+        exclude_min=schema.get("exclusiveMinimum", False),
+        exclude_max=schema.get("exclusiveMaximum", False),
+        allow_nan=False,
+        allow_infinity=False,
+    )
