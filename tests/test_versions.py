@@ -7,10 +7,11 @@ from typing import Annotated, Any
 import msgspec
 import pytest
 
-from informers.errors import MalformedObjectError
+from informers.errors import InvalidError, KindNotFoundError, MalformedObjectError
 from pysedna.controller import Conversion, CustomResource, Manager, ObjectMeta, Status, crd
 from pysedna.controller.webhooks.conversion import check_conversions, convert, with_conversion_webhook
-from pysedna.testing import FakeClient
+from pysedna.localcluster import LocalCluster
+from pysedna.testing import FakeClient, assert_converges
 from tests.support.versions import (
     CONVERSIONS,
     CRD,
@@ -22,6 +23,7 @@ from tests.support.versions import (
     TimerV2,
     TimerV3,
     from_v2,
+    setup,
     timer,
     to_v2,
 )
@@ -209,3 +211,23 @@ def test_a_result_that_its_class_would_not_decode_is_refused() -> None:
         converted_by(lambda old: Strict(spec=Short(old.spec.seconds), status=Status()), timer("v1", seconds=10), Strict)
     with pytest.raises(TypeError, match="must return a TimerBeta, got TimerSpec"):
         converted_by(lambda old: old.spec, timer("v1", seconds=1))
+
+
+def test_the_embedded_cluster_refuses_conversion_and_names_the_real_control_plane() -> None:
+    with LocalCluster(controllers=False) as cluster:
+        with pytest.raises(InvalidError, match=r'--control-plane real, or LocalCluster\(control_plane="real"\)'):
+            cluster.install_crds([CRD])
+        cluster.install_crds([crd(Timer, versions=[TimerBeta])])
+        cluster.client.resource(Timer).create(timer("v1", seconds=1))
+        assert cluster.client.resource(TimerBeta).get("default/tea").spec == TimerSpec(1)
+
+
+def test_the_fake_client_serves_only_the_storage_version() -> None:
+    client = FakeClient(timer("v1", seconds=1), kinds=[CRD])
+    assert client.resource(Timer).get("default/tea").spec == TimerSpec(1)
+    with pytest.raises(KindNotFoundError, match=r"only the storage version of Timer.*control_plane=.real"):
+        client.resource(TimerV2).get("default/tea")
+
+
+def test_a_controller_converges_in_the_storage_version() -> None:
+    assert assert_converges(setup, [lambda client: client.resource(Timer).create(timer("v1", seconds=1))], kinds=[CRD])

@@ -31,6 +31,7 @@ from informers.transport.connection import Cancellation
 from pysedna.apiserver.builtin.defaults import set_server_fields
 from pysedna.apiserver.endpoints import ApiRequest, ApiResponse, Endpoints, Target, select_container
 from pysedna.apiserver.registry.backend import SUFFIX_ALPHABET, Registry, WriteOptions
+from pysedna.apiserver.registry.crd import NO_CONVERSION, webhook_versions
 from pysedna.apiserver.registry.kinds import Kind
 from pysedna.apiserver.representations import View
 from pysedna.apiserver.store import Event, Watch, WatchItem, invalid
@@ -109,8 +110,11 @@ class FakeBackend:
         )
         self._endpoints = Endpoints(self.registry, None)
         self.store = self.registry.store
+        self._unconverted: set[tuple[str, str]] = set()
         for definition in definitions:
             self.registry.serve(definition)
+            group, kind = definition["spec"]["group"], definition["spec"]["names"]["kind"]
+            self._unconverted |= {(f"{group}/{version}", kind) for version in webhook_versions(definition)}
         for obj, version in zip(objects, versions, strict=True):
             self._seed(obj, version)
         after_fork(self, FakeBackend._after_fork)
@@ -163,11 +167,10 @@ class FakeBackend:
             for kind in self.registry.kinds:
                 if name in (kind.resource.kind, kind.resource.plural) and kind.api_version == api_version:
                     return kind
-        raise KindNotFoundError(
-            f"the fake client does not know {name} in {api_version}: add it with FakeClient(kinds=[...])",
-            verb="discover",
-            resource=f"{name} in {api_version}",
-        )
+        message = f"the fake client does not know {name} in {api_version}: add it with FakeClient(kinds=[...])"
+        if (api_version, name) in self._unconverted:
+            message = f"the fake client serves only the storage version of {name}, not {api_version}; {NO_CONVERSION}"
+        raise KindNotFoundError(message, verb="discover", resource=f"{name} in {api_version}")
 
     def drop_watches(self, error: Exception | None) -> None:
         """See `FakeClient.drop_watches`."""

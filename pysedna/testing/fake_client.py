@@ -44,7 +44,8 @@ class FakeClient(Client):
     :param objects: dicts or models, with apiVersion, kind and name. They may be incomplete, such as a pod without
         containers. What a server would set (uid, resourceVersion, creationTimestamp, defaults) is added if missing.
     :param kinds: custom kinds to serve besides those of the objects: CustomResourceDefinitions, whose schemas are
-        enforced, or model classes and pairs, which are namespaced, have a status and accept any field
+        enforced, or model classes and pairs, which are namespaced, have a status and accept any field. Of a
+        definition that needs a conversion webhook, only the storage version is served
     :param clock: times out watches; by default the monotonic clock
     :param now: returns epoch seconds, for timestamps
     :param managed_fields: keep ``metadata.managedFields`` in the returned objects

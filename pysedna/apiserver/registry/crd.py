@@ -17,6 +17,9 @@ from pysedna.apiserver.store import FieldError, ResourceType, invalid
 from pysedna.apiserver.store.failures import UNSUPPORTED
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
+NO_CONVERSION = (
+    'conversion webhooks need a real API server: use --control-plane real, or LocalCluster(control_plane="real")'
+)
 _GROUP = "apiextensions.k8s.io"
 _SCALE_PATHS = ("specReplicasPath", "statusReplicasPath", "labelSelectorPath")
 _TYPES = ("array", "boolean", "integer", "number", "object", "string")
@@ -64,7 +67,7 @@ def kinds(crd: Json) -> list[Kind]:
     storage = next(version for version in spec["versions"] if version.get("storage"))
     served = []
     for version in spec["versions"]:
-        if not version.get("served"):
+        if not version.get("served") or version["name"] in webhook_versions(crd):
             continue
         subresources = version.get("subresources") or {}
         resource = ResourceType(
@@ -92,6 +95,13 @@ def kinds(crd: Json) -> list[Kind]:
             )
         )
     return served
+
+
+def webhook_versions(crd: Json) -> list[str]:
+    """The versions that only a conversion webhook can provide. `prepare` refuses them, but a fake client skips it."""
+    spec = crd["spec"]
+    converted = (spec.get("conversion") or {}).get("strategy") == "Webhook"
+    return [version["name"] for version in spec["versions"] if converted and not version.get("storage")]
 
 
 def _custom(version: Json) -> CustomVersion:
@@ -140,8 +150,10 @@ def _problems(crd: Json) -> Iterator[FieldError]:
         yield FieldError.invalid("spec.group", spec.get("group"), "is a group of built-in kinds")
     if spec.get("scope") not in ("Cluster", "Namespaced"):
         yield FieldError.unsupported("spec.scope", spec.get("scope", ""), ["Cluster", "Namespaced"])
-    if (spec["conversion"] or {}).get("strategy") != "None":
-        yield FieldError.invalid("spec.conversion.strategy", spec["conversion"].get("strategy"), UNSUPPORTED)
+    if (strategy := (spec["conversion"] or {}).get("strategy")) == "Webhook":
+        yield FieldError.invalid("spec.conversion.strategy", strategy, NO_CONVERSION)
+    elif strategy != "None":
+        yield FieldError.unsupported("spec.conversion.strategy", strategy or "", ["None", "Webhook"])
     for index, version in enumerate(versions):
         yield from _version_problems(version, f"spec.versions[{index}]")
     if not any(version.get("served") for version in versions):
