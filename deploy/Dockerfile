@@ -3,7 +3,7 @@
 FROM python:3.13-slim AS build
 COPY . /src
 RUN python -m venv --without-pip /app
-RUN python -m pip --python /app/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[edge,models,qrm,webhook]'
+RUN python -m pip --python /app/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[edge,models,qrm,tracing,webhook]'
 
 FROM python:3.13-slim
 # `pysedna qrm` loads its BPF programs with libbpf.

@@ -12,7 +12,8 @@ from informers.extras import needs_extra
 WITHOUT_EXTRAS = """
 import sys
 optional = "aiohttp cel_expr_python google grpc hypothesis jsonpatch jsonschema kubernetes numpy rattler rich"
-sys.modules.update(dict.fromkeys([*optional.split(), "jsonpath", "pytest", "time_machine", "watchfiles"]))
+optional += " jsonpath opentelemetry pytest time_machine watchfiles"
+sys.modules.update(dict.fromkeys(optional.split()))
 """
 IMPORT_PACKAGES = """
 from informers.extras import MissingExtraError

@@ -15,7 +15,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC
 from email.utils import parsedate_to_datetime
 from functools import partial
@@ -41,6 +41,7 @@ from informers.errors import (
 )
 from informers.key import ObjectKey
 from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status, redact_url
+from informers.tracing import start_request_span
 from informers.transport.config import Endpoint, Source
 from informers.transport.connection import Cancellation, Exchange
 from informers.transport.credentials import Credentials
@@ -298,6 +299,8 @@ class Transport:
         if cancellation is not None:
             cancellation.add(exchange)
         url = endpoint.server + call.path + (f"?{urlencode(call.query, doseq=True)}" if call.query else "")
+        if span := start_request_span(call.method, endpoint.server, call.path, attempt):
+            call = replace(call, headers={**span.headers, **(call.headers or {})})
         started = time.monotonic()
         status: int | None = None
         received = 0
@@ -332,6 +335,8 @@ class Transport:
                 exchange.detach()
                 with self._condition:
                     self._in_flight.discard(exchange)
+            if span:
+                span.end(status, error)  # for a watch, when its headers have arrived
             self._trace(call, url, attempt, time.monotonic() - started, status, error, received)
             error = None  # its traceback refers to this frame, and so to the response and its connection
 

@@ -176,19 +176,36 @@ def set_up_logging(level: str, *, short: bool = False, as_json: bool = False) ->
     """Log to stderr, at `level` and above, as text or as one JSON object per line. `short`: no date and logger."""
     from informers.redaction import redact_record
 
-    line = "%(asctime)s %(levelname)-7s " + ("%(message)s" if short else "%(name)s: %(message)s")
-    logging.basicConfig(level=level.upper(), format=line, datefmt="%H:%M:%S" if short else None, stream=sys.stderr)
-    for handler in logging.getLogger().handlers:
-        handler.addFilter(redact_record)
+    stderr = logging.StreamHandler(sys.stderr)
+    stderr.addFilter(_add_trace_ids)
     if as_json:
         from pythonjsonlogger.msgspec import MsgspecFormatter
 
         names = {"levelname": "level", "name": "logger", "exc_info": "traceback"}
         formatter = MsgspecFormatter("%(levelname)s %(name)s %(message)s", rename_fields=names, timestamp="time")
-        for handler in logging.getLogger().handlers:
-            handler.setFormatter(formatter)
+        stderr.setFormatter(formatter)
+    elif short:
+        stderr.setFormatter(_TextFormatter("%(asctime)s %(levelname)-7s %(message)s", "%H:%M:%S"))
+    else:
+        stderr.setFormatter(_TextFormatter("%(asctime)s %(levelname)-7s %(name)s: %(message)s"))
+    logging.basicConfig(level=level.upper(), handlers=[stderr])
+    for handler in logging.getLogger().handlers:
+        handler.addFilter(redact_record)
     if level == "debug":  # urllib3 writes several lines per request, which would bury our own messages
         logging.getLogger("urllib3").setLevel(logging.INFO)
+
+
+def _add_trace_ids(record: logging.LogRecord) -> bool:
+    from informers.tracing import current_ids
+
+    vars(record).update(current_ids())
+    return True
+
+
+class _TextFormatter(logging.Formatter):
+    def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802 - overrides
+        trace_id = getattr(record, "trace_id", None)
+        return super().formatMessage(record) + (f" trace_id={trace_id}" if trace_id else "")
 
 
 @contextlib.contextmanager

@@ -26,6 +26,7 @@ from pysedna.cli.common import (
     seconds,
 )
 from pysedna.cli.config_file import config_option
+from pysedna.cli.trace_export import export_traces
 
 if TYPE_CHECKING:
     from informers import Client, ObjectKey
@@ -192,10 +193,11 @@ class ManagerOptions:
                 http=self.http or None,
             )
             setup(manager)
-            try:
-                manager.run()
-            except (LeadershipLost, ShutdownTimeout) as error:
-                exit_at_once(error)
+            with export_traces(self.name):  # after setup, which may configure its own exporter
+                try:
+                    manager.run()
+                except (LeadershipLost, ShutdownTimeout) as error:
+                    exit_at_once(error)
 
     def _election_config(self) -> Config:
         from leaderelection import Config, ElectionConfigError

@@ -25,6 +25,7 @@ from informers.cache.shared_informer import on_unsynced_read
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
 from informers.redaction import redact, redact_record
+from informers.tracing import configured_tracer
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect, takes_two_arguments
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
@@ -331,6 +332,13 @@ class Controller:
             self._active += 1
             number = self._runs + self._active
         context = self._context(key, stop, f"{self._id_prefix}{number:012x}")
+        if (tracer := configured_tracer()) is None:
+            return self._run_and_requeue(key, context)
+        from pysedna.controller.reconcile.tracing import traced
+
+        return traced(tracer, self._run_and_requeue, key, context, controller=self.name, kind=self.kind[1])
+
+    def _run_and_requeue(self, key: ObjectKey, context: Context) -> Result | Exception | None:
         if debug := _log.isEnabledFor(logging.DEBUG):
             context.log.debug("reconcile started")
         began = self._clock.now()

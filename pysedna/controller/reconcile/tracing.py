@@ -1,0 +1,62 @@
+"""The OpenTelemetry span of a reconcile. Imported only when the program has configured a tracer provider.
+
+Each reconcile starts a trace, because the queue merges the events that led to it. The span is the current one during
+the reconcile, also in its coroutines, so requests (`informers.tracing`) and the user's own spans become its children.
+"""
+
+import traceback
+from collections.abc import Callable
+
+from opentelemetry.context import Context as TraceContext
+from opentelemetry.trace import Span, StatusCode, Tracer
+
+from informers import ObjectKey
+from informers.errors import describe_exception
+from informers.redaction import redact
+from pysedna.controller.reconcile.context import Context
+from pysedna.controller.reconcile.result import Result, Verdict, decide
+
+Outcome = Result | Exception | None
+
+
+def traced(
+    tracer: Tracer,
+    reconcile: Callable[[ObjectKey, Context], Outcome],
+    key: ObjectKey,
+    context: Context,
+    *,
+    controller: str,
+    kind: str,
+) -> Outcome:
+    """Call `reconcile` in a new trace, and record its outcome."""
+    attributes = {
+        "pysedna.controller": controller,
+        "pysedna.reconcile.id": context.reconcile_id,
+        "k8s.object.kind": kind,
+        "k8s.object.name": key.name,
+        **({"k8s.namespace.name": key.namespace} if key.namespace else {}),
+    }
+    with tracer.start_as_current_span(
+        f"reconcile {controller}",
+        TraceContext(),
+        attributes=attributes,
+        record_exception=False,  # OpenTelemetry would not redact it
+        set_status_on_exception=False,
+    ) as span:
+        outcome = reconcile(key, context)
+        verdict = decide(outcome).verdict
+        span.set_attribute("pysedna.reconcile.result", verdict.value)
+        if isinstance(outcome, Exception) and verdict is Verdict.ERROR and span.is_recording():
+            _record(span, outcome, context)
+    return outcome
+
+
+def _record(span: Span, error: Exception, context: Context) -> None:
+    def safe(text: str) -> str:
+        return redact(text, context.seen_secrets.values()).encode(errors="backslashreplace").decode()
+
+    name, message = type(error).__name__, safe(describe_exception(error))
+    stack = safe("".join(traceback.format_exception(error)))
+    span.add_event("exception", {"exception.type": name, "exception.message": message, "exception.stacktrace": stack})
+    span.set_attribute("error.type", name)
+    span.set_status(StatusCode.ERROR, message)

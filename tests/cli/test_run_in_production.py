@@ -1,0 +1,158 @@
+"""`pysedna run` as a Deployment runs it: the election, JSON logs, metrics and traces of a real process."""
+
+import base64
+import json
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from typing import IO
+
+import pytest
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+from opentelemetry.proto.trace.v1.trace_pb2 import Status
+
+from pysedna.localcluster import LocalCluster
+from tests.support.waiting import TIMEOUT
+from tests.test_extras import WITHOUT_EXTRAS
+
+pytestmark = pytest.mark.parametrize("cluster", ["embedded"], indirect=True)
+
+LEASE = ("coordination.k8s.io/v1", "Lease")
+PASSWORD = "correct-horse"
+CONTROLLERS = """
+import base64
+import logging
+from pysedna.controller import TerminalError
+
+SECRET = ("v1", "Secret")
+
+def read(key, context):
+    context.client.resource(SECRET).get(key)
+    logging.getLogger("mine").info("has read it")
+
+async def fail(key, context):
+    secret = await context.async_client.resource(SECRET).get(key)
+    context.log.info("about to fail")
+    raise TerminalError(f"cannot log in with {base64.b64decode(secret['data']['password']).decode()}")
+
+def setup(manager):
+    manager.controller("read", SECRET, read)
+    manager.controller("fail", SECRET, fail)
+"""
+
+
+@pytest.fixture
+def arguments(cluster: LocalCluster, namespace: str, tmp_path: Path) -> list[str]:
+    """The arguments for two controllers of one Secret."""
+    data = {"password": base64.b64encode(PASSWORD.encode()).decode()}
+    cluster.client.resource("v1", "Secret").create({"metadata": {"name": "a", "namespace": namespace}, "data": data})
+    leases = cluster.client.resource(LEASE)
+    leases.create({"metadata": {"name": "log-in", "namespace": namespace}})  # a missing one would delay the start
+    file = tmp_path / "log_in.py"
+    file.write_text(CONTROLLERS)
+    return ["run", str(file), f"--kubeconfig={cluster.kubeconfig}", "-n", namespace, f"--lease-namespace={namespace}"]
+
+
+@contextmanager
+def running(arguments: list[str], *, before: str = "", **environment: str) -> Iterator[IO[str]]:
+    """Yield the log of the command, which ends on SIGTERM. `before`: Python code that runs first."""
+    command = [sys.executable, "-c", f"{before}\nimport pysedna.cli; pysedna.cli.main()", *arguments]
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("OTEL_")}
+    with subprocess.Popen(command, env=inherited | environment, stderr=subprocess.PIPE, text=True) as process:
+        assert process.stderr is not None
+        try:
+            yield process.stderr
+        finally:
+            process.terminate()
+            rest = process.communicate(timeout=TIMEOUT)[1]
+    assert process.returncode == 0, rest
+
+
+def lines_with(log: IO[str], *texts: str) -> list[str]:
+    """Read the log until each text has appeared, in any order, and return the first line with each."""
+    found: dict[str, str] = {}
+    for line in log:
+        found = {text: line for text in texts if text in line} | found
+        if len(found) == len(texts):
+            break
+    return [found[text] for text in texts]
+
+
+def test_the_base_install_elects_a_leader_and_logs_json(cluster, namespace, arguments, tmp_path):
+    (tmp_path / "options.yaml").write_text("logFormat: json\nidentity: first\n")
+    arguments += ["--config", str(tmp_path / "options.yaml")]
+    with running(arguments, before=WITHOUT_EXTRAS, OTEL_EXPORTER_OTLP_ENDPOINT="http://127.0.0.1:1") as log:
+        warning, failure = map(json.loads, lines_with(log, "traces are not exported", "reconcile failed"))
+        lease = cluster.client.resource(LEASE).get(f"{namespace}/log-in")
+    assert lease["spec"]["holderIdentity"] == "first"
+    assert "pip install '.[tracing]'" in warning["message"]
+    assert (failure["level"], failure["controller"], failure["key"]) == ("ERROR", "fail", f"{namespace}/a")
+    assert "trace_id" not in failure
+
+
+def test_without_an_endpoint_opentelemetry_is_not_imported(arguments):
+    check = "import atexit, os, sys; atexit.register(lambda: 'opentelemetry' in sys.modules and os._exit(1))"
+    with running(arguments, before=check) as log:
+        lines_with(log, "has read it", "reconcile failed")
+
+
+@pytest.fixture
+def collector() -> Iterator[tuple[str, ExportTraceServiceRequest]]:
+    """The URL of an OTLP receiver, and all that it has received."""
+    received = ExportTraceServiceRequest()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            received.MergeFromString(self.rfile.read(int(self.headers["Content-Length"])))
+            self.send_response(200)
+            self.end_headers()
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        thread = threading.Thread(target=server.serve_forever, args=(0.05,))
+        thread.start()
+        yield f"http://127.0.0.1:{server.server_port}", received
+        server.shutdown()
+        thread.join()
+
+
+def attributes(message) -> dict[str, str]:
+    return {attribute.key: attribute.value.string_value for attribute in message.attributes}
+
+
+@pytest.mark.parametrize(("log_format", "pattern"), [("json", '"trace_id":"{}"'), ("text", " trace_id={}\n")])
+def test_each_reconcile_is_a_trace_with_its_requests_and_log_lines(
+    arguments, namespace, collector, log_format, pattern
+):
+    url, received = collector
+    with running([*arguments, f"--log-format={log_format}"], OTEL_EXPORTER_OTLP_ENDPOINT=url, no_proxy="*") as log:
+        own_line, *failure_lines = lines_with(log, "has read it", "about to fail", "reconcile failed")
+
+    assert attributes(received.resource_spans[0].resource)["service.name"] == "log-in"
+    spans = [span for batch in received.resource_spans for scope in batch.scope_spans for span in scope.spans]
+    failed, read = sorted((span for span in spans if not span.parent_span_id), key=lambda span: span.name)
+    for root, controller, result, lines in (
+        (read, "read", "success", [own_line]),
+        (failed, "fail", "error", failure_lines),
+    ):
+        assert root.name == f"reconcile {controller}"
+        expected = {
+            "pysedna.controller": controller,
+            "pysedna.reconcile.result": result,
+            "k8s.object.kind": "Secret",
+            "k8s.namespace.name": namespace,
+            "k8s.object.name": "a",
+        }
+        assert attributes(root).items() >= expected.items()
+        children = [span.name for span in spans if span.parent_span_id == root.span_id]
+        assert children == ["GET /api/v1/namespaces/{namespace}/secrets/{name}"]
+        assert all(pattern.format(root.trace_id.hex()) in line for line in lines)
+
+    assert (read.status.code, failed.status.code) == (Status.STATUS_CODE_UNSET, Status.STATUS_CODE_ERROR)
+    assert failed.status.message == "TerminalError: cannot log in with [redacted]"
+    assert "log_in.py" in attributes(failed.events[0])["exception.stacktrace"]
+    assert PASSWORD not in str(received)
