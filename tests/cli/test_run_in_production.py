@@ -16,6 +16,7 @@ import pytest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 from opentelemetry.proto.trace.v1.trace_pb2 import Status
 
+from pysedna.cli.run import lease_name
 from pysedna.localcluster import LocalCluster
 from tests.support.waiting import TIMEOUT
 from tests.test_extras import WITHOUT_EXTRAS
@@ -51,8 +52,8 @@ def arguments(cluster: LocalCluster, namespace: str, tmp_path: Path) -> list[str
     """The arguments for two controllers of one Secret."""
     data = {"password": base64.b64encode(PASSWORD.encode()).decode()}
     cluster.client.resource("v1", "Secret").create({"metadata": {"name": "a", "namespace": namespace}, "data": data})
-    leases = cluster.client.resource(LEASE)
-    leases.create({"metadata": {"name": "log-in", "namespace": namespace}})  # a missing one would delay the start
+    lease = {"metadata": {"name": lease_name("log-in", [namespace]), "namespace": namespace}}
+    cluster.client.resource(LEASE).create(lease)  # a missing one would delay the start
     file = tmp_path / "log_in.py"
     file.write_text(CONTROLLERS)
     return ["run", str(file), f"--kubeconfig={cluster.kubeconfig}", "-n", namespace, f"--lease-namespace={namespace}"]
@@ -88,7 +89,7 @@ def test_the_base_install_elects_a_leader_and_logs_json(cluster, namespace, argu
     arguments += ["--config", str(tmp_path / "options.yaml")]
     with running(arguments, before=WITHOUT_EXTRAS, OTEL_EXPORTER_OTLP_ENDPOINT="http://127.0.0.1:1") as log:
         warning, failure = map(json.loads, lines_with(log, "traces are not exported", "reconcile failed"))
-        lease = cluster.client.resource(LEASE).get(f"{namespace}/log-in")
+        [lease] = cluster.client.resource(LEASE).list(namespace=namespace).items
     assert lease["spec"]["holderIdentity"] == "first"
     assert "pip install '.[tracing]'" in warning["message"]
     assert (failure["level"], failure["controller"], failure["key"]) == ("ERROR", "fail", f"{namespace}/a")
