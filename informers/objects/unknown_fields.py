@@ -1,4 +1,4 @@
-"""`keep_unknown_fields`: puts back what a model could not hold, before it is written. A pure three-way merge.
+"""Pure three-way merges, which put back what a model could not hold before it is written.
 
 A model that is older than the server, or declares only a few fields, loses the others when it is decoded. Writing it
 back as it is would delete them, as the typed clients of client-go do.
@@ -6,9 +6,10 @@ back as it is would delete them, as the typed clients of client-go do.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
-__all__ = ["keep_unknown_fields", "match_items"]
+__all__ = ["apply_changes", "keep_unknown_fields", "match_items"]
 
 # The fields that usually identify a list item (`x-kubernetes-list-map-keys`).
 _NAMES = frozenset({"name", "type", "uid"})
@@ -35,8 +36,28 @@ def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") ->
                 merged[key] = keep_unknown_fields(stored[key], before[key], after[key], f"{path}.{key}")
             return merged
         case list(), list(), list() if before != after and _has_unknown_fields(stored, before):
-            return _merge_items(stored, before, after, path)
+            return _merge_items(stored, before, after, path, keep_unknown_fields)
     return stored if before == after and type(before) is type(after) else after
+
+
+def apply_changes(stored: Any, before: Any, after: Any, path: str = "") -> Any:
+    """Like `keep_unknown_fields`, but without the defaults of the model: only what has changed differs from `stored`.
+
+    >>> apply_changes({"new": 1}, {"replicas": 1}, {"replicas": 1, "paused": True})
+    {'new': 1, 'paused': True}
+    """
+    if before == after and type(before) is type(after):
+        return stored
+    if isinstance(after, dict) and isinstance(before, dict | None) and isinstance(stored, dict | None):
+        stored, before = stored or {}, before or {}  # a model may omit an empty map, or add one
+        merged = {key: value for key, value in stored.items() if key in after or key not in before}
+        for key, value in after.items():
+            if key not in before or before[key] != value or type(before[key]) is not type(value):
+                merged[key] = apply_changes(stored.get(key), before.get(key), value, f"{path}.{key}")
+        return merged
+    if isinstance(after, list) and isinstance(before, list) and isinstance(stored, list):
+        return _merge_items(stored, before, after, path, apply_changes)
+    return after
 
 
 def _has_unknown_fields(stored: Any, known: Any) -> bool:
@@ -48,7 +69,9 @@ def _has_unknown_fields(stored: Any, known: Any) -> bool:
     return isinstance(stored, list) and isinstance(known, list) and any(map(_has_unknown_fields, stored, known))
 
 
-def _merge_items(stored: list[Any], before: list[Any], after: list[Any], path: str) -> list[Any]:
+def _merge_items(
+    stored: list[Any], before: list[Any], after: list[Any], path: str, merge: Callable[[Any, Any, Any, str], Any]
+) -> list[Any]:
     if len(stored) != len(before):
         raise ValueError(f"cannot keep the unknown fields in {path}: the model adds or drops items; use a patch")
     origins = match_items(before, after)
@@ -62,7 +85,7 @@ def _merge_items(stored: list[Any], before: list[Any], after: list[Any], path: s
             )
     merged = list(after)
     for new, old in origins.items():
-        merged[new] = keep_unknown_fields(stored[old], before[old], after[new], f"{path}[{old}]")
+        merged[new] = merge(stored[old], before[old], after[new], f"{path}[{old}]")
     return merged
 
 
