@@ -27,7 +27,9 @@ from click.testing import CliRunner
 
 from informers import ApiError, Client, InformersError, Object, ObjectKey
 from informers.rest.decoder import ObjectDecoder
-from pysedna.admission import AdmissionServer, Certificate, Request, Response, deny
+from pysedna.admission import Certificate
+from pysedna.admission.review import Request, Response, deny
+from pysedna.admission.server import AdmissionServer
 from pysedna.cli import cli
 from pysedna.controller import Context, Manager, set_condition
 from pysedna.localcluster import LocalCluster

@@ -1,13 +1,13 @@
-"""Admission webhooks: functions that allow, deny or change the objects that are written to a cluster.
+"""The HTTPS server for the webhooks that `pysedna.controller.Manager.webhook` declares.
 
-An `AdmissionServer` serves them over HTTPS. It runs on its own, or as a runnable of a `pysedna.controller.Manager`.
+`pysedna run` starts it. Use `serve_webhooks` in a program that creates its own manager, and
+`pysedna.testing.local_webhooks` in a test.
 """
 
 from informers.extras import needs_extra
 from pysedna.admission.certificate import Certificate
 
 with needs_extra("webhook", "a webhook"):
-    from pysedna.admission.review import Handler, Request, Response, allow, deny, patch
-    from pysedna.admission.server import AdmissionServer
+    from pysedna.admission.serve import serve_webhooks
 
-__all__ = ["AdmissionServer", "Certificate", "Handler", "Request", "Response", "allow", "deny", "patch"]
+__all__ = ["Certificate", "serve_webhooks"]

@@ -1,4 +1,7 @@
-"""What a handler receives and returns, and how it looks in an AdmissionReview. No I/O."""
+"""The AdmissionReview protocol: a `Handler` turns its request into its response. No I/O.
+
+`pysedna.admission.functions` builds the handler of a webhook.
+"""
 
 from __future__ import annotations
 
@@ -99,6 +102,7 @@ class Response:
     code: int = 200
     object: Json | None = None
     warnings: Sequence[str] = ()
+    details: Json | None = None
 
     def __post_init__(self) -> None:
         # An API server treats a value of the wrong type as a failed call, and might then admit the object.
@@ -119,17 +123,18 @@ def allow(*, warnings: Sequence[str] = ()) -> Response:
     return Response(allowed=True, warnings=warnings)
 
 
-def deny(message: str, *, code: int = 403, warnings: Sequence[str] = ()) -> Response:
+def deny(message: str, *, code: int = 403, details: Json | None = None, warnings: Sequence[str] = ()) -> Response:
     """Reject the request. The client gets `message` with this HTTP status: 403 Forbidden, 422 Invalid, ...
 
     :param message: what is wrong, and what is allowed
     :param code: an HTTP status from 400 to 599
+    :param details: those of the Status, such as its causes
     :param warnings: short messages, which the client receives as `Warning` headers
     :raises ValueError: `code` is outside that range
     """
     if not (isinstance(code, int) and 400 <= code < 600):
         raise ValueError(f"code: expected an HTTP status from 400 to 599, got {code!r}")
-    return Response(allowed=False, message=message, code=code, warnings=warnings)
+    return Response(allowed=False, message=message, code=code, details=details, warnings=warnings)
 
 
 def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
@@ -189,6 +194,8 @@ def encode(body: bytes, uid: str, response: Response) -> bytes:
     if not response.allowed:
         reason = ApiError.from_status({}, http_status=response.code).reason
         answer["status"] = {"code": response.code, "reason": reason, "message": response.message[:_MAX_TEXT]}
+        if response.details is not None:
+            answer["status"]["details"] = response.details
     if response.warnings:
         answer["warnings"] = [warning[:_MAX_TEXT] for warning in response.warnings]
     if response.object is not None:

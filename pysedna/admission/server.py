@@ -36,7 +36,7 @@ _log.addFilter(redact_record)
 
 
 class AdmissionServer:
-    """Calls a handler for each AdmissionReview. A context manager, and a runnable for `Manager.add`.
+    """Calls a handler for each AdmissionReview. A context manager.
 
     Handlers are called on up to 32 threads at once. Large reviews are handled one at a time, beside the others.
 
@@ -48,8 +48,6 @@ class AdmissionServer:
     :param max_decoded_bytes: a review whose objects would take more memory is denied without calling the handler
     :raises ValueError: the address or a path is malformed
     """
-
-    name = "admission"
 
     def __init__(
         self,
@@ -100,16 +98,8 @@ class AdmissionServer:
         self._worker.join(deadline - time.monotonic())
         return server.drained
 
-    def run(self, stop: threading.Event) -> None:
-        """Serve until `stop` is set. For `manager.add(server, needs_leadership=False)`.
-
-        :param stop: set it from any thread to stop gracefully
-        """
-        with self:
-            stop.wait()
-
     def check(self) -> None:
-        """Raise RuntimeError if it does not listen. For `manager.add_ready_check("admission", server.check)`.
+        """Raise RuntimeError if it does not listen. A readiness check.
 
         :raises RuntimeError: the server has not started, or has stopped
         """

@@ -2,7 +2,7 @@
 
 import sys
 import threading
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -18,7 +18,8 @@ from pysedna.cli.common import (
 )
 
 if TYPE_CHECKING:
-    from pysedna.admission import Handler, Request, Response
+    from pysedna.admission.review import Handler
+    from pysedna.controller import AdmissionRequest
     from qrm.ceilings import Ceilings
     from qrm.webhook import Rules
 
@@ -76,10 +77,11 @@ def command(
     """
     from pathlib import Path
 
-    from pysedna.admission import AdmissionServer, Certificate
+    from pysedna.admission import Certificate
+    from pysedna.admission.server import AdmissionServer
     from pysedna.controller.manager.health import HealthServer
     from pysedna.controller.reconcile.metrics import CollectorRegistry
-    from qrm.webhook import PATH, Rules, manifests
+    from qrm.webhook import Rules, manifests
     from qrm.webhook.manifests import NAME
 
     if not https:
@@ -95,7 +97,7 @@ def command(
         return
     _limit_fragmentation()
     registry = CollectorRegistry()
-    server = AdmissionServer(https, pair, {PATH: handler(Rules(ceilings))}, registry=registry)
+    server = AdmissionServer(https, pair, handlers(Rules(ceilings)), registry=registry)
     health = HealthServer(http, {"healthz": {}, "readyz": {}}, registry) if http else None
     with stop_signal() as wait, one_line_errors():
         try:
@@ -124,17 +126,21 @@ def _limit_fragmentation() -> None:
             mallopt(_M_MMAP_THRESHOLD, 128 << 10)
 
 
-def handler(rules: "Rules") -> "Handler":
-    """Return the handler that admits pods by these rules."""
-    from pysedna.admission import allow, deny
+def handlers(rules: "Rules") -> dict[str, "Handler"]:
+    """Return the handler that admits pods by these rules, under its path."""
+    from informers.kinds import POD
+    from pysedna.admission.functions import handler
+    from pysedna.controller import Webhook
 
     lock = threading.Lock()  # parsing an annotation can take megabytes, and threads do not make it faster
 
-    def validate(request: "Request") -> "Response":
+    def validate(pod: dict[str, Any], request: "AdmissionRequest[dict[str, Any]]") -> None:
         with lock:
-            decision = rules.decide(request.object, request.old_object, namespace=request.namespace)
+            decision = rules.decide(pod, request.old, namespace=request.namespace)
         if decision.problem:
-            return deny(decision.problem, code=decision.code)
-        return allow(warnings=decision.warnings)
+            request.deny(decision.problem, field=decision.field)
+        for warning in decision.warnings:
+            request.warn(warning)
 
-    return validate
+    webhook = Webhook(POD, validate)
+    return {webhook.path: handler(webhook)}

@@ -26,6 +26,7 @@ from pysedna.testing.errors import (
 from pysedna.testing.fake_recorder import FakeRecorder, RecordedEvent
 from pysedna.testing.reconcile import reconcile_once
 from pysedna.testing.round_trips import assert_round_trips
+from pysedna.testing.webhooks import local_webhooks
 
 if TYPE_CHECKING:
     from pysedna.testing.fake_client import Action, FakeClient
@@ -60,6 +61,7 @@ __all__ = [
     "assert_round_trips",
     "install_binaries",
     "install_webhooks",
+    "local_webhooks",
     "reconcile_once",
     "self_signed",
 ]

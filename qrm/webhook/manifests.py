@@ -10,7 +10,7 @@ from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 
 __all__ = ["NAME", "PATH", "manifests"]
 
-PATH = "/validate"
+PATH = "/validate--v1-pod"
 """Where the API server finds the webhook."""
 
 NAME = "pysedna-webhook"

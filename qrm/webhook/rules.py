@@ -13,6 +13,7 @@ from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, PRIORITY_KEY, OomPriority, memor
 __all__ = ["Decision", "Rules"]
 
 _KNOWN = (PRIORITY_KEY, "numa_binding", "numa_exclusive", "rss_overuse_threshold")
+_FIELD = "metadata.annotations"
 _MAX_ANNOTATION = 256 << 10  # the API server allows no more for all annotations of an object together
 
 
@@ -21,8 +22,8 @@ class Decision(NamedTuple):
 
     problem: str = ""
     """Why the pod is rejected; "" if it is admitted."""
-    code: int = 200
-    """The HTTP status for the client."""
+    field: str = ""
+    """The path of the invalid field; "" if the pod is valid, even if it is forbidden in its namespace."""
     warnings: tuple[str, ...] = ()
 
 
@@ -50,14 +51,14 @@ class Rules:
         for key in (LEVEL_KEY, ENHANCEMENT_KEY):
             value: object = annotations.get(key, "")
             if not isinstance(value, str) or len(value) > _MAX_ANNOTATION:
-                return Decision(f"{name}: {key}: expected a string of at most {_MAX_ANNOTATION >> 10} KiB", 422)
+                return Decision(f"{name}: {key}: expected a string of at most {_MAX_ANNOTATION >> 10} KiB", _FIELD)
         try:
             priority = OomPriority.parse(annotations)
         except InvalidOomPriority as error:
-            return Decision(f"{name}: {error}", 422)
+            return Decision(f"{name}: {error}", _FIELD)
         _, problem = priority_of(annotations, ceiling=self.ceilings.for_pod(namespace, annotations))
         if problem:
-            return Decision(f"{name}: {problem}", 403)
+            return Decision(f"{name}: {problem}")
         if priority is None and (unknown := _unknown_keys(annotations)):
             return Decision(warnings=(f"{name}: {ENHANCEMENT_KEY}: unknown key: {', '.join(unknown)}",))
         return Decision()

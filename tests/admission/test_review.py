@@ -15,8 +15,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from informers.objects.views import Json
-from pysedna.admission import AdmissionServer, Certificate, Handler, Request, allow, deny, patch
-from pysedna.admission.review import Kind, Resource, User, decode, encode
+from pysedna.admission import Certificate
+from pysedna.admission.review import Handler, Kind, Request, Resource, User, allow, decode, deny, encode, patch
+from pysedna.admission.server import AdmissionServer
 
 REQUEST: Json = {
     "uid": "u-1",

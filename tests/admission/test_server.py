@@ -11,11 +11,14 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from http.client import HTTPSConnection
 from pathlib import Path
+from urllib.request import urlopen
 
 import pytest
 
 from leaderelection import Config
-from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
+from pysedna.admission import Certificate, serve_webhooks
+from pysedna.admission.review import Request, Response, allow, deny
+from pysedna.admission.server import AdmissionServer
 from pysedna.controller import LeaderElection, Manager
 from pysedna.testing import FakeClient
 from tests.support.waiting import eventually
@@ -45,9 +48,9 @@ def server(pair: tuple[Path, Path], tmp_path: Path) -> Iterator[AdmissionServer]
 
 
 @contextmanager
-def connect(server: AdmissionServer, certificate: Path) -> Iterator[HTTPSConnection]:
+def connect(port: int, certificate: Path) -> Iterator[HTTPSConnection]:
     context = ssl.create_default_context(cafile=str(certificate))
-    with closing(HTTPSConnection("127.0.0.1", server.port, context=context, timeout=30)) as connection:
+    with closing(HTTPSConnection("127.0.0.1", port, context=context, timeout=30)) as connection:
         yield connection
 
 
@@ -65,7 +68,7 @@ def ask(connection: HTTPSConnection, body: bytes, path: str = f"{PATH}?timeout=5
 
 
 def test_a_connection_serves_many_reviews(server: AdmissionServer, pair: tuple[Path, Path]) -> None:
-    with connect(server, pair[0]) as connection:
+    with connect(server.port, pair[0]) as connection:
         for number in range(3):
             status, body = ask(connection, review(str(number), size=number * 50))
             assert status == 200
@@ -77,10 +80,10 @@ def test_a_connection_serves_many_reviews(server: AdmissionServer, pair: tuple[P
 def test_a_new_certificate_is_used_without_a_restart(server: AdmissionServer, issue: Issue, tmp_path: Path) -> None:
     new_certificate, new_key = issue("second")
     shutil.copy(new_certificate, tmp_path)  # until the key follows, the old pair stays in use
-    with connect(server, new_certificate) as connection, pytest.raises(ssl.SSLCertVerificationError):
+    with connect(server.port, new_certificate) as connection, pytest.raises(ssl.SSLCertVerificationError):
         ask(connection, review("1"))
     shutil.copy(new_key, tmp_path)
-    with connect(server, new_certificate) as connection:
+    with connect(server.port, new_certificate) as connection:
         assert ask(connection, review("1"))[0] == 200
 
 
@@ -109,7 +112,7 @@ def test_a_certificate_for_another_host_is_noticed_before_an_api_server_refuses_
 def test_a_request_that_cannot_be_a_review_gets_an_error(
     server: AdmissionServer, pair: tuple[Path, Path], headers: dict[str, str], path: str, status: int
 ) -> None:
-    with connect(server, pair[0]) as connection:
+    with connect(server.port, pair[0]) as connection:
         connection.putrequest("POST", path)
         for name, value in headers.items():
             connection.putheader(name, value)
@@ -128,7 +131,7 @@ def test_stopping_answers_the_request_in_progress_and_ends_idle_connections(
         assert go.wait(30)
         return respond(path, body)
 
-    with connect(server, pair[0]) as idle, connect(server, pair[0]) as busy, ThreadPoolExecutor(2) as pool:
+    with connect(server.port, pair[0]) as idle, connect(server.port, pair[0]) as busy, ThreadPoolExecutor(2) as pool:
         assert ask(idle, review("1"))[0] == 200
         monkeypatch.setattr(server, "respond", slow)
         answer = pool.submit(ask, busy, review("2"))
@@ -143,25 +146,22 @@ def test_stopping_answers_the_request_in_progress_and_ends_idle_connections(
 
 def test_a_manager_serves_webhooks_without_being_the_leader(pair: tuple[Path, Path]) -> None:
     election = LeaderElection("default/lock", Config(60, 40, 0.2))  # it does not lead in the first minute
-    manager = Manager(FakeClient(), name="standby", leader_election=election, http=None)
-    server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: validate}, registry=manager.registry)
-    with pytest.raises(RuntimeError, match="not listening"):
-        server.check()
-    manager.add(server, needs_leadership=False)
-    stop = threading.Event()
-    with ThreadPoolExecutor(1) as pool:
+    manager = Manager(FakeClient(), name="standby", leader_election=election)
+    manager.webhook(("v1", "Volume"), validate=lambda volume, request: request.warn("large"))
+    path, stop = "/validate--v1-volume", threading.Event()
+    with serve_webhooks(manager, Certificate(*pair), address="127.0.0.1:0") as port, ThreadPoolExecutor(1) as pool:
         running = pool.submit(manager.run, stop)
         try:
-            eventually(lambda: server.port)
-            server.check()
-            with connect(server, pair[0]) as connection:
-                assert ask(connection, review("1"))[0] == 200
+            eventually(lambda: manager.http_address)
+            with urlopen(f"http://{manager.http_address}/readyz/webhooks", timeout=30) as ready:
+                assert ready.status == 200
+            with connect(port, pair[0]) as connection:
+                assert json.loads(ask(connection, review("1"), path)[1])["response"]["warnings"] == ["large"]
             assert not manager.is_leader()
         finally:
             stop.set()
         running.result(300)
-    assert server.port == 0
-    labels = {"webhook": PATH, "result": "allowed"}
+    labels = {"webhook": path, "result": "allowed"}
     assert manager.registry.get_sample_value("controller_runtime_webhook_latency_seconds_count", labels) == 1
 
 
@@ -175,7 +175,7 @@ def test_large_reviews_do_not_keep_small_ones_waiting(pair: tuple[Path, Path]) -
         return allow()
 
     server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: handler})
-    with server, connect(server, pair[0]) as large, connect(server, pair[0]) as small:
+    with server, connect(server.port, pair[0]) as large, connect(server.port, pair[0]) as small:
         large.request("POST", PATH, review("large") + b" " * 100_000)
         assert reached.wait(30)
         assert ask(small, review("small"))[0] == 200

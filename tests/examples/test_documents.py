@@ -5,22 +5,18 @@ import re
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import ModuleType
 from typing import Any
-from urllib.error import HTTPError
-from urllib.request import urlopen
 
 import pytest
 
 from informers.testing import FakeListWatch
-from pysedna.admission import Certificate
 from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import BinariesMissingError, FakeClient, assert_converges
+from pysedna.testing import BinariesMissingError, assert_converges
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
@@ -154,45 +150,15 @@ def test_the_finalizer_of_the_tutorial_removes_a_deleted_plan_from_the_inventory
         running.result()
 
 
-def test_the_admission_webhooks_pass_the_test_that_is_shown_with_them(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, issue: Callable[[str], tuple[Path, Path]]
-) -> None:
-    text = (ROOT / "docs/howto/admission-webhooks.md").read_text()
-    program, test = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
-    [configurations] = re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)
-    (tmp_path / "webhooks.yaml").write_text(configurations)
-    monkeypatch.chdir(tmp_path)
-    limits = ModuleType("limits")
-    exec(program, limits.__dict__)
-    monkeypatch.setitem(sys.modules, "limits", limits)
-    shown: dict[str, Any] = {"__name__": "test_limits"}
-    exec(test, shown)
-    shown["test_deployments_have_an_author_and_few_replicas"](tmp_path)
-
-    manager = Manager(FakeClient(), name="limits")
-    limits.add_webhooks(manager, Certificate(*issue("production")), "127.0.0.1:0")
-    stop = threading.Event()
-    with ThreadPoolExecutor(1) as pool:
-        running = pool.submit(manager.run, stop)
-        try:
-            assert ready(manager)
-        finally:
-            stop.set()
-        running.result(300)
-
-
-def ready(manager: Manager) -> bool:
-    """Wait until the manager and its webhooks are ready, five minutes at most."""
-    deadline = time.monotonic() + 300
-    while time.monotonic() < deadline:
-        if manager.http_address is not None:
-            try:
-                with urlopen(f"http://{manager.http_address}/readyz/admission", timeout=300):
-                    return True
-            except HTTPError as error:
-                error.close()
-        time.sleep(0.02)
-    return False
+def test_the_admission_webhooks_pass_the_tests_that_are_shown_with_them(monkeypatch: pytest.MonkeyPatch) -> None:
+    program, tests = python_blocks((ROOT / "docs/howto/admission-webhooks.md").read_text())
+    backups = ModuleType("backups")
+    monkeypatch.setitem(sys.modules, "backups", backups)
+    exec(program, backups.__dict__)
+    shown: dict[str, Any] = {"__name__": "test_backups"}
+    exec(tests, shown)
+    shown["test_a_new_bucket_causes_a_warning"]()
+    shown["test_the_cluster_calls_the_webhooks"]()
 
 
 def test_the_index_function_that_is_shown_reads_pods_as_servers_give_them() -> None:

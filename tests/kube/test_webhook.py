@@ -15,12 +15,13 @@ from typing import Any
 import pytest
 
 from informers import yaml
-from pysedna.admission import AdmissionServer, Certificate
-from pysedna.cli.webhook import handler
+from pysedna.admission import Certificate
+from pysedna.admission.server import AdmissionServer
+from pysedna.cli.webhook import handlers
 from pysedna.testing import ControlPlane, self_signed
 from qrm.ceilings import Ceilings
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
-from qrm.webhook import PATH, Rules
+from qrm.webhook import Rules
 from tests.support import objects
 from tests.support.kubectl import Kubectl
 
@@ -41,7 +42,7 @@ def pair(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, str]:
 
 @pytest.fixture
 def webhook(pair: tuple[str, str]) -> Iterator[AdmissionServer]:
-    with AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: handler(Rules(Ceilings(others=199)))}) as server:
+    with AdmissionServer("127.0.0.1:0", Certificate(*pair), handlers(Rules(Ceilings(others=199)))) as server:
         yield server
 
 
@@ -78,7 +79,7 @@ def install(
         control_plane.install_webhooks([configuration], url=f"https://127.0.0.1:{webhook.port}", authority=pair[0])
         deadline = time.monotonic() + WAIT
         said = ""
-        while "admission webhook" not in said:  # it takes effect a moment later
+        while "is not allowed" not in said:  # it takes effect a moment later
             assert time.monotonic() < deadline
             said = kubectl.output("create", "--dry-run=server", "-f", "-", stdin=pod("probe", priority=-1))
 

@@ -20,8 +20,8 @@ class Webhook:
 
     kind: Kind
     """The class into which objects are decoded; or (api_version, kind), for dicts."""
-    function: Callable[[Any, AdmissionRequest[Any]], None]
-    """Called with the object and the request."""
+    function: Callable[[Any, AdmissionRequest[Any]], object]
+    """Called with the object and the request. It must return None."""
     mutating: bool = False
     """Whether the changes that the function makes to the object are stored."""
     operations: Sequence[Operation] = ("CREATE", "UPDATE")

@@ -12,7 +12,9 @@ import pytest
 
 from informers.errors import ApiError
 from informers.objects.views import Json
-from pysedna.admission import AdmissionServer, Certificate, Handler, Request, Response, allow, deny, patch
+from pysedna.admission import Certificate
+from pysedna.admission.review import Handler, Request, Response, allow, deny, patch
+from pysedna.admission.server import AdmissionServer
 from pysedna.testing import Cluster, install_webhooks
 from tests.conformance.manifests import bound_pod, workload
 from tests.conformance.writing.api import Api

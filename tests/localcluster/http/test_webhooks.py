@@ -14,14 +14,16 @@ from click.testing import CliRunner
 from informers import yaml
 from informers.errors import ApiError, InternalError
 from informers.objects.views import Json
-from pysedna.admission import AdmissionServer, Certificate, Request, Response, allow, deny
+from pysedna.admission import Certificate
+from pysedna.admission.review import Request, Response, allow, deny
+from pysedna.admission.server import AdmissionServer
 from pysedna.apiserver.registry.admission.responses import CallError, read
 from pysedna.apiserver.registry.admission.webhooks import apply_patch
-from pysedna.cli.webhook import command, handler
+from pysedna.cli.webhook import command, handlers
 from pysedna.testing import self_signed
 from qrm.ceilings import Ceilings
 from qrm.qos import ENHANCEMENT_KEY
-from qrm.webhook import PATH, Rules
+from qrm.webhook import Rules
 from tests.localcluster.api import Api
 from tests.support.objects import pod
 
@@ -178,7 +180,7 @@ def test_the_printed_configuration_of_pysedna_webhook_can_be_tried(api: Api, tmp
     secret, configuration = yaml.load_all(CliRunner().invoke(command, options).output)
     configuration["webhooks"][0]["timeoutSeconds"] = 30  # the machine may be busy
     body, pods = pod(), "/api/v1/namespaces/default/pods"
-    with AdmissionServer("127.0.0.1:0", Certificate(*files), {PATH: handler(Rules(Ceilings(others=199)))}) as server:
+    with AdmissionServer("127.0.0.1:0", Certificate(*files), handlers(Rules(Ceilings(others=199)))) as server:
         kube_system = "/api/v1/namespaces/kube-system"
         behind = {**service(server.port), "metadata": {"name": "pysedna-webhook"}}
         assert api("POST", f"{kube_system}/services", behind).status == 201

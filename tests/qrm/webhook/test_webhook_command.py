@@ -17,8 +17,8 @@ from qrm.webhook import PATH
 
 ROOT = Path(__file__).parents[3]
 REVIEW = b"""{"request": {
-    "uid": "a", "operation": "DELETE", "kind": {"group": "", "version": "v1", "kind": "Pod"},
-    "resource": {"group": "", "version": "v1", "resource": "pods"}
+    "uid": "a", "operation": "CREATE", "kind": {"group": "", "version": "v1", "kind": "Pod"},
+    "resource": {"group": "", "version": "v1", "resource": "pods"}, "object": {"metadata": {"name": "web"}}
 }}"""
 Issue = Callable[[str], tuple[Path, Path]]
 
@@ -43,10 +43,7 @@ def test_it_serves_reviews_health_and_metrics_until_it_is_stopped(issue: Issue) 
             with urllib.request.urlopen(f"{health}/readyz", timeout=30) as answer:
                 assert answer.read() == b"ok"
             with urllib.request.urlopen(f"{health}/metrics", timeout=30) as answer:
-                assert (
-                    b'controller_runtime_webhook_latency_seconds_count{result="allowed",webhook="/validate"} 1.0'
-                    in answer.read()
-                )
+                assert b'_seconds_count{result="allowed",webhook="/validate--v1-pod"} 1.0' in answer.read()
             process.send_signal(signal.SIGTERM)
             assert process.wait(30) == 0
         finally:

@@ -33,7 +33,8 @@ def decide(new: Any, old: Any = None, *, namespace: str = "shop", rules: Rules |
 def test_it_rejects_what_the_parser_rejects_with_the_same_words(value: object, level: str) -> None:
     annotations = priority(value, level)
     _, problem = priority_of(annotations)
-    assert decide(pod(annotations)) == (Decision(f"pod shop/web-0: {problem}", 422) if problem else Decision())
+    invalid = Decision(f"pod shop/web-0: {problem}", "metadata.annotations")
+    assert decide(pod(annotations)) == (invalid if problem else Decision())
 
 
 def test_a_pod_that_gets_its_name_later_is_named_by_its_prefix() -> None:
@@ -63,7 +64,7 @@ def test_an_update_is_checked_if_it_changes_the_level_or_the_priority(
 @pytest.mark.parametrize("old", [None, pod(None)], ids=["create", "update"])
 def test_it_forbids_what_the_agent_would_limit_with_the_same_words(annotations: dict[str, str], old: Any) -> None:
     _, problem = priority_of(annotations, ceiling=0)
-    assert decide(pod(annotations), old, rules=Rules()) == Decision(f"pod shop/web-0: {problem}", 403)
+    assert decide(pod(annotations), old, rules=Rules()) == Decision(f"pod shop/web-0: {problem}")
     assert decide(pod(annotations), old, rules=Rules(), namespace="kube-system") == Decision()
     assert decide(pod({**annotations, MIRROR_KEY: "hash"}), old, rules=Rules()) == Decision()
 

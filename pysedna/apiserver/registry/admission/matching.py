@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from informers.objects.selectors import LabelSelector
 from informers.objects.views import Json
-from pysedna.admission import Request
+from pysedna.admission.review import Request
 from pysedna.apiserver.registry.expressions import BOOL, Expressions
 from pysedna.apiserver.store import FieldError
 from pysedna.apiserver.store.naming import label_problems

@@ -16,7 +16,7 @@ import msgspec
 from informers.errors import ApiError, ForbiddenError
 from informers.key import ObjectKey
 from informers.objects.views import Json
-from pysedna.admission import Request
+from pysedna.admission.review import Request
 from pysedna.apiserver.registry.admission.configurations import GROUP
 from pysedna.apiserver.registry.admission.matching import conditions_match, wanted_version
 from pysedna.apiserver.registry.admission.responses import CallError, Verdict, internal_error, read

@@ -1,0 +1,102 @@
+"""Calls the function of a `Webhook` for a review: decodes the objects, and builds the response. No I/O."""
+
+from __future__ import annotations
+
+import re
+from functools import partial
+from typing import Any
+
+from informers.errors import MalformedObjectError
+from informers.objects.models import Kind, to_json
+from informers.objects.object import Object
+from informers.objects.unknown_fields import apply_changes
+from informers.objects.views import Json
+from pysedna.admission.review import Handler, Request, Response, allow, deny, patch
+from pysedna.controller.webhooks.request import AdmissionRequest, Denial
+from pysedna.controller.webhooks.webhook import Webhook
+
+__all__ = ["handler"]
+
+_CHANGE_WITH_FINALIZERS = dict.fromkeys(("finalizers", "managedFields", "resourceVersion"))
+_PROBLEM_AND_PATH = re.compile(r"(.*) - at `\$\.(.+)`", re.DOTALL)  # as msgspec writes them
+
+
+def handler(webhook: Webhook) -> Handler:
+    """Return the handler that an `AdmissionServer` serves at `webhook.path`."""
+    return partial(_review, webhook)
+
+
+def _review(webhook: Webhook, review: Request) -> Response:
+    if review.operation == "CONNECT" or review.operation not in webhook.operations or _only_releases(review):
+        return allow()
+    request = AdmissionRequest[Any](
+        operation=review.operation,
+        namespace=review.namespace,
+        user=review.user.name,
+        groups=review.user.groups,
+        dry_run=review.dry_run,
+    )
+    sent = review.old_object if review.operation == "DELETE" else review.object
+    try:
+        obj = _decode(sent, webhook.kind)
+    except ValueError as error:
+        found = _PROBLEM_AND_PATH.fullmatch(str(error))
+        return _denial(review, [Denial(found[2], found[1]) if found else Denial("", str(error))], [])
+    if review.operation == "UPDATE":
+        try:
+            request.old = _decode(review.old_object, webhook.kind)
+        except ValueError as error:  # denying the update would leave no way to repair the object
+            request.warn(f"the stored object is invalid, so the update is checked like a new object: {error}")
+    before = to_json(obj) if webhook.mutating else {}
+    result = webhook.function(obj, request)
+    if result is not None:  # `return False` or a changed copy would be ignored, and the object admitted
+        advice = "change the object in place" if webhook.mutating else "call request.deny(...)"
+        raise TypeError(f"expected the function to {advice} and return None, got {type(result).__name__}")
+    if request.denials:
+        return _denial(review, request.denials, request.warnings)
+    if not webhook.mutating:
+        return allow(warnings=request.warnings)
+    stored = before if obj is sent else sent  # a dict has been changed in place
+    return patch(apply_changes(stored, before, to_json(obj)), warnings=request.warnings)
+
+
+def _only_releases(review: Request) -> bool:
+    """Whether an update does nothing but remove finalizers from an object that is being deleted.
+
+    Otherwise an object from before a stricter rule could never be deleted. Any other change is reviewed, because a
+    finalizer can keep an object in use for any length of time.
+    """
+    if review.operation != "UPDATE":
+        return False
+    new, old = review.object["metadata"], review.old_object["metadata"]
+    return bool(
+        old.get("deletionTimestamp")
+        and set(new.get("finalizers") or ()) <= set(old.get("finalizers") or ())
+        and new | _CHANGE_WITH_FINALIZERS == old | _CHANGE_WITH_FINALIZERS
+        and review.object | {"metadata": None} == review.old_object | {"metadata": None}
+    )
+
+
+def _decode(data: Json, kind: Kind) -> Any:
+    """Return `data` as an instance of `kind`, or itself if that is not a class. Raises ValueError."""
+    if not isinstance(kind, type):
+        return data
+    obj = Object.from_dict(data)
+    try:
+        return obj.decode(kind)
+    except MalformedObjectError as error:
+        raise ValueError(str(error).removeprefix(f"{obj!r} as {kind.__name__}: ")) from None
+
+
+def _denial(review: Request, denials: list[Denial], warnings: list[str]) -> Response:
+    """Return the status of apimachinery's ``NewInvalid``, which kubectl lists by field; without fields, Forbidden."""
+    problems = [f"{field}: {message}" if field else message for field, message in denials]
+    summary = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
+    if not all(denial.field for denial in denials):
+        return deny(summary, warnings=warnings)
+    metadata = (review.object or review.old_object)["metadata"]
+    name = metadata.get("name") or metadata.get("generateName") or ""
+    group, kind = review.kind.group, review.kind.kind
+    causes = [{"reason": "FieldValueInvalid", "field": field, "message": message} for field, message in denials]
+    details = {"group": group, "kind": kind, "name": name, "causes": causes}
+    return deny(f'{kind} "{name}" is invalid: {summary}', code=422, details=details, warnings=warnings)

@@ -1,0 +1,41 @@
+"""`serve_webhooks`: serves what a manager declares, for as long as the manager runs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+
+from pysedna.admission.certificate import Certificate
+from pysedna.admission.functions import handler
+from pysedna.admission.review import Handler
+from pysedna.admission.server import AdmissionServer
+from pysedna.controller import Manager
+from pysedna.controller.webhooks.configurations import PORT
+
+__all__ = ["serve_webhooks", "server_for"]
+
+
+@contextmanager
+def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str = f":{PORT}") -> Iterator[int]:
+    """Serve the webhooks of a manager over HTTPS, and yield the port. `pysedna run` does this for you.
+
+    Call `Manager.run` inside the block. The server then answers before the first reconcile and after the last one,
+    whose writes may need it, and whether or not this replica leads. It adds the readiness check "webhooks".
+
+    :param manager: its webhooks must all have been declared
+    :param certificate: valid for the name of the Service through which the API server connects
+    :param address: "host:port", or ":port" for all addresses; port 0 picks a free one
+    :raises OSError: the address is not available
+    """
+    with server_for(manager, certificate, address) as server:
+        yield server.port
+
+
+def server_for(
+    manager: Manager, certificate: Certificate, address: str, extra: Mapping[str, Handler] | None = None
+) -> AdmissionServer:
+    """Return a server, not yet started, for the webhooks of `manager` and the `extra` handlers."""
+    handlers = {webhook.path: handler(webhook) for webhook in manager.webhooks()}
+    server = AdmissionServer(address, certificate, {**handlers, **(extra or {})}, registry=manager.registry)
+    manager.add_ready_check("webhooks", server.check)
+    return server

@@ -1,0 +1,118 @@
+"""`local_webhooks`: connects the webhooks of a manager to a cluster on this machine."""
+
+from __future__ import annotations
+
+import base64
+import secrets
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING
+
+from informers.errors import NotFoundError
+from informers.objects.views import Json
+from informers.rest.client import Client
+from pysedna.controller import Manager
+from pysedna.controller.webhooks.configurations import (
+    API_VERSION,
+    MUTATING,
+    VALIDATING,
+    webhook_configurations,
+    with_path,
+)
+from pysedna.testing.certificate import self_signed
+from pysedna.testing.control_plane.install import create_or_replace, wait_until
+
+if TYPE_CHECKING:
+    from pysedna.admission.review import Request, Response
+
+_HOST = "127.0.0.1"
+_WAIT_SECONDS = 60.0
+
+
+@contextmanager
+def local_webhooks(manager: Manager, *, client: Client | None = None, keep: bool = False) -> Iterator[None]:
+    """Serve the webhooks of a manager, and make a `LocalCluster` or `ControlPlane` call them within the block.
+
+    The manager does not have to run. The server listens on loopback with a new certificate, which needs the program
+    ``openssl``. The configurations are named after the manager, and limited to its namespaces.
+
+    :param manager: its webhooks must all have been declared, and their CRDs installed
+    :param client: may write webhook configurations and Leases; by default that of the manager
+    :param keep: leave the configurations in place afterwards, so that writes fail until the next call replaces them
+    :raises ApiError: a configuration is refused
+    :raises ServerStartError: the API server has not called the server within a minute; a `FakeClient` never does
+    """
+    from pysedna.admission import Certificate  # needs an extra, and pytest loads this package in every project
+    from pysedna.admission.serve import server_for
+
+    client = client or manager.client
+    probe = _Probe(client, manager.name)
+    with ExitStack() as stack:
+        certificate, key = self_signed(Path(stack.enter_context(TemporaryDirectory(prefix="pysedna-"))), _HOST)
+        handlers = {f"/{kind}": partial(probe.answer, kind) for kind in (MUTATING, VALIDATING)}
+        server = stack.enter_context(server_for(manager, Certificate(certificate, key), f"{_HOST}:0", handlers))
+        authority = base64.b64encode(certificate.read_bytes()).decode()
+        client_config = {"url": f"https://{_HOST}:{server.port}", "caBundle": authority}
+        configurations = webhook_configurations(
+            manager.webhooks(),
+            name=manager.name,
+            client_config=client_config,
+            plural=lambda kind: client.resource(kind).info().plural,
+            namespaces=manager.namespaces,
+        )
+        for configuration in configurations:
+            configuration["webhooks"].append(probe.webhook(with_path(client_config, f"/{configuration['kind']}")))
+        if not keep:
+            stack.callback(probe.configure, [])
+        probe.configure(configurations)
+        yield
+
+
+class _Probe:
+    """Replaces webhook configurations, and waits until they are in effect.
+
+    An API server reads them from a cache, and does not report when it has done so. Therefore each gets one more
+    webhook, which matches only a dry run that this class sends.
+    """
+
+    def __init__(self, client: Client, name: str) -> None:
+        self._client, self._name = client, name
+        self._labels = {"pysedna.io/probe": secrets.token_hex(8)}
+        self._called: set[str] = set()
+
+    def webhook(self, client_config: Json) -> Json:
+        rule = {"apiGroups": ["coordination.k8s.io"], "apiVersions": ["v1"], "resources": ["leases"]}
+        return {
+            "name": "probe.pysedna.io",
+            "admissionReviewVersions": ["v1"],
+            "clientConfig": client_config,
+            "rules": [{**rule, "operations": ["CREATE"]}],
+            "objectSelector": {"matchLabels": self._labels},
+            "sideEffects": "None",
+        }
+
+    def answer(self, kind: str, request: Request) -> Response:
+        from pysedna.admission.review import allow
+
+        self._called.add(kind)
+        return allow()
+
+    def configure(self, configurations: Sequence[Json]) -> None:
+        kinds = {configuration["kind"] for configuration in configurations}
+        for configuration in configurations:
+            create_or_replace(self._client, configuration)
+        for kind in {MUTATING, VALIDATING} - kinds:
+            with suppress(NotFoundError):
+                self._client.resource(API_VERSION, kind).delete(self._name)
+        what = f"the API server to use the webhook configurations {self._name!r}"
+        wait_until(lambda: self._kinds_in_effect() == kinds, what, time.monotonic() + _WAIT_SECONDS)
+
+    def _kinds_in_effect(self) -> set[str]:
+        self._called.clear()
+        metadata = {"generateName": "probe-", "namespace": "default", "labels": self._labels}
+        self._client.resource("coordination.k8s.io/v1", "Lease").create({"metadata": metadata}, dry_run=True)
+        return self._called

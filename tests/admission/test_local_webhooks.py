@@ -1,0 +1,55 @@
+"""The webhooks of a manager behind an API server, the embedded one and the real one."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from informers import InvalidError, NotFoundError
+from pysedna.controller import AdmissionRequest, CustomResource, Manager
+from pysedna.testing import Cluster, local_webhooks
+
+
+class ConfigMap(CustomResource):
+    """Lacks `binaryData`, and has a default that Kubernetes does not have."""
+
+    api_version = "v1"
+    data: dict[str, str] = {}  # noqa: RUF012 - msgspec copies it
+    immutable: bool = True
+
+
+def default(config: ConfigMap, request: AdmissionRequest[ConfigMap]) -> None:
+    config.data.setdefault("size", "1")
+
+
+def validate(config: ConfigMap, request: AdmissionRequest[ConfigMap]) -> None:
+    if request.old is not None and config.data["size"] < request.old.data.get("size", ""):
+        request.deny("must not shrink", field="data.size")
+    if "legacy" in config.data:
+        request.deny("is no longer supported", field="data.legacy")
+
+
+def test_writes_are_defaulted_and_validated_exactly_within_the_block(cluster: Cluster, namespace: str) -> None:
+    def config(name: str, *finalizers: str, **fields: Any) -> dict[str, Any]:
+        return {"metadata": {"name": name, "namespace": namespace, "finalizers": finalizers}, **fields}
+
+    configs = cluster.client.resource("v1", "ConfigMap")
+    legacy = configs.create(config("legacy", "example.com/keep", data={"legacy": "yes"}))
+    manager = Manager(cluster.client, name=namespace, namespaces=[namespace])
+    manager.webhook(ConfigMap, default=default, validate=validate)
+    with local_webhooks(manager):
+        new = configs.create(config("new", binaryData={"a": "YQ=="}))
+        assert (new["data"], new["binaryData"], new.get("immutable")) == ({"size": "1"}, {"a": "YQ=="}, None)
+        with pytest.raises(InvalidError, match=r'ConfigMap "new" is invalid: data\.size: must not shrink'):
+            configs.patch(new.key, {"data": {"size": "0"}})
+        elsewhere = configs.create({"metadata": {"name": namespace, "namespace": "default"}}, dry_run=True)
+        assert "data" not in elsewhere
+
+        configs.delete(legacy.key)
+        with pytest.raises(InvalidError, match="is no longer supported"):
+            configs.patch(legacy.key, {"data": {"size": "2"}})
+        configs.patch(legacy.key, {"metadata": {"finalizers": None}})
+        with pytest.raises(NotFoundError):
+            configs.get(legacy.key)
+    configs.patch(new.key, {"data": {"size": "0"}})
