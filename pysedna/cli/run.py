@@ -17,6 +17,8 @@ from click.core import ParameterSource
 
 from pysedna.cli.common import (
     ControlPlaneName,
+    Failure,
+    address,
     control_plane_errors,
     control_plane_option,
     label_selector,
@@ -31,6 +33,8 @@ if TYPE_CHECKING:
 
 _ESTABLISH_SECONDS = 60.0
 
+_log = logging.getLogger(__name__)
+
 
 @dataclass(frozen=True, kw_only=True)
 class RunOptions(ManagerOptions):
@@ -41,6 +45,9 @@ class RunOptions(ManagerOptions):
     control_plane: ControlPlaneName
     install_crds: bool
     reload: bool
+    webhooks: bool
+    webhook_address: str
+    webhook_cert_dir: Path | None
 
 
 @click.command("run")
@@ -63,6 +70,23 @@ class RunOptions(ManagerOptions):
     callback=label_selector,
     help="Run as a shard: reconcile only the objects with matching labels, such as example.com/shard=a.",
 )
+@click.option(
+    "--webhooks/--no-webhooks",
+    default=True,
+    help="Serve the webhooks that FILE declares. They need --webhook-cert-dir or --local.",
+)
+@click.option(
+    "--webhook-cert-dir",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    help="Directory with the certificate of the webhooks, tls.crt and tls.key. They are read again when they change.",
+)
+@click.option(
+    "--webhook-address",
+    default=":9443",
+    metavar="[HOST]:PORT",
+    callback=address,
+    help="With --webhook-cert-dir: address to serve the webhooks on.",
+)
 @manager_options(http="127.0.0.1:0")
 def command(**values: Any) -> None:
     """Run the controllers that FILE defines until SIGTERM or Ctrl-C.
@@ -83,6 +107,10 @@ def command(**values: Any) -> None:
         raise click.UsageError("--local starts its own cluster and cannot be used with --kubeconfig or --context")
     if options.control_plane == "real" and not options.local:
         raise click.UsageError("--control-plane needs --local")
+    if options.local and options.webhook_cert_dir:
+        raise click.UsageError("--local creates its own certificate and cannot be used with --webhook-cert-dir")
+    if not options.webhook_address:
+        raise click.UsageError("--webhook-address: expected an address such as :9443")
     _set_up_logging(options)
     if options.reload:
         _start_fork_server()  # it works while the embedded cluster starts
@@ -129,8 +157,47 @@ def _run(options: RunOptions) -> None:
         if options.install_crds:
             _install(manager.client, controllers.crds())
         controllers.add_to(manager)
+        if options.webhooks:
+            _serve_webhooks(manager, options, servers)
 
-    options.run(setup)
+    with ExitStack() as servers:
+        options.run(setup)
+
+
+def _serve_webhooks(manager: "Manager", options: RunOptions, servers: ExitStack) -> None:
+    """Serve the webhooks of the manager until `servers` is closed."""
+    paths = ", ".join(webhook.path for webhook in manager.webhooks())
+    if options.local and (paths or options.reload):  # the previous version of the file may have had webhooks
+        from pysedna.testing import local_webhooks
+
+        with control_plane_errors():  # `keep`, so that no write passes unchecked during a reload
+            servers.enter_context(local_webhooks(manager, keep=True))
+        if paths:
+            _log.info("the cluster calls the webhooks %s", paths)
+    elif paths:
+        port = servers.enter_context(_with_certificate(manager, options))
+        _log.info("serving the webhooks %s on port %d", paths, port)
+
+
+@contextmanager
+def _with_certificate(manager: "Manager", options: RunOptions) -> Iterator[int]:
+    if options.webhook_cert_dir is None:
+        raise Failure(
+            f"{options.file} declares webhooks, which need a certificate. Use one of:\n"
+            "  --local                 to try them on a local cluster\n"
+            "  --no-webhooks           to run only the controllers, for example against a remote cluster\n"
+            "  --webhook-cert-dir DIR  to serve them with DIR/tls.crt and DIR/tls.key, as in a pod"
+        )
+    from pysedna.admission import Certificate, serve_webhooks
+
+    certificate = Certificate(options.webhook_cert_dir / "tls.crt", options.webhook_cert_dir / "tls.key")
+    with ExitStack() as stack:
+        try:
+            port = stack.enter_context(serve_webhooks(manager, certificate, address=options.webhook_address))
+        except OSError as error:
+            problem = f"cannot listen on {options.webhook_address}: {error.strerror}"
+            raise Failure(f"{problem}; choose another address with --webhook-address") from error
+        yield port
 
 
 def _install(client: "Client", crds: Sequence[dict[str, Any]]) -> None:
