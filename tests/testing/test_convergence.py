@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
 
@@ -168,6 +168,19 @@ def test_uids_times_and_random_values_cause_no_alarm() -> None:
         context.apply_children([child])
 
     assert_converges(operator(reconcile, owns=[Owns(CONFIG, update=False)]), STEPS)
+
+
+def test_a_timedelta_moves_the_clock_and_fires_the_timers() -> None:
+    def expires(app: Json, context: Context) -> Result:
+        age = datetime.now(UTC) - datetime.fromisoformat(app["metadata"]["creationTimestamp"])
+        context.apply_children([] if age.days else [config("a")])
+        return Result(requeue_after=86_400)
+
+    def expect(count: int, client: Client) -> None:
+        assert len(client.resource(CONFIG).list().items) == count
+
+    steps = [create, partial(expect, 1), timedelta(days=2), partial(expect, 0)]
+    assert_converges(operator(expires), steps, skip=only("crash"))
 
 
 def test_polling_is_rest_unless_it_writes() -> None:

@@ -7,6 +7,7 @@ import logging
 import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from datetime import timedelta
 from fnmatch import fnmatchcase
 from itertools import groupby
 from typing import TYPE_CHECKING, Any
@@ -27,7 +28,7 @@ _RANDOM_RUNS = 12  # without faults, so that even a choice between two values is
 
 def assert_converges(
     setup: Callable[[Manager], object],
-    steps: Sequence[Callable[[FakeClient], object]],
+    steps: Sequence[Callable[[FakeClient], object] | timedelta],
     *,
     objects: Sequence[object] = (),
     kinds: Sequence[Kind | Mapping[str, Any]] = (),
@@ -55,7 +56,7 @@ def assert_converges(
     >>> runs = assert_converges(setup, steps=[create])
 
     :param setup: adds the controllers to a manager; called again after each crash. Other runnables are not started
-    :param steps: functions that change the cluster through the client they get
+    :param steps: functions that change the cluster through the client they get; a `timedelta` moves the clock ahead
     :param objects: what the cluster contains at the start, as for `FakeClient`
     :param kinds: custom kinds as for `FakeClient`, besides those that the controllers watch
     :param invariant: called with a client after each write of a controller; fails by raising, or by returning a
@@ -117,6 +118,9 @@ def _validate(steps: Sequence[object], ignore: Sequence[str], skip: Collection[s
         raise ValueError("steps must have at least one function")
     if any(map(inspect.iscoroutinefunction, steps)):
         raise ValueError("steps must be plain functions, not async ones")
+    for step in steps:
+        if not (step > timedelta(0) if isinstance(step, timedelta) else callable(step)):
+            raise ValueError(f"a step must be a function or a positive timedelta, not {step!r}")
     if not 1 <= quiet < math.inf:
         raise ValueError(f"quiet must be at least 1 second and finite, not {quiet}")
     for argument, patterns in (("ignore", ignore), ("skip", skip)):

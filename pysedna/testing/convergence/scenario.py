@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ class Scenario:
     """The arguments of `assert_converges` that all runs share."""
 
     setup: Callable[[Manager], object]
-    steps: Sequence[Callable[[FakeClient], object]]
+    steps: Sequence[Callable[[FakeClient], object] | timedelta]
     objects: Sequence[object]
     kinds: Sequence[Kind | Mapping[str, Any]]
     invariant: Callable[[FakeClient], object] | None

@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
+from datetime import timedelta
 from functools import partial
 
 import time_machine
@@ -111,14 +112,17 @@ class _Simulation:
     def _play_step(self) -> None:
         step, world = self._scenario.steps[self._step - 1], self._world
         name = getattr(step.func if isinstance(step, partial) else step, "__name__", type(step).__name__)
-        chapter = Chapter(f"Step {self._step} ({name})")
+        chapter = Chapter(f"Step {self._step} ({f'{step} later' if isinstance(step, timedelta) else name})")
         self._run.chapters.append(chapter)
         self._writes, reactions = 0, world.reactions
         extended = self._disconnect()
         self._clock.advance(self._pause)
         try:
             with world.as_user(chapter.inputs):
-                step(world.client)
+                if isinstance(step, timedelta):
+                    self._clock.advance(step.total_seconds())
+                else:
+                    step(world.client)
         except (KeyboardInterrupt, SystemExit):
             raise
         except BaseException as error:  # that of pytest.fail is not an Exception
