@@ -120,11 +120,21 @@ class ChildSet:
         self._known_strays = strays.of(owner)  # later ones cause another reconcile
         self._named: set[tuple[Kind, ObjectKey]] = set()
         self._applied: list[Object] = []
+        self._kept: dict[str, Object] = {}  # by uid, what `current` has returned of the kinds that are not updated
         self._calls: list[bool] = []  # whether each call of `apply` has succeeded
 
     def add_finalizer(self) -> None:
         """Keep the owner until the controller has cleaned up."""
         self.owner = add_finalizer(self._client.resource(_kind(self.owner)), self.owner, self.finalizer)
+
+    def current(self, kind: tuple[str, str]) -> list[Object]:
+        """See `Context.children`."""
+        owned = self._owned(kind)
+        ours = [child for child in self._indexed(owned.cache) if not manifests.is_copy(child, self._controller)]
+        self._secrets.add(kind, *ours)
+        if not owned.update:
+            self._kept |= {child.uid: child for child in ours}
+        return sorted(ours, key=lambda child: child.key)
 
     def apply(self, children: Iterable[Child]) -> Children:
         """See `Context.apply_children`."""
@@ -135,9 +145,10 @@ class ChildSet:
         for kind, group in groupby([self._to_json(child) for child in children], _kind):
             resource = self._client.resource(kind)
             errors = []
-            for manifest in [self._manifest(resource, child) for child in group]:
+            for child, manifest in [(child, self._manifest(resource, child)) for child in group]:
+                kept = self._kept.get((child.get("metadata") or {}).get("uid", ""))
                 try:
-                    stored.append(self._apply(resource, manifest))
+                    stored.append(self._apply(resource, manifest, kept))
                     self._secrets.add(kind, stored[-1])
                 except (ApiError, TemporaryError) as error:
                     errors.append(error)
@@ -168,11 +179,15 @@ class ChildSet:
         self._delete(child for child in children.values() if not manifests.can_reference(self.owner, child.namespace))
         return True
 
+    def _owned(self, kind: tuple[str, str]) -> OwnedKind:
+        if kind not in self._kinds:
+            raise ValueError(f"{self._controller} does not own {' '.join(kind)}: add it to owns")
+        return self._kinds[kind]
+
     def _to_json(self, child: Child) -> Json:
         data = to_json(child)
         expect(data.get("apiVersion") and data.get("kind"), "children", "objects with apiVersion and kind", data)
-        if _kind(data) not in self._kinds:
-            raise ValueError(f"{self._controller} does not own {' '.join(_kind(data))}: add it to owns")
+        self._owned(_kind(data))
         self._secrets.add(_kind(data), data)
         return data
 
@@ -205,11 +220,16 @@ class ChildSet:
                     "copied from the owner. Select the shards by another label"
                 )
 
-    def _apply(self, resource: Resource, manifest: Json) -> Object:
+    def _apply(self, resource: Resource, manifest: Json, kept: Object | None) -> Object:
+        def write(current: Object | None) -> Object:
+            if current is None and kept is not None and kept.key == key:
+                return kept  # deleted since it was read: a Job must not run a second time
+            return self._write(resource, manifest, current)
+
         key = _key(manifest)
         if not manifests.can_reference(self.owner, key.namespace):
             self.add_finalizer()
-        cache, write = self._kinds[_kind(manifest)].cache, partial(self._write, resource, manifest)
+        cache = self._kinds[_kind(manifest)].cache
         cached = cache.informer.lister.get(key)
         stored = write_checked(resource, key, cached, write)
         if stored is cached and (cache.options.metadata_only or cache.informer.transform):

@@ -6,6 +6,7 @@ after its deadline, or when the manager no longer leads.
 
 from __future__ import annotations
 
+import builtins
 import copy
 import logging
 import threading
@@ -217,6 +218,22 @@ class Context:
             return False
         return True
 
+    @overload
+    def children(self, kind: type[T]) -> builtins.list[T]: ...
+    @overload
+    def children(self, kind: tuple[str, str]) -> builtins.list[Object]: ...
+    def children(self, kind: Kind) -> builtins.list[Any]:
+        """Return the cached children of the object that is reconciled, sorted by namespace and name.
+
+        To keep one, pass it to `apply_children`. With ``Owns(..., update=False)`` it is then not created again if it
+        has been deleted in the meantime.
+
+        :param kind: a model class or (api_version, kind), from the ``owns`` of `Manager.reconciler`
+        :raises ValueError: the kind is not among them
+        :raises ControllerError: the controller was not added with `Manager.reconciler`
+        """
+        return [_decode(child, kind) for child in self._child_set("children").current(kind_of(kind))]
+
     def apply_children(self, children: Iterable[Child]) -> Children:
         """Create or update the children of the object that is reconciled, and return them as stored.
 
@@ -232,11 +249,7 @@ class Context:
         :raises ValueError: a child is named twice, or its kind or namespace is not watched
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
-        if self.child_set is None:
-            raise ControllerError(
-                "apply_children needs manager.reconciler; in a test, use pysedna.testing.reconcile_once"
-            )
-        return self.child_set.apply(children)
+        return self._child_set("apply_children").apply(children)
 
     async def apply_children_async(self, children: Iterable[Child]) -> Children:
         """Like `apply_children`, for `async` reconciles.
@@ -289,6 +302,11 @@ class Context:
         if self.remaining() == 0.0:
             raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)
         self._gate()
+
+    def _child_set(self, method: str) -> ChildSet:
+        if self.child_set is None:
+            raise ControllerError(f"{method} needs manager.reconciler; in a test, use pysedna.testing.reconcile_once")
+        return self.child_set
 
 
 def _decode(obj: Object | None, kind: Kind) -> Any:

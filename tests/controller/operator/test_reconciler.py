@@ -189,6 +189,23 @@ def test_only_children_are_cached_and_they_get_lost_marks_back(world: World) -> 
     assert [secret.name for secret in eventually(world.controller.caches[1].informer.lister.list)] == ["a"]
 
 
+def test_a_child_that_is_only_kept_does_not_come_back_if_it_is_deleted_during_the_reconcile(world: World) -> None:
+    def reconcile(app: App, context: Context) -> None:
+        kept = context.children(MAP)
+        if app.spec.size == 3 and len(kept) == 2:
+            world.resource(MAP).delete(kept[0].key)
+            eventually(lambda: len(context.lister(MAP)) == 1)
+        context.apply_children([child(MAP, "y"), child(MAP, "x")] if app.spec.size == 1 else kept)
+
+    world.create(MAP, "unrelated")
+    world.start(reconcile, Owns(MAP, update=False))
+    world.status()
+    world.resize(2)
+    assert world.names(MAP) == {"unrelated", "x", "y"}
+    world.resize(3)
+    assert world.names(MAP) == {"unrelated", "y"}
+
+
 def test_an_object_of_another_is_refused_and_nothing_is_deleted_until_all_has_succeeded(world: World) -> None:
     foreign = world.create(MAP, "taken")
     children = {1: [child(MAP, "old")], 2: [child(MAP, "taken"), child(MAP, "new"), child(SECRET)], 3: []}
