@@ -183,14 +183,15 @@ def _serve_webhooks(manager: "Manager", options: RunOptions, servers: ExitStack)
 def _with_certificate(manager: "Manager", options: RunOptions) -> Iterator[int]:
     if options.webhook_cert_dir is None:
         raise Failure(
-            f"{options.file} declares webhooks, which need a certificate. Use one of:\n"
-            "  --local                 to try them on a local cluster\n"
-            "  --no-webhooks           to run only the controllers, for example against a remote cluster\n"
-            "  --webhook-cert-dir DIR  to serve them with DIR/tls.crt and DIR/tls.key, as in a pod"
+            f"{options.file} declares webhooks, which need a certificate: use --local to try them on a local cluster, "
+            "--no-webhooks to run only the controllers, or --webhook-cert-dir in a pod"
         )
     from pysedna.admission import Certificate, serve_webhooks
 
-    certificate = Certificate(options.webhook_cert_dir / "tls.crt", options.webhook_cert_dir / "tls.key")
+    try:
+        certificate = Certificate(options.webhook_cert_dir / "tls.crt", options.webhook_cert_dir / "tls.key")
+    except OSError as error:
+        raise Failure(f"--webhook-cert-dir: cannot load the certificate: {error}") from error
     with ExitStack() as stack:
         try:
             port = stack.enter_context(serve_webhooks(manager, certificate, address=options.webhook_address))
