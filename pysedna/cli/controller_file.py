@@ -1,4 +1,4 @@
-"""`ControllerFile`: a Python file with controllers, loaded for `pysedna run` and `pysedna crds`."""
+"""`ControllerFile`: a Python file with controllers, loaded for `pysedna run`, `manifests` and `crds`."""
 
 import importlib.util
 import inspect

@@ -98,7 +98,20 @@ def test_a_full_disk_is_one_line() -> None:
 
 @pytest.mark.parametrize(
     "command",
-    ["demo", "install-kube", "manager", "localcluster", "crds", "new", "run", "simulate", "validate", "qrm", "webhook"],
+    [
+        "demo",
+        "install-kube",
+        "manager",
+        "localcluster",
+        "crds",
+        "manifests",
+        "new",
+        "run",
+        "simulate",
+        "validate",
+        "qrm",
+        "webhook",
+    ],
 )
 def test_each_command_explains_itself(command: str) -> None:
     result = CliRunner().invoke(cli, [command, "--help"])

@@ -1,0 +1,152 @@
+"""`pysedna manifests`: writes the kustomization that runs a controller file in a cluster.
+
+`declarations` learns what the file needs, `objects` turns that and the `options` into YAML, and `folder` writes it.
+"""
+
+import os
+import re
+import shlex
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from pysedna.cli.common import Failure
+from pysedna.cli.controller_file import ControllerFile
+from pysedna.cli.manifests import folder
+from pysedna.cli.run import name_of
+
+if TYPE_CHECKING:
+    from pysedna.cli.manifests.options import Options
+
+DEFAULT_FOLDER = "manifests"
+_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+_CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CERTIFICATE-----")
+
+
+@click.command("manifests")
+@click.argument("file", type=_FILE)
+@click.option(
+    "-o",
+    "--output",
+    type=click.Path(file_okay=False, path_type=Path),
+    help=f"Folder to write. Default: {DEFAULT_FOLDER}, beside FILE.",
+)
+@click.option("--check", is_flag=True, help="Write nothing, and fail if the folder is not up to date.")
+@click.option(
+    "--name",
+    metavar="NAME",
+    help="Name of the objects. Default: that of FILE, or of its directory if FILE is controller.py.",
+)
+@click.option("--image", metavar="IMAGE", help="Image with pysedna, and FILE in its WORKDIR. Default: NAME:1.")
+@click.option(
+    "--install-namespace",
+    metavar="NAME",
+    help="Existing namespace to run the controller in. Default: a new one, NAME-system.",
+)
+@click.option(
+    "-n",
+    "--namespace",
+    metavar="NAME",
+    multiple=True,
+    help="Manage only objects in this namespace, with a Role; can be repeated. Default: all namespaces.",
+)
+@click.option("--per-namespace", is_flag=True, help="Run a shard for each --namespace.")
+@click.option(
+    "--selector",
+    metavar="SELECTOR",
+    multiple=True,
+    help="Run a shard for the objects with matching labels, such as example.com/shard=a; can be repeated.",
+)
+@click.option(
+    "--tls-secret",
+    metavar="NAME",
+    help="Existing Secret with the certificate of the webhooks. Default: cert-manager issues one.",
+)
+@click.option("--ca-file", type=_FILE, help="With --tls-secret: the certificate of the CA that has signed it.")
+def command(file: Path, output: Path | None, check: bool, **values: Any) -> None:
+    """Write a kustomization that runs the controllers of FILE: CRDs, RBAC, a Deployment and webhooks.
+
+    It follows from what the function setup(manager) declares; no cluster is needed. Install it with:
+    kubectl apply -k manifests
+
+    Options are saved in options.yaml in the folder, and apply to later runs and to --check.
+    """
+    from pysedna.cli.manifests.objects import leftovers
+
+    target = output or file.parent / DEFAULT_FOLDER
+    given = {name.replace("_", "-"): value for name, value in values.items() if value not in (None, (), False)}
+    wanted = generate(file, target, given)
+    if check:
+        if differences := folder.compare(target, wanted):
+            for path, difference in differences.items():
+                click.echo(f"{path} is {difference}", err=True)
+            arguments = [str(file), *_arguments(given | ({"output": output} if output else {}))]
+            raise Failure(f"the manifests are not up to date; run: pysedna manifests {shlex.join(arguments)}")
+        click.echo(f"{target} is up to date")
+        return
+    before = folder.read(target)
+    differences = folder.update(target, wanted)
+    for path, difference in differences.items():
+        click.echo(f"{'deleted' if difference == 'obsolete' else 'wrote'} {path}")
+    click.echo(f"to install: kubectl apply -k {shlex.quote(str(target))}" if differences else f"{target} is up to date")
+    if commands := leftovers(before, wanted):
+        click.echo("\n  ".join(["if the previous version is installed, delete what is no longer needed:", *commands]))
+
+
+def generate(file: Path, target: Path, given: Mapping[str, Any]) -> dict[str, str]:
+    """Return the files that `target` should have. The `given` options replace those that are saved in it."""
+    from pysedna.cli.manifests.declarations import declarations_of
+    from pysedna.cli.manifests.objects import files
+
+    options = _options(file, target, given)
+    ca = None if options.ca_file is None else _certificates(Path(os.path.normpath(target / options.ca_file)))
+    declared = declarations_of(ControllerFile(file), options)
+    try:
+        return files(declared, options, ca)
+    except ValueError as error:
+        raise Failure(str(error)) from error
+
+
+def _options(file: Path, target: Path, given: Mapping[str, Any]) -> "Options":
+    import msgspec
+
+    from informers import YAMLError, yaml
+    from pysedna.cli.manifests.options import OPTIONS_FILE, Options
+
+    path, source = target / OPTIONS_FILE, os.path.relpath(file, target)
+    try:
+        saved = msgspec.convert(yaml.load(folder.read(target).get(OPTIONS_FILE, "{}")) or {}, dict[str, Any])
+    except (YAMLError, msgspec.ValidationError) as error:
+        raise Failure(f"{path}: {error}") from error
+    if saved.get("file", source) != source:
+        raise Failure(
+            f"{path} is for the file {saved['file']}; change it there, or choose another folder with --output"
+        )
+    values = {"file": source, **saved, **given}
+    if "ca-file" in given:
+        values["ca-file"] = os.path.relpath(given["ca-file"], target)
+    default = name_of(file)
+    values.setdefault("name", name_of(file.resolve().parent) if default == "controller" else default)
+    values.setdefault("image", f"{values['name']}:1")
+    try:
+        return msgspec.convert(values, Options)
+    except msgspec.ValidationError as error:
+        raise click.UsageError(f"{error} (with the options in {path})" if saved else str(error)) from error
+
+
+def _certificates(path: Path) -> bytes:
+    """Return the certificates in a PEM file, and nothing else: the file may also have a private key."""
+    found = _CERTIFICATE.findall(path.read_bytes().replace(b"\r", b""))
+    if not found:
+        raise Failure(f"--ca-file: expected a certificate in PEM format in {path}")
+    return b"\n".join(found) + b"\n"
+
+
+def _arguments(options: Mapping[str, Any]) -> list[str]:
+    return [
+        f"--{name}" if value is True else f"--{name}={value}"
+        for name, values in options.items()
+        for value in (values if isinstance(values, tuple) else [values])
+    ]

@@ -1,0 +1,265 @@
+"""The objects that run a controller file in a cluster, and the files of their kustomization. Pure.
+
+Every object names its namespace, and the kustomization transforms nothing. So the files show what the cluster gets.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import product
+from pathlib import PurePosixPath
+
+from informers import LabelSelector, ObjectKey, YAMLError, yaml
+from informers.objects.models import kind_of
+from informers.objects.views import Json
+from pysedna.cli.manifests.options import OPTIONS_FILE, Options
+from pysedna.controller import Conversion, Permission, Webhook, rbac_manifests
+from pysedna.controller.rbac.resources import Resources
+from pysedna.controller.webhooks.configurations import PORT, webhook_configurations
+from pysedna.controller.webhooks.conversion import with_conversion_webhook
+
+_HTTP_PORT = 8080
+_CERTIFICATE_DIRECTORY = "/etc/webhook"
+_MAX_NAME = 63  # of a label value
+_APP, _INSTANCE = "app.kubernetes.io/name", "app.kubernetes.io/instance"
+_NEEDED_TO_START = {
+    *(("v1", kind) for kind in ("Pod", "Secret", "Service")),
+    *(("apps/v1", kind) for kind in ("Deployment", "ReplicaSet")),
+    ("discovery.k8s.io/v1", "EndpointSlice"),
+}
+_DO_NOT_EDIT = "# Do not edit it. Change the controller or the options, or patch it in an overlay.\n"
+
+
+@dataclass(frozen=True, slots=True)
+class Declarations:
+    """What a controller file declares."""
+
+    crds: Sequence[Json]
+    permissions: Sequence[Permission]
+    webhooks: Sequence[Webhook] = ()
+    conversions: Sequence[Conversion] = ()
+
+    @property
+    def serves(self) -> bool:
+        """Whether the API server calls the controller."""
+        return bool(self.webhooks or self.conversions)
+
+
+@dataclass(frozen=True, slots=True)
+class Shard:
+    """A Deployment and the objects that it reconciles. Without a selector and namespaces, that is all objects."""
+
+    name: str
+    selector: str | None
+    namespaces: tuple[str, ...]
+
+
+def shards(options: Options) -> list[Shard]:
+    """Return a shard per selector and, if the options ask for it, per namespace."""
+    namespaces = tuple(sorted(set(options.namespaces)))
+    groups = [(namespace,) for namespace in namespaces] if options.per_namespace else [namespaces]
+    selectors: list[str | None] = [str(LabelSelector.parse(text)) for text in options.selectors]
+    scopes = list(product(groups, selectors or [None]))
+    texts = [f"{group[0] if options.per_namespace else ''} {selector or ''}" for group, selector in scopes]
+    names = ["-".join([options.name, *_words(text)]) for text in texts]
+    return [
+        Shard(name if len(name) <= _MAX_NAME and names.count(name) == 1 else _hashed(name, text), selector, group)
+        for name, text, (group, selector) in zip(names, texts, scopes, strict=True)
+    ]
+
+
+def _words(selector: str) -> list[str]:
+    """Return "shard", "not", "a" for "example.com/shard!=a"."""
+    return re.findall(r"[a-z0-9]+", re.sub(r"[-.\w]+/", "", selector).replace("!", " not ").lower())
+
+
+def _hashed(name: str, text: str) -> str:
+    return f"{name[: _MAX_NAME - 9].rstrip('-')}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
+
+
+def files(declared: Declarations, options: Options, ca: bytes | None = None) -> dict[str, str]:
+    """Return the text of each file by its name.
+
+    :param ca: the certificates in `options.ca_file`; without them, cert-manager issues a certificate
+    :raises ValueError: the declarations contradict each other or the options
+    """
+    _check_webhooks(declared, options)
+    service: Json = {"service": _webhook_metadata(options)}
+    if ca is not None:
+        service["caBundle"] = base64.b64encode(ca).decode()
+    crds = with_conversion_webhook(declared.crds, declared.conversions, service)
+    resources = Resources(crds)
+    configurations = webhook_configurations(
+        declared.webhooks,
+        name=options.name,
+        client_config=service,
+        plural=lambda kind: resources[kind].plural,
+        namespaces=options.namespaces,
+    )
+    uses_cert_manager = declared.serves and ca is None
+    if uses_cert_manager:
+        crds = [_with_injected_ca(crd, options) if _has_conversion_webhook(crd) else crd for crd in crds]
+        configurations = [_with_injected_ca(configuration, options) for configuration in configurations]
+    objects = {
+        "namespace.yaml": [_namespace(options.home)] if options.install_namespace is None else [],
+        "crds.yaml": crds,
+        "rbac.yaml": rbac_manifests(declared.permissions, ObjectKey(options.home, options.name)),
+        "deployment.yaml": [_deployment(shard, declared, options) for shard in shards(options)],
+        "certificate.yaml": list(_certificates(options)) if uses_cert_manager else [],
+        "webhooks.yaml": [_service(options), *configurations] if declared.serves else [],
+    }
+    texts = {name: yaml.dump_all(documents) for name, documents in objects.items() if documents}
+    kustomization = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": [*texts]}
+    texts["kustomization.yaml"] = yaml.dump(kustomization)
+    return {name: _DO_NOT_EDIT + text for name, text in texts.items()} | {OPTIONS_FILE: options.to_yaml()}
+
+
+def leftovers(before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
+    """Return a kubectl command for each object that is no longer in the files, since `kubectl apply` deletes nothing.
+
+    CRDs and namespaces are left out, because deleting them deletes data.
+    """
+    kept = set(_identities(after))
+    return [
+        f"kubectl delete {kind.lower()} {name}" + (f" --namespace {namespace}" if namespace else "")
+        for kind, namespace, name in _identities(before)
+        if (kind, namespace, name) not in kept and kind not in ("CustomResourceDefinition", "Namespace")
+    ]
+
+
+def _identities(texts: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
+    for _, text in sorted(texts.items()):
+        try:
+            documents = yaml.load_all(text)
+        except YAMLError:  # such as a merge conflict, which generating the file again resolves
+            continue
+        for document in documents:
+            match document:
+                case {"kind": str(kind), "metadata": {"name": str(name), **metadata}}:
+                    yield kind, str(metadata.get("namespace", "")), name
+
+
+def _check_webhooks(declared: Declarations, options: Options) -> None:
+    if options.tls_secret is not None and not declared.serves:
+        raise ValueError("--tls-secret is for webhooks and conversions, but the controller declares none")
+    if options.home not in options.namespaces:
+        return  # `webhook_configurations` exempts the namespace
+    for webhook in declared.webhooks:
+        kind = kind_of(webhook.kind)
+        if webhook.failure_policy == "Fail" and kind in _NEEDED_TO_START:
+            raise ValueError(
+                f"the webhook for {kind.kind} in the namespace {options.home} would block the start of its own "
+                "pods; choose an --install-namespace that is not a --namespace"
+            )
+
+
+def _namespace(name: str) -> Json:
+    labels = {"pod-security.kubernetes.io/enforce": "restricted"}
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
+
+
+def _deployment(shard: Shard, declared: Declarations, options: Options) -> Json:
+    labels = {_APP: options.name, _INSTANCE: shard.name}
+    spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
+    pod: Json = {
+        "serviceAccountName": options.name,
+        "terminationGracePeriodSeconds": 45,  # the preStop hook, 30 s for the workers, and the last events
+        "securityContext": {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}},
+        "topologySpreadConstraints": [{**spread, "labelSelector": {"matchLabels": labels}}],
+        "containers": [_container(shard, declared, options)],
+    }
+    if declared.serves:
+        secret = options.tls_secret or _webhook_metadata(options)["name"]
+        pod["volumes"] = [{"name": "certificate", "secret": {"secretName": secret}}]
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": shard.name, "namespace": options.home, "labels": labels},
+        "spec": {
+            "replicas": 2,
+            "selector": {"matchLabels": labels},
+            "template": {"metadata": {"labels": labels}, "spec": pod},
+        },
+    }
+
+
+def _container(shard: Shard, declared: Declarations, options: Options) -> Json:
+    # A cache may need the conversion webhook to sync, and the Service leads only to pods that are ready.
+    ready = "/readyz/webhooks" if declared.conversions else "/readyz"
+    container: Json = {
+        "name": "controller",
+        "image": options.image,
+        "command": ["pysedna", "run", PurePosixPath(options.file).name],
+        "args": [
+            f"--name={options.name}",
+            *(f"--namespace={namespace}" for namespace in shard.namespaces),
+            *([f"--selector={shard.selector}"] if shard.selector else []),
+            f"--http=:{_HTTP_PORT}",
+            "--log-format=json",
+        ],
+        "ports": [{"name": "http", "containerPort": _HTTP_PORT}],
+        "startupProbe": _probe("/healthz") | {"periodSeconds": 2, "failureThreshold": 150},
+        "livenessProbe": _probe("/healthz"),
+        "readinessProbe": _probe(ready),
+        "resources": {"requests": {"cpu": "50m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}},
+        "securityContext": {
+            "allowPrivilegeEscalation": False,
+            "readOnlyRootFilesystem": True,
+            "capabilities": {"drop": ["ALL"]},
+        },
+    }
+    if declared.serves:
+        container["args"].append(f"--webhook-cert-dir={_CERTIFICATE_DIRECTORY}")
+        container["ports"].append({"name": "webhook", "containerPort": PORT})
+        container["volumeMounts"] = [{"name": "certificate", "mountPath": _CERTIFICATE_DIRECTORY, "readOnly": True}]
+        container["lifecycle"] = {"preStop": {"sleep": {"seconds": 5}}}  # until the Service no longer leads here
+    return container
+
+
+def _probe(path: str) -> Json:
+    return {"httpGet": {"path": path, "port": "http"}, "timeoutSeconds": 5}
+
+
+def _webhook_metadata(options: Options) -> Json:
+    """Return the name and namespace of the Service, which its Certificate and Secret share."""
+    return {"name": f"{options.name}-webhook", "namespace": options.home}
+
+
+def _service(options: Options) -> Json:
+    spec = {"selector": {_APP: options.name}, "ports": [{"name": "webhook", "port": 443, "targetPort": "webhook"}]}
+    return {"apiVersion": "v1", "kind": "Service", "metadata": _webhook_metadata(options), "spec": spec}
+
+
+def _certificates(options: Options) -> Iterator[Json]:
+    """Yield the objects that make cert-manager issue the certificate of the Service.
+
+    It has a CA of its own, so that the caBundle stays valid when the certificate is renewed. With a self-signed
+    certificate, calls would fail after each renewal until the kubelet has updated the volume.
+    """
+
+    def manifest(kind: str, name: str, **spec: object) -> Json:
+        metadata = {"name": name, "namespace": options.home}
+        return {"apiVersion": "cert-manager.io/v1", "kind": kind, "metadata": metadata, "spec": spec}
+
+    root, ca, service = f"{options.name}-self-signed", f"{options.name}-ca", _webhook_metadata(options)["name"]
+    yield manifest("Issuer", root, selfSigned={})
+    yield manifest(
+        "Certificate", ca, isCA=True, commonName=ca, duration="87600h", secretName=ca, issuerRef={"name": root}
+    )
+    yield manifest("Issuer", ca, ca={"secretName": ca})
+    host = f"{service}.{options.home}.svc"
+    yield manifest("Certificate", service, dnsNames=[host], secretName=service, issuerRef={"name": ca})
+
+
+def _has_conversion_webhook(crd: Json) -> bool:
+    return "webhook" in crd["spec"].get("conversion", {})
+
+
+def _with_injected_ca(manifest: Json, options: Options) -> Json:
+    source = {"cert-manager.io/inject-ca-from": "{namespace}/{name}".format_map(_webhook_metadata(options))}
+    metadata = manifest["metadata"]
+    return manifest | {"metadata": metadata | {"annotations": metadata.get("annotations", {}) | source}}

@@ -1,0 +1,78 @@
+"""`Options`: what `pysedna manifests` cannot learn from the controller. The generated folder keeps them in a file."""
+
+import re
+
+import msgspec
+
+from informers import LabelSelector, SelectorError, yaml
+from pysedna.cli.common import NAMESPACE
+from pysedna.cli.manager_options import SUBDOMAIN
+
+OPTIONS_FILE = "options.yaml"
+
+# A Service's name starts with a letter, and the name of a shard's Deployment needs room for a suffix.
+_NAME = re.compile(r"[a-z]([-a-z0-9]{0,38}[a-z0-9])?")
+_RESERVED = ("admin", "cluster-admin", "edit", "view", "kube")  # built-in ClusterRoles, and kube-system
+
+
+class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
+    """The options, under their names on the command line. Paths are relative to the generated folder.
+
+    Raises ValueError if one is invalid.
+    """
+
+    file: str
+    name: str
+    image: str
+    install_namespace: str | None = msgspec.field(default=None, name="install-namespace")
+    namespaces: tuple[str, ...] = msgspec.field(default=(), name="namespace")
+    per_namespace: bool = msgspec.field(default=False, name="per-namespace")
+    selectors: tuple[str, ...] = msgspec.field(default=(), name="selector")
+    tls_secret: str | None = msgspec.field(default=None, name="tls-secret")
+    ca_file: str | None = msgspec.field(default=None, name="ca-file")
+
+    def __post_init__(self) -> None:
+        check_name(self.name, "--name")
+        if not re.fullmatch(r"\S+", self.image):
+            raise ValueError(f"--image: expected a name such as example.com/{self.name}:1, got {self.image!r}")
+        for option, names in (("--install-namespace", [self.home]), ("--namespace", self.namespaces)):
+            for name in names:
+                if not NAMESPACE.fullmatch(name):
+                    raise ValueError(f"{option}: {name!r} is not a valid namespace name")
+        if self.per_namespace and not self.namespaces:
+            raise ValueError("--per-namespace needs --namespace")
+        _check_selectors(self.selectors)
+        if (self.tls_secret is None) != (self.ca_file is None):
+            raise ValueError("--tls-secret and --ca-file must be used together")
+        if self.tls_secret is not None and not SUBDOMAIN.fullmatch(self.tls_secret):
+            raise ValueError(f"--tls-secret: {self.tls_secret!r} is not a valid Secret name")
+
+    @property
+    def home(self) -> str:
+        """The namespace in which the controller runs."""
+        return f"{self.name}-system" if self.install_namespace is None else self.install_namespace
+
+    def to_yaml(self) -> str:
+        """Return the text of `OPTIONS_FILE`."""
+        comment = "# Later runs and --check use these options. You can edit them; delete one to restore its default.\n"
+        return comment + yaml.dump(msgspec.to_builtins(self))
+
+
+def check_name(name: str, option: str) -> None:
+    """Raise ValueError unless the generated objects can have this name."""
+    if not _NAME.fullmatch(name):
+        raise ValueError(f"{option}: expected a letter and at most 39 more of a-z, 0-9 and '-', got {name!r}")
+    if name in _RESERVED:
+        raise ValueError(f"{option}: {name!r} would replace an object of Kubernetes itself; choose another name")
+
+
+def _check_selectors(texts: tuple[str, ...]) -> None:
+    try:
+        selectors = [LabelSelector.parse(text) for text in texts]
+    except SelectorError as error:
+        raise ValueError(f"--selector: {error}") from error
+    for text, selector in zip(texts, selectors, strict=True):
+        if selector.empty:
+            raise ValueError(f"--selector: expected a label selector such as example.com/shard=a, got {text!r}")
+        if selectors.count(selector) > 1:
+            raise ValueError(f"--selector: {text!r} is given twice")

@@ -1,0 +1,256 @@
+"""`pysedna manifests`: what it writes for a controller file, and how it treats the folder."""
+
+import base64
+import shlex
+import sys
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from informers import yaml
+from pysedna.cli import cli
+from pysedna.cli.manifests.objects import shards
+from pysedna.cli.manifests.options import Options
+
+PLAIN = """
+from pysedna.controller import CustomResource, Status, crd
+
+class Fish(CustomResource):
+    api_version = "example.com/v1"
+    spec: dict[str, str]
+    status: Status
+
+CRD = crd(Fish, plural="fish")
+
+def setup(manager):
+    manager.reconciler(Fish, lambda fish, context: None, owns=[("v1", "ConfigMap")])
+"""
+ADMISSION = PLAIN + "    manager.webhook(Fish, validate=lambda fish, request: None)\n"
+POD_ADMISSION = PLAIN + '    manager.webhook(("v1", "Pod"), default=lambda pod, request: None)\n'
+CONVERSION = "from tests.support.versions import CRD, setup"
+INJECT = "cert-manager.io/inject-ca-from"
+FILE, FOLDER = Path("controller.py"), Path("manifests")
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "Fish_Farm").mkdir()
+    monkeypatch.chdir(tmp_path / "Fish_Farm")
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    FILE.write_text(PLAIN)
+
+
+def manifests(arguments: str = "", *, code: int = 0, file: Path = FILE) -> str:
+    try:
+        result = CliRunner().invoke(cli, ["manifests", str(file), *shlex.split(arguments)], catch_exceptions=False)
+    finally:
+        sys.modules.pop(file.stem, None)
+    assert result.exit_code == code, result.output
+    return result.output
+
+
+def objects(kind: str) -> list[dict[str, Any]]:
+    names = yaml.load((FOLDER / "kustomization.yaml").read_text())["resources"]
+    return [each for name in names for each in yaml.load_all((FOLDER / name).read_text()) if each["kind"] == kind]
+
+
+def containers() -> list[dict[str, Any]]:
+    return [each["spec"]["template"]["spec"]["containers"][0] for each in objects("Deployment")]
+
+
+def snapshot() -> dict[str, bytes]:
+    return {path.name: path.read_bytes() for path in FOLDER.iterdir()}
+
+
+def test_a_controller_gets_a_namespace_its_crd_roles_and_a_deployment() -> None:
+    manifests()
+    assert [each["metadata"]["name"] for each in objects("Namespace")] == ["fish-farm-system"]
+    assert [each["metadata"]["name"] for each in objects("CustomResourceDefinition")] == ["fish.example.com"]
+    [cluster_role], [role] = objects("ClusterRole"), objects("Role")
+    assert {"fish", "fish/status", "configmaps"} < {
+        name for rule in cluster_role["rules"] for name in rule["resources"]
+    }
+    assert role["metadata"]["namespace"] == "fish-farm-system"
+    assert [rule["resourceNames"] for rule in role["rules"] if "resourceNames" in rule] == [["fish-farm"]]
+    assert not objects("Service") + objects("Certificate")
+
+
+def test_limited_namespaces_get_roles_and_no_cluster_role() -> None:
+    manifests("-n pond -n lake --install-namespace tools")
+    assert [role["metadata"]["namespace"] for role in objects("Role")] == ["lake", "pond", "tools"]
+    assert not objects("ClusterRole") + objects("Namespace")
+    [container] = containers()
+    assert {"--namespace=lake", "--namespace=pond"} < set(container["args"])
+
+
+@pytest.mark.parametrize("arguments", ["--selector a=1 --selector a=2 --selector !a", "-n a -n b -n c --per-namespace"])
+def test_shards_share_a_role_that_names_a_lease_for_each(arguments: str) -> None:
+    manifests(arguments)
+    assert len({tuple(container["args"]) for container in containers()}) == 3
+    assert len({str(each["spec"]["selector"]) for each in objects("Deployment")}) == 3
+    assert (
+        len([name for role in objects("Role") for rule in role["rules"] for name in rule.get("resourceNames", ())]) == 3
+    )
+    assert len(objects("ServiceAccount")) == 1
+
+
+@pytest.mark.parametrize(
+    ("selectors", "names"),
+    [
+        ((), ["x"]),
+        (("example.com/shard=a", "example.com/shard!=a"), ["x-shard-a", "x-shard-not-a"]),
+        (("!shard", "shard in (B, a)"), ["x-not-shard", "x-shard-in-b-a"]),
+    ],
+)
+def test_a_shard_is_named_after_its_selector(selectors: tuple[str, ...], names: list[str]) -> None:
+    assert [shard.name for shard in shards(Options(file="x.py", name="x", image="x", selectors=selectors))] == names
+
+
+def test_similar_and_long_selectors_give_distinct_valid_names() -> None:
+    selectors = ("a=b.c", "a=b-c", "a=" + "x" * 63, "a=" + "x" * 62)
+    names = {shard.name for shard in shards(Options(file="x.py", name="x", image="x", selectors=selectors))}
+    assert len(names) == 4
+    assert max(map(len, names)) == 63
+
+
+@pytest.mark.parametrize(
+    ("source", "kind"), [(ADMISSION, "ValidatingWebhookConfiguration"), (CONVERSION, "CustomResourceDefinition")]
+)
+def test_cert_manager_issues_the_certificate_that_the_pods_mount_and_the_server_trusts(source: str, kind: str) -> None:
+    FILE.write_text(source)
+    manifests("--name fish")
+    [caller], [service], [deployment], [ca, certificate] = map(objects, (kind, "Service", "Deployment", "Certificate"))
+    assert caller["metadata"]["annotations"] == {INJECT: "{namespace}/{name}".format_map(certificate["metadata"])}
+    assert certificate["spec"]["dnsNames"] == ["{name}.{namespace}.svc".format_map(service["metadata"])]
+    issuers = {each["metadata"]["name"]: each["spec"] for each in objects("Issuer")}
+    assert issuers[certificate["spec"]["issuerRef"]["name"]] == {"ca": {"secretName": ca["spec"]["secretName"]}}
+    pod = deployment["spec"]["template"]
+    assert pod["spec"]["volumes"][0]["secret"] == {"secretName": certificate["spec"]["secretName"]}
+    assert service["spec"]["selector"].items() < pod["metadata"]["labels"].items()
+
+
+def test_a_pod_that_converts_is_ready_before_its_caches_have_synced() -> None:
+    FILE.write_text(CONVERSION)
+    manifests()
+    assert containers()[0]["readinessProbe"]["httpGet"]["path"] == "/readyz/webhooks"
+
+
+def test_a_webhook_for_pods_never_blocks_its_own_pods() -> None:
+    FILE.write_text(POD_ADMISSION)
+    manifests("--install-namespace tools")
+    [exemption] = objects("MutatingWebhookConfiguration")[0]["webhooks"][0]["namespaceSelector"]["matchExpressions"]
+    assert exemption["operator"] == "NotIn"
+    assert "tools" in exemption["values"]
+    assert "would block the start of its own pods" in manifests("--namespace tools", code=1)
+
+
+def test_only_the_certificate_of_a_ca_file_is_copied(issue: Callable[[str], tuple[Path, Path]]) -> None:
+    certificate, key = (path.read_bytes() for path in issue("ca"))
+    FILE.write_text(ADMISSION)
+    Path("ca.pem").write_bytes(key)
+    assert "expected a certificate in PEM format" in manifests("--tls-secret given --ca-file ca.pem", code=1)
+    Path("ca.pem").write_bytes(key + certificate)
+    manifests("--tls-secret given --ca-file ca.pem")
+    [webhook] = objects("ValidatingWebhookConfiguration")[0]["webhooks"]
+    assert base64.b64decode(webhook["clientConfig"]["caBundle"]) == certificate
+    assert objects("Deployment")[0]["spec"]["template"]["spec"]["volumes"][0]["secret"] == {"secretName": "given"}
+    assert not any(b"cert-manager" in text for text in snapshot().values())
+
+
+def test_the_check_remembers_the_options_in_any_directory(
+    monkeypatch: pytest.MonkeyPatch, issue: Callable[[str], tuple[Path, Path]]
+) -> None:
+    FILE.write_text(ADMISSION)
+    Path("ca.pem").write_bytes(issue("ca")[0].read_bytes())
+    manifests("--image fish:2 -n pond --selector a=b --tls-secret given --ca-file ca.pem")
+    monkeypatch.chdir(Path.cwd().rename("../clone").resolve().parent)
+    assert manifests("--check", file=Path("clone/controller.py")) == "clone/manifests is up to date\n"
+
+
+def test_an_option_stays_until_it_is_replaced_or_deleted() -> None:
+    manifests("--image fish:2 --namespace pond")
+    manifests("--image fish:3")
+    assert (containers()[0]["image"], objects("ClusterRole")) == ("fish:3", [])
+    saved = FOLDER / "options.yaml"
+    saved.write_text(saved.read_text().replace("namespace:\n- pond\n", ""))
+    manifests()
+    assert objects("ClusterRole")
+    saved.write_text(saved.read_text() + "replicas: 3\n")
+    assert "unknown field `replicas` (with the options in manifests/options.yaml)" in manifests(code=2)
+
+
+def test_the_check_names_each_stale_file_and_the_command_and_writes_nothing() -> None:
+    FILE.write_text(ADMISSION)
+    manifests()
+    FILE.write_text(PLAIN)
+    (FOLDER / "rbac.yaml").unlink()
+    before = snapshot()
+    assert manifests("--check --selector '!a'", code=1).splitlines() == [
+        "manifests/certificate.yaml is obsolete",
+        "manifests/deployment.yaml is outdated",
+        "manifests/kustomization.yaml is outdated",
+        "manifests/options.yaml is outdated",
+        "manifests/rbac.yaml is missing",
+        "manifests/webhooks.yaml is obsolete",
+        "error: the manifests are not up to date; run: pysedna manifests controller.py '--selector=!a'",
+    ]
+    assert snapshot() == before
+
+
+def test_objects_that_kubectl_apply_would_leave_behind_are_named() -> None:
+    FILE.write_text(ADMISSION)
+    manifests("--name fish")
+    FILE.write_text(PLAIN)
+    output = manifests("--selector a=b")
+    assert "kubectl delete deployment fish --namespace fish-system\n" in output
+    assert "kubectl delete validatingwebhookconfiguration fish\n" in output
+    assert not (FOLDER / "webhooks.yaml").exists()
+    assert "kubectl delete" not in manifests("--image fish:2")
+
+
+def test_files_of_the_user_are_neither_deleted_nor_overwritten() -> None:
+    manifests()
+    (FOLDER / "copy.yaml").write_bytes((FOLDER / "deployment.yaml").read_bytes())
+    before = snapshot()
+    assert manifests() == manifests("--check") == "manifests is up to date\n"
+    (FOLDER / "webhooks.yaml").write_text("mine")
+    FILE.write_text(ADMISSION)
+    assert "manifests/webhooks.yaml is not a generated file" in manifests(code=1)
+    assert snapshot() == before | {"webhooks.yaml": b"mine"}
+
+
+def test_another_file_does_not_take_over_the_folder() -> None:
+    manifests()
+    other = FILE.rename("other_fish.py")
+    assert "is for the file ../controller.py" in manifests(file=other, code=1)
+    manifests("--output other", file=other)
+    assert "name: other-fish\n" in Path("other/options.yaml").read_text()
+
+
+def test_a_request_in_setup_is_explained() -> None:
+    FILE.write_text(PLAIN + '    manager.client.resource("v1", "Pod").get("a/b")\n')
+    assert "setup cannot send requests" in manifests(code=1)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("--name 1st", "--name: expected a letter"),
+        ("--name admin", "would replace an object of Kubernetes itself"),
+        ("--image ''", "--image: expected a name"),
+        ("--namespace A", "--namespace: 'A' is not a valid"),
+        ("--install-namespace ''", "--install-namespace: '' is not a valid"),
+        ("--per-namespace", "--per-namespace needs --namespace"),
+        ("--selector ''", "--selector: expected a label selector"),
+        ("--selector 'a in'", "--selector: label selector 'a in'"),
+        ("--selector a=b --selector 'a = b'", "is given twice"),
+        ("--tls-secret given", "must be used together"),
+    ],
+)
+def test_a_wrong_option_is_named_and_nothing_is_written(arguments: str, message: str) -> None:
+    assert message in manifests(arguments, code=2)
+    assert not FOLDER.exists()
