@@ -23,9 +23,11 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
     run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", wheel)
     run(python, "-c", f"import {', '.join(PACKAGES.split())}")
     assert "Run the controllers" in run(pysedna, "--help")
-    run(pysedna, "new", "backups")
-    files = sorted(str(path.relative_to(tmp_path / "backups")) for path in (tmp_path / "backups").rglob("*.*"))
-    manifests = ["manifests/crd.yaml", "manifests/deployment.yaml", "manifests/rbac.yaml"]
-    assert files == ["README.md", "controller.py", *manifests, "pyproject.toml", "test_controller.py"]
     run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", f"{wheel}[models]")
-    assert run(pysedna, "crds", "backups/controller.py") == (tmp_path / "backups/manifests/crd.yaml").read_text()
+    run(pysedna, "new", "backups")
+    files = sorted(path.name for path in (tmp_path / "backups").iterdir())
+    assert (
+        " ".join(files)
+        == "Dockerfile README.md controller.py manifests pyproject.toml requirements.txt test_controller.py"
+    )
+    assert run(pysedna, "crds", "backups/controller.py") in (tmp_path / "backups/manifests/crds.yaml").read_text()

@@ -1,32 +1,36 @@
 """`pysedna new`: writes a small project with a controller, from the files in the directory `project`."""
 
+import sys
 from pathlib import Path
 
 import click
 
-from pysedna.cli.common import NAMESPACE, Failure
+from pysedna.cli.common import Failure
+from pysedna.cli.manifests import DEFAULT_FOLDER, folder, generate
 
 TEMPLATE = Path(__file__).parent / "project"
 
 
-def _name(context: click.Context, option: click.Parameter, value: str) -> str:
-    if not NAMESPACE.fullmatch(value):
-        message = (
-            "use at most 63 of the characters a-z, 0-9 and '-', because the image and its Deployment get this name."
-        )
-        raise click.BadParameter(f"{value!r}: {message}")
-    return value
-
-
 @click.command("new")
-@click.argument("name", callback=_name)
+@click.argument("name")
 def command(name: str) -> None:
     """Write a project with a controller, its tests and its manifests into the new directory NAME."""
+    from informers.extras import needs_extra
+    from pysedna.cli.manifests.options import check_name
+
+    try:
+        check_name(name, "NAME")
+    except ValueError as error:
+        raise click.UsageError(str(error)) from error
     directory = Path(name)
     if directory.exists():
         raise Failure(f"{name} already exists")
-    for source in (*TEMPLATE.glob("[!_.]*.*"), TEMPLATE / "Dockerfile", *TEMPLATE.glob("manifests/*.yaml")):
-        target = directory / source.relative_to(TEMPLATE)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(source.read_text().replace("PROJECT", name))
+    with needs_extra("localcluster", "a new project"):
+        import lightkube  # noqa: F401 - the controller imports it, and is loaded below
+    directory.mkdir()
+    for source in (*TEMPLATE.glob("[!_.]*.*"), TEMPLATE / "Dockerfile"):
+        (directory / source.name).write_text(source.read_text().replace("PROJECT", name))
+    sys.dont_write_bytecode = True  # leave no __pycache__ in the project
+    manifests = directory / DEFAULT_FOLDER
+    folder.update(manifests, generate(directory / "controller.py", manifests, {"name": name}))
     click.echo(f"created {name}; next: cd {name}; pysedna run --local --reload controller.py")

@@ -31,11 +31,6 @@ def test_the_tests_and_the_linter_of_a_new_project_pass(project: Path) -> None:
         assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_the_manifest_of_a_new_project_has_the_crd_of_its_controller(project: Path) -> None:
-    printed = subprocess.run([*PYSEDNA, "crds", "controller.py"], cwd=project, capture_output=True, check=True)
-    assert printed.stdout == (project / "manifests/crd.yaml").read_bytes()
-
-
 def test_a_file_without_a_crd_is_told_how_to_define_one(tmp_path: Path) -> None:
     (tmp_path / "empty.py").touch()
     printed = subprocess.run([*PYSEDNA, "crds", "empty.py"], cwd=tmp_path, capture_output=True, text=True, check=True)

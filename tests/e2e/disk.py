@@ -139,7 +139,7 @@ def _write_disk(folder: Path, programs: Path) -> None:
     _build_image("hog:1", GUEST, "FROM python:3.13-slim", "COPY hog.pl /", 'CMD ["perl", "/hog.pl"]')
     with tempfile.TemporaryDirectory() as projects:
         _run("pysedna", "new", "demo", cwd=projects)
-        _buildah(*_BUILD, "--tag=demo:1", Path(projects, "demo"))
+        _buildah(*_BUILD, "--tag=demo:1", f"--build-context=pysedna={ROOT}", Path(projects, "demo"))
     for image in ("pause:1", "pysedna:0.1.0", "worker:1", "hog:1", "demo:1"):
         archive = node / f"mnt/{image.partition(':')[0]}.tar"
         archive.unlink(missing_ok=True)

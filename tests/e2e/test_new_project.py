@@ -4,8 +4,8 @@ from tests.e2e.node import Node
 
 
 def test_a_new_project_reconciles_in_a_pod(node: Node) -> None:
-    node.host("pysedna new demo; cd demo; kubectl apply -f manifests/")
-    node.wait_for_rollout("deployment/demo")
+    node.host("pysedna new demo; kubectl apply -k demo/manifests")
+    node.wait_for_rollout("--namespace demo-system deployment/demo")
     plan = {
         "apiVersion": "example.com/v1",
         "kind": "BackupPlan",
@@ -15,4 +15,4 @@ def test_a_new_project_reconciles_in_a_pod(node: Node) -> None:
     node.apply(plan)
     node.wait("deployment/plan --for create")
     node.wait("backupplan/plan --for condition=Ready=False")  # this cluster has no volumes
-    node.host("kubectl delete backupplan/plan; kubectl delete -f demo/manifests/")
+    node.host("kubectl delete backupplan/plan; kubectl delete -k demo/manifests")

@@ -1,5 +1,8 @@
+import subprocess
+import sys
 import threading
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from informers import Client, to_json
@@ -21,6 +24,12 @@ def test_the_deployment_follows_the_plan() -> None:
     pod = to_json(deployment_of(PLAN))["spec"]["template"]["spec"]
     assert pod["volumes"][0]["persistentVolumeClaim"] == {"claimName": "data"}
     assert {"name": "HOURS", "value": "6"} in pod["containers"][0]["env"]
+
+
+def test_the_manifests_are_up_to_date() -> None:
+    command = [sys.executable, "-m", "pysedna", "manifests", "--check", "controller.py"]
+    result = subprocess.run(command, cwd=Path(__file__).parent, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stderr
 
 
 # assert_converges plays these steps many times, each time with a crash, a failed write or another fault.
