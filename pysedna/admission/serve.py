@@ -17,10 +17,11 @@ __all__ = ["serve_webhooks", "server_for"]
 
 @contextmanager
 def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str = f":{PORT}") -> Iterator[int]:
-    """Serve the webhooks of a manager over HTTPS, and yield the port. `pysedna run` does this for you.
+    """Serve the webhooks and conversions of a manager over HTTPS, and yield the port. `pysedna run` does this for you.
 
     Call `Manager.run` inside the block. The server then answers before the first reconcile and after the last one,
-    whose writes may need it, and whether or not this replica leads. It adds the readiness check "webhooks".
+    whose writes may need it, and whether or not this replica leads. It adds the readiness check "webhooks". With
+    conversions, probe only /readyz/webhooks: a cache may need them to sync, and a Service leads only to ready pods.
 
     :param manager: its webhooks must all have been declared
     :param certificate: valid for the name of the Service through which the API server connects
@@ -36,6 +37,8 @@ def server_for(
 ) -> AdmissionServer:
     """Return a server, not yet started, for the webhooks of `manager` and the `extra` handlers."""
     handlers = {webhook.path: handler(webhook) for webhook in manager.webhooks()}
-    server = AdmissionServer(address, certificate, {**handlers, **(extra or {})}, registry=manager.registry)
+    handlers |= extra or {}
+    conversions = manager.conversions()
+    server = AdmissionServer(address, certificate, handlers, conversions=conversions, registry=manager.registry)
     manager.add_ready_check("webhooks", server.check)
     return server

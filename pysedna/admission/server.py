@@ -7,7 +7,7 @@ import logging
 import threading
 import time
 import traceback
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
 from queue import SimpleQueue
@@ -17,8 +17,10 @@ from aiohttp import web
 
 from informers.redaction import redact, redact_record
 from pysedna.admission.certificate import Certificate
+from pysedna.admission.conversion import review_conversion
 from pysedna.admission.metrics import AdmissionMetrics, CollectorRegistry
 from pysedna.admission.review import Handler, Request, Response, decode, decode_uid, deny, encode
+from pysedna.controller.webhooks.conversion import CONVERSION_PATH, Conversion
 from pysedna.serving.addresses import parse_address
 from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate, text_error
@@ -44,6 +46,7 @@ class AdmissionServer:
     :param certificate: what the server identifies itself with
     :param handlers: maps paths such as "/validate-pods" to functions that return `allow(...)`, `deny(...)` or
         `patch(...)`. If one raises, the request is denied, whatever the failure policy of the webhook is.
+    :param conversions: if there are any, ConversionReviews are answered at /convert
     :param registry: where to export the metrics, for example `manager.registry`; two servers cannot share one
     :param max_decoded_bytes: a review whose objects would take more memory is denied without calling the handler
     :raises ValueError: the address or a path is malformed
@@ -55,6 +58,7 @@ class AdmissionServer:
         certificate: Certificate,
         handlers: Mapping[str, Handler],
         *,
+        conversions: Sequence[Conversion] = (),
         registry: CollectorRegistry | None = None,
         max_decoded_bytes: int = 32 << 20,
     ) -> None:
@@ -63,8 +67,10 @@ class AdmissionServer:
             raise ValueError(f"handlers: expected paths such as '/validate', got {wrong[0]!r}")
         self._address = parse_address(address)
         self._certificate = certificate
-        self._handlers = dict(handlers)
-        self._metrics = AdmissionMetrics(registry if registry is not None else CollectorRegistry(), self._handlers)
+        self._reviewers = {path: partial(self._review, path, handler) for path, handler in handlers.items()}
+        if conversions:
+            self._reviewers[CONVERSION_PATH] = partial(review_conversion, conversions, max_decoded_bytes)
+        self._metrics = AdmissionMetrics(registry if registry is not None else CollectorRegistry(), self._reviewers)
         self._max_decoded_bytes = max_decoded_bytes
         self._server: HttpServer | None = None
 
@@ -119,15 +125,15 @@ class AdmissionServer:
         """Return the status, the content type and the body of the response to a POST request.
 
         :param path: the path of the URL, which selects the handler
-        :param body: an `admission.k8s.io/v1` AdmissionReview as JSON
+        :param body: an `admission.k8s.io/v1` AdmissionReview, or a ConversionReview, as JSON
         """
         path = path.partition("?")[0]
-        handler = self._handlers.get(path)
-        if handler is None:
-            return 404, "text/plain; charset=utf-8", f"use {' or '.join(self._handlers)}\n".encode()
+        review = self._reviewers.get(path)
+        if review is None:
+            return 404, "text/plain; charset=utf-8", f"use {' or '.join(self._reviewers)}\n".encode()
         start = time.monotonic()
         try:
-            result, answer = self._review(path, handler, body)
+            result, answer = review(body)
         except ValueError as error:
             _log.warning("%s: %s", path, error)
             self._metrics.observe(path, "invalid", time.monotonic() - start)
