@@ -16,8 +16,13 @@ def command(file: Path | None) -> None:
     """
     if file is not None:
         from pysedna.cli.controller_file import ControllerFile
+        from pysedna.crd.definition import needs_conversion
 
-        print_yaml(ControllerFile(file).crds())
+        definitions = ControllerFile(file).crds()
+        for definition in filter(needs_conversion, definitions):
+            name = definition["metadata"]["name"]
+            click.echo(f"{name} cannot be installed without its conversion webhook: use pysedna manifests", err=True)
+        print_yaml(definitions)
         return
     from pysedna.sedna.api.crds import crds
 

@@ -154,24 +154,54 @@ def _run(options: RunOptions) -> None:
     controllers = ControllerFile(options.file)
 
     def setup(manager: "Manager") -> None:
-        if options.install_crds:
-            _install(manager.client, controllers.crds())
+        crds = controllers.crds() if options.install_crds else []
+        # Whether a CRD with several versions needs the conversion webhook is known only after `setup`.
+        versioned = [crd for crd in crds if len(crd["spec"]["versions"]) > 1]
+        _install(manager.client, [crd for crd in crds if crd not in versioned])
         controllers.add_to(manager)
+        if options.install_crds:
+            _check_conversions(manager, crds, options)
+        if not manager.conversions():
+            _install(manager.client, versioned)
         if options.webhooks:
-            _serve_webhooks(manager, options, servers)
+            _serve_webhooks(manager, versioned if manager.conversions() else [], options, servers)
 
     with ExitStack() as servers:
         options.run(setup)
 
 
-def _serve_webhooks(manager: "Manager", options: RunOptions, servers: ExitStack) -> None:
-    """Serve the webhooks of the manager until `servers` is closed."""
-    paths = ", ".join(webhook.path for webhook in manager.webhooks())
+def _check_conversions(manager: "Manager", crds: Sequence[dict[str, Any]], options: RunOptions) -> None:
+    """Raise Failure unless the CRDs can be installed with the conversions that they need."""
+    from pysedna.controller.webhooks.conversion import check_conversions
+
+    try:
+        check_conversions(crds, manager.conversions())
+    except ValueError as error:
+        raise Failure(f"{options.file}: {error}") from None
+    if not manager.conversions():
+        return
+    problem = f"{options.file} converts between API versions"
+    if not options.local:
+        raise Failure(f"{problem}, so install its CRDs with `pysedna manifests` instead of --install-crds")
+    if options.control_plane != "real":
+        raise Failure(f"{problem}, which the embedded cluster cannot do: add --control-plane real")
+    if not options.webhooks:
+        raise Failure(f"{problem}, which needs its webhooks: remove --no-webhooks")
+
+
+def _serve_webhooks(
+    manager: "Manager", crds: Sequence[dict[str, Any]], options: RunOptions, servers: ExitStack
+) -> None:
+    """Serve the webhooks of the manager until `servers` is closed. With --local, install `crds` to call them."""
+    from pysedna.controller.webhooks.conversion import CONVERSION_PATH
+
+    conversion = [CONVERSION_PATH] if manager.conversions() else []
+    paths = ", ".join([*(webhook.path for webhook in manager.webhooks()), *conversion])
     if options.local and (paths or options.reload):  # the previous version of the file may have had webhooks
         from pysedna.testing import local_webhooks
 
         with control_plane_errors():  # `keep`, so that no write passes unchecked during a reload
-            servers.enter_context(local_webhooks(manager, keep=True))
+            servers.enter_context(local_webhooks(manager, crds=crds, keep=True))
         if paths:
             _log.info("the cluster calls the webhooks %s", paths)
     elif paths:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import base64
 import secrets
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from informers.errors import NotFoundError
 from informers.objects.views import Json
@@ -23,8 +23,9 @@ from pysedna.controller.webhooks.configurations import (
     webhook_configurations,
     with_path,
 )
+from pysedna.controller.webhooks.conversion import with_conversion_webhook
 from pysedna.testing.certificate import self_signed
-from pysedna.testing.control_plane.install import create_or_replace, wait_until
+from pysedna.testing.control_plane.install import create_or_replace, install_crds, wait_until
 
 if TYPE_CHECKING:
     from pysedna.admission.review import Request, Response
@@ -34,17 +35,22 @@ _WAIT_SECONDS = 60.0
 
 
 @contextmanager
-def local_webhooks(manager: Manager, *, client: Client | None = None, keep: bool = False) -> Iterator[None]:
+def local_webhooks(
+    manager: Manager, *, crds: Sequence[Mapping[str, Any]] = (), client: Client | None = None, keep: bool = False
+) -> Iterator[None]:
     """Serve the webhooks of a manager, and make a `LocalCluster` or `ControlPlane` call them within the block.
 
     The manager does not have to run. The server listens on loopback with a new certificate, which needs the program
     ``openssl``. The configurations are named after the manager, and limited to its namespaces.
 
-    :param manager: its webhooks must all have been declared, and their CRDs installed
+    :param manager: its webhooks must all have been declared, and their CRDs installed or among `crds`
+    :param crds: installed first, and left in place. Those with conversions need a real control plane, and can convert
+        only within the block. Without `crds`, conversions are not used
     :param client: may write webhook configurations and Leases; by default that of the manager
     :param keep: leave the configurations in place afterwards, so that writes fail until the next call replaces them
-    :raises ApiError: a configuration is refused
+    :raises ApiError: a configuration or a CRD is refused
     :raises ServerStartError: the API server has not called the server within a minute; a `FakeClient` never does
+    :raises ValueError: the conversions do not match the versions of `crds`
     """
     from pysedna.admission import Certificate  # needs an extra, and pytest loads this package in every project
     from pysedna.admission.serve import server_for
@@ -57,6 +63,9 @@ def local_webhooks(manager: Manager, *, client: Client | None = None, keep: bool
         server = stack.enter_context(server_for(manager, Certificate(certificate, key), f"{_HOST}:0", handlers))
         authority = base64.b64encode(certificate.read_bytes()).decode()
         client_config = {"url": f"https://{_HOST}:{server.port}", "caBundle": authority}
+        if crds:
+            definitions = with_conversion_webhook(crds, manager.conversions(), client_config)
+            install_crds(client, definitions, timeout=_WAIT_SECONDS)
         configurations = webhook_configurations(
             manager.webhooks(),
             name=manager.name,
