@@ -36,8 +36,8 @@ class RequestMetrics:
 
     The names are client-go's: `rest_client_requests_total` by `code` (``<error>`` if there was no response),
     `method` and `host`; `rest_client_request_duration_seconds`, `rest_client_request_size_bytes` and
-    `rest_client_response_size_bytes` by `verb` and `host`. Each attempt is counted, so a retried request counts
-    twice. For a watch, only opening it is counted.
+    `rest_client_response_size_bytes` by `verb`, which is also the HTTP method, and `host`. Each attempt is counted, so
+    a retried request counts twice. For a watch, only opening it is counted.
 
     :param registry: where to register; None creates a new registry, available as the attribute `registry`
     :param then: also called with each trace, for example to log requests
@@ -70,9 +70,9 @@ class RequestMetrics:
         host = urlsplit(trace.url).netloc
         code = "<error>" if trace.status is None else str(trace.status)
         self._requests.labels(code, trace.method, host).inc()
-        self._seconds.labels(trace.verb, host).observe(trace.seconds)
-        self._sent.labels(trace.verb, host).observe(trace.sent_bytes)
-        self._received.labels(trace.verb, host).observe(trace.received_bytes)
+        self._seconds.labels(trace.method, host).observe(trace.seconds)
+        self._sent.labels(trace.method, host).observe(trace.sent_bytes)
+        self._received.labels(trace.method, host).observe(trace.received_bytes)
         if self._then is not None:
             self._then(trace)
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from workqueue.core import Statistics
@@ -54,26 +54,28 @@ class PrometheusMetricsProvider:
     The provider is a collector: `registry.unregister(provider)` removes all its metrics.
 
     :param registry: the registry to use, by default a new one; also available as the attribute `registry`
+    :param labels: the labels whose value is the name of the queue; controller-runtime has `name` and `controller`
     :raises ValueError: one of the names is already registered there
     """
 
-    def __init__(self, registry: CollectorRegistry | None = None) -> None:
+    def __init__(self, registry: CollectorRegistry | None = None, *, labels: Sequence[str] = ("name",)) -> None:
         from prometheus_client import CollectorRegistry, Histogram
 
         self.registry = CollectorRegistry() if registry is None else registry
+        self._labels = labels
         self._lock = threading.Lock()
         self._sources: dict[str, _Source] = {}
         self._queue_duration = Histogram(
             "workqueue_queue_duration_seconds",
             "Seconds that items waited in the queue before they were processed.",
-            ["name"],
+            labels,
             buckets=_BUCKETS,
             registry=None,
         )
         self._work_duration = Histogram(
             "workqueue_work_duration_seconds",
             "Seconds that it took to process items.",
-            ["name"],
+            labels,
             buckets=_BUCKETS,
             registry=None,
         )
@@ -84,7 +86,9 @@ class PrometheusMetricsProvider:
         """See `MetricsProvider.queue`."""
         with self._lock:
             self._sources.setdefault(name, _Source()).add(statistics)
-        return _QueueDurations(self._queue_duration.labels(name).observe, self._work_duration.labels(name).observe)
+        values = [name] * len(self._labels)
+        queued, worked = self._queue_duration.labels(*values), self._work_duration.labels(*values)
+        return _QueueDurations(queued.observe, worked.observe)
 
     def describe(self) -> Iterator[Metric]:
         """Return the names of the metrics; called by the registry, which rejects duplicates."""
@@ -94,29 +98,31 @@ class PrometheusMetricsProvider:
         """Return the current metrics; called by the registry at each scrape."""
         from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily
 
-        depth = GaugeMetricFamily("workqueue_depth", "Number of queued items, except delayed ones.", labels=["name"])
-        adds = CounterMetricFamily("workqueue_adds", "Total number of items added to the queue.", labels=["name"])
+        labels = self._labels
+        depth = GaugeMetricFamily("workqueue_depth", "Number of queued items, except delayed ones.", labels=labels)
+        adds = CounterMetricFamily("workqueue_adds", "Total number of items added to the queue.", labels=labels)
         retries = CounterMetricFamily(
-            "workqueue_retries", "Total number of items added with a delay or a rate limit.", labels=["name"]
+            "workqueue_retries", "Total number of items added with a delay or a rate limit.", labels=labels
         )
         unfinished = GaugeMetricFamily(
             "workqueue_unfinished_work_seconds",
             "Seconds since processing started, summed over the items being processed.",
-            labels=["name"],
+            labels=labels,
         )
         longest = GaugeMetricFamily(
             "workqueue_longest_running_processor_seconds",
             "Seconds since processing started, for the item that is taking longest.",
-            labels=["name"],
+            labels=labels,
         )
         with self._lock:
             for name, source in self._sources.items():
                 total_adds, total_retries, snapshots = source.read()
-                depth.add_metric([name], sum(snapshot.ready + snapshot.pending for snapshot in snapshots))
-                adds.add_metric([name], total_adds)
-                retries.add_metric([name], total_retries)
-                unfinished.add_metric([name], sum(snapshot.unfinished_seconds for snapshot in snapshots))
-                longest.add_metric([name], max((snapshot.longest_processing for snapshot in snapshots), default=0.0))
+                values = [name] * len(labels)
+                depth.add_metric(values, sum(snapshot.ready + snapshot.pending for snapshot in snapshots))
+                adds.add_metric(values, total_adds)
+                retries.add_metric(values, total_retries)
+                unfinished.add_metric(values, sum(snapshot.unfinished_seconds for snapshot in snapshots))
+                longest.add_metric(values, max((snapshot.longest_processing for snapshot in snapshots), default=0.0))
         yield from (depth, adds, retries, unfinished, longest)
         yield from self._queue_duration.collect()
         yield from self._work_duration.collect()

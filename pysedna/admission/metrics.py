@@ -1,34 +1,53 @@
-"""Prometheus metrics of admission webhooks, under the name that controller-runtime uses."""
+"""Prometheus metrics of webhooks, with the names, labels and buckets that controller-runtime uses."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import AbstractContextManager, nullcontext
 
-from prometheus_client import CollectorRegistry, Histogram
+from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 
 __all__ = ["AdmissionMetrics", "CollectorRegistry"]
 
-_RESULTS = ("allowed", "denied", "failed", "invalid")
+_PREFIX = "controller_runtime_webhook"
+_SECONDS = tuple(10.0**exponent for exponent in range(-8, 4))
+_CODES = {"allowed": "200", "denied": "200", "failed": "200", "invalid": "400"}
 
 
 class AdmissionMetrics:
-    """Exports `controller_runtime_webhook_latency_seconds`, a histogram with the labels `webhook` and `result`.
+    """Exports `controller_runtime_webhook_*`, and `pysedna_webhook_reviews_total` with the label `result`.
 
-    `webhook` is the path. The results are allowed, denied, failed (the handler raised) and invalid (not a review).
+    The label `webhook` is the path. The results are allowed, denied, failed (the handler raised, which also counts as a
+    panic) and invalid (not a review).
     """
 
     def __init__(self, registry: CollectorRegistry, paths: Iterable[str]) -> None:
         self._seconds = Histogram(
-            "controller_runtime_webhook_latency_seconds",
-            "Duration of admission reviews in seconds, by webhook and result",
-            ["webhook", "result"],
-            registry=registry,
-            buckets=(0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1.0, 2.5, 5.0, 10.0),
+            f"{_PREFIX}_latency_seconds", "Duration of reviews", ["webhook"], registry=registry, buckets=_SECONDS
         )
-        for path in paths:
-            for result in _RESULTS:
-                self._seconds.labels(path, result)
+        self._requests = Counter(
+            f"{_PREFIX}_requests", "Total number of reviews by HTTP status code", ["webhook", "code"], registry=registry
+        )
+        self._results = Counter(
+            "pysedna_webhook_reviews", "Total number of reviews by result", ["webhook", "result"], registry=registry
+        )
+        self._panics = Counter(f"{_PREFIX}_panics", "Total number of exceptions in handlers", registry=registry)
+        gauge = Gauge(f"{_PREFIX}_requests_in_flight", "Number of unanswered reviews", ["webhook"], registry=registry)
+        self._in_flight = {path: gauge.labels(path) for path in paths}
+        for path in self._in_flight:
+            self._seconds.labels(path)
+            for result, code in _CODES.items():
+                self._requests.labels(path, code)
+                self._results.labels(path, result)
+
+    def in_flight(self, path: str) -> AbstractContextManager[object]:
+        """Count a request during the block, unless its path is not that of a webhook."""
+        return self._in_flight[path].track_inprogress() if path in self._in_flight else nullcontext()
 
     def observe(self, path: str, result: str, seconds: float) -> None:
         """Count one review."""
-        self._seconds.labels(path, result).observe(seconds)
+        self._seconds.labels(path).observe(seconds)
+        self._requests.labels(path, _CODES[result]).inc()
+        self._results.labels(path, result).inc()
+        if result == "failed":
+            self._panics.inc()

@@ -166,14 +166,15 @@ class AdmissionServer:
                 result.set_exception(error)
 
         small = len(body) <= _SMALL_BODY and decoded_size(body) <= _SMALL_DECODED
-        async with self._small if small else self._large:
-            activate()
-            review = partial(respond, request.path, body)
-            if small:  # unlike the thread of an executor, a daemon lets the process exit while a handler hangs
-                threading.Thread(target=review, name="admission-review", daemon=True).start()
-            else:
-                self._large_reviews.put(review)
-            status, content_type, answer = await asyncio.wrap_future(result)
+        with self._metrics.in_flight(request.path):
+            async with self._small if small else self._large:
+                activate()
+                review = partial(respond, request.path, body)
+                if small:  # unlike the thread of an executor, a daemon lets the process exit while a handler hangs
+                    threading.Thread(target=review, name="admission-review", daemon=True).start()
+                else:
+                    self._large_reviews.put(review)
+                status, content_type, answer = await asyncio.wrap_future(result)
         return web.Response(status=status, body=answer, headers={"Content-Type": content_type})
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
+from prometheus_client import CollectorRegistry
 
 from leaderelection import Config
 from pysedna.admission import Certificate, serve_webhooks
@@ -162,7 +163,7 @@ def test_a_manager_serves_webhooks_without_being_the_leader(pair: tuple[Path, Pa
             stop.set()
         running.result(300)
     labels = {"webhook": path, "result": "allowed"}
-    assert manager.registry.get_sample_value("controller_runtime_webhook_latency_seconds_count", labels) == 1
+    assert manager.registry.get_sample_value("pysedna_webhook_reviews_total", labels) == 1
 
 
 def test_large_reviews_do_not_keep_small_ones_waiting(pair: tuple[Path, Path]) -> None:
@@ -174,10 +175,14 @@ def test_large_reviews_do_not_keep_small_ones_waiting(pair: tuple[Path, Path]) -
             go.wait()
         return allow()
 
-    server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: handler})
+    registry = CollectorRegistry()
+    server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {PATH: handler}, registry=registry)
     with server, connect(server.port, pair[0]) as large, connect(server.port, pair[0]) as small:
         large.request("POST", PATH, review("large") + b" " * 100_000)
         assert reached.wait(30)
         assert ask(small, review("small"))[0] == 200
+        waiting = registry.get_sample_value("controller_runtime_webhook_requests_in_flight", {"webhook": PATH})
         go.set()
         assert large.getresponse().status == 200
+    answered = registry.get_sample_value("controller_runtime_webhook_requests_total", {"webhook": PATH, "code": "200"})
+    assert (waiting, answered) == (1, 2)

@@ -3,6 +3,8 @@
 import base64
 import json
 import os
+import re
+import shutil
 import subprocess
 import sys
 import threading
@@ -11,13 +13,16 @@ from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import IO
+from unittest.mock import ANY
 
 import pytest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 from opentelemetry.proto.trace.v1.trace_pb2 import Status
+from prometheus_client.parser import text_string_to_metric_families
 
 from pysedna.cli.run import lease_name
 from pysedna.localcluster import LocalCluster
+from tests.support.http import http_get
 from tests.support.waiting import TIMEOUT
 from tests.test_extras import WITHOUT_EXTRAS
 
@@ -42,6 +47,7 @@ async def fail(key, context):
     raise TerminalError(f"cannot log in with {base64.b64decode(secret['data']['password']).decode()}")
 
 def setup(manager):
+    manager.webhook(SECRET, validate=lambda new, old: None)
     manager.controller("read", SECRET, read)
     manager.controller("fail", SECRET, fail)
 """
@@ -56,7 +62,8 @@ def arguments(cluster: LocalCluster, namespace: str, tmp_path: Path) -> list[str
     cluster.client.resource(LEASE).create(lease)  # a missing one would delay the start
     file = tmp_path / "log_in.py"
     file.write_text(CONTROLLERS)
-    return ["run", str(file), f"--kubeconfig={cluster.kubeconfig}", "-n", namespace, f"--lease-namespace={namespace}"]
+    namespaces = [f"--namespace={namespace}", f"--lease-namespace={namespace}"]
+    return ["run", str(file), f"--kubeconfig={cluster.kubeconfig}", *namespaces, "--no-webhooks"]
 
 
 @contextmanager
@@ -100,6 +107,62 @@ def test_without_an_endpoint_opentelemetry_is_not_imported(arguments):
     check = "import atexit, os, sys; atexit.register(lambda: 'opentelemetry' in sys.modules and os._exit(1))"
     with running(arguments, before=check) as log:
         lines_with(log, "has read it", "reconcile failed")
+
+
+CONTROLLER, QUEUE = {"controller": "read"}, {"name": "read", "controller": "read"}
+WEBHOOK, REQUEST = {"webhook": "/validate--v1-secret"}, {"verb": "GET", "host": ANY}
+# As in controller-runtime 0.25. These include all that the dashboards of kubebuilder query.
+SERIES = [
+    *(
+        ("controller_runtime_reconcile_total", {**CONTROLLER, "result": result})
+        for result in ("success", "error", "requeue", "requeue_after")
+    ),
+    ("controller_runtime_reconcile_errors_total", CONTROLLER),
+    ("controller_runtime_terminal_reconcile_errors_total", CONTROLLER),
+    ("controller_runtime_reconcile_panics_total", CONTROLLER),
+    ("controller_runtime_reconcile_timeouts_total", CONTROLLER),
+    ("controller_runtime_max_concurrent_reconciles", CONTROLLER),
+    ("controller_runtime_active_workers", CONTROLLER),
+    ("controller_runtime_webhook_requests_total", {**WEBHOOK, "code": "200"}),
+    ("controller_runtime_webhook_requests_in_flight", WEBHOOK),
+    ("controller_runtime_webhook_panics_total", {}),
+    ("workqueue_depth", QUEUE),
+    ("workqueue_adds_total", QUEUE),
+    ("workqueue_retries_total", QUEUE),
+    ("workqueue_unfinished_work_seconds", QUEUE),
+    ("workqueue_longest_running_processor_seconds", QUEUE),
+    ("rest_client_requests_total", {"code": "200", "method": "GET", "host": ANY}),
+    *(
+        (f"process_{name}", {})
+        for name in ("cpu_seconds_total", "resident_memory_bytes", "start_time_seconds", "open_fds", "max_fds")
+        if sys.platform == "linux"
+    ),
+]
+HISTOGRAMS = [  # name, labels, and the number of finite buckets with the first and the last one
+    ("controller_runtime_reconcile_time_seconds", CONTROLLER, (40, 0.005, 60)),
+    ("controller_runtime_webhook_latency_seconds", WEBHOOK, (12, 1e-8, 1000)),
+    ("workqueue_queue_duration_seconds", QUEUE, (12, 1e-8, 1000)),
+    ("workqueue_work_duration_seconds", QUEUE, (12, 1e-8, 1000)),
+    ("rest_client_request_duration_seconds", REQUEST, (12, 0.005, 60)),
+    ("rest_client_request_size_bytes", REQUEST, (11, 64, 2**24)),
+    ("rest_client_response_size_bytes", REQUEST, (11, 64, 2**24)),
+]
+
+
+def test_the_metrics_have_the_names_labels_and_buckets_of_controller_runtime(arguments, namespace, issue, tmp_path):
+    for source, name in zip(issue("webhook"), ("tls.crt", "tls.key"), strict=True):
+        shutil.copy(source, tmp_path / name)
+    arguments += ["--webhooks", f"--webhook-cert-dir={tmp_path}", "--webhook-address=127.0.0.1:0"]
+    with running(arguments) as log:
+        started, _ = lines_with(log, "is running, see", "has read it")
+        _, text = http_get(re.findall(r"http://\S+/", started)[0] + "metrics")
+    found = [sample[:2] for family in text_string_to_metric_families(text) for sample in family.samples]
+
+    leader = ("leader_election_master_status", {"name": lease_name("log-in", [namespace])})
+    assert [series for series in (*SERIES, leader) if series not in found] == []
+    for name, labels, expected in HISTOGRAMS:
+        *bounds, _ = (float(series[1]["le"]) for series in found if series == (f"{name}_bucket", {**labels, "le": ANY}))
+        assert (len(bounds), bounds[0], bounds[-1]) == expected, name
 
 
 @pytest.fixture

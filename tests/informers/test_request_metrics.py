@@ -12,7 +12,7 @@ def trace(status=200, verb="get", error=""):
     )
 
 
-def test_attempts_are_counted_by_code_and_timed_by_verb():
+def test_attempts_are_counted_by_code_and_timed_by_method():
     registry = CollectorRegistry()
     seen = []
     metrics = RequestMetrics(registry, then=seen.append)
@@ -24,10 +24,10 @@ def test_attempts_are_counted_by_code_and_timed_by_verb():
         return registry.get_sample_value("rest_client_requests_total", labels)
 
     assert (requests("200"), requests("429"), requests("<error>")) == (3, 1, 1)
-    labels = {"verb": "get", "host": "api:6443"}
-    assert registry.get_sample_value("rest_client_request_duration_seconds_count", labels) == 4
-    assert registry.get_sample_value("rest_client_response_size_bytes_sum", labels) == 400
-    assert registry.get_sample_value("rest_client_request_size_bytes_sum", labels) == 40
+    labels = {"verb": "GET", "host": "api:6443"}
+    assert registry.get_sample_value("rest_client_request_duration_seconds_count", labels) == 5
+    assert registry.get_sample_value("rest_client_response_size_bytes_sum", labels) == 500
+    assert registry.get_sample_value("rest_client_request_size_bytes_sum", labels) == 50
     assert len(seen) == 5
 
 

@@ -72,7 +72,6 @@ class Campaign:
         client: Client,
         leaders: RunnableGroup,
         *,
-        name: str,
         on_failure: Callable[[BaseException], None],
         recorder: EventRecorder,
         metrics: MetricsProvider | None = None,
@@ -92,7 +91,7 @@ class Campaign:
             settings.config,
             on_started_leading=self._lead,
             worker_timeout=_WORKER_TIMEOUT,
-            name=name,
+            name=str(settings.lock).partition("/")[2],  # controller-runtime labels its metrics with this name
             metrics=metrics,
         )
         self._thread = threading.Thread(target=self._run, name="election", daemon=True)

@@ -178,13 +178,12 @@ class Manager:
                 leader_election,
                 client,
                 self._leaders,
-                name=name,
                 on_failure=self._inbox.put,
                 recorder=self.recorder(name),
                 metrics=ElectionMetrics(registry=self.registry),
             )
         self._metrics = ControllerMetrics(self.registry)
-        self._queue_metrics = QueueMetrics(registry=self.registry)
+        self._queue_metrics = QueueMetrics(registry=self.registry, labels=("name", "controller"))
         self._checks: dict[str, dict[str, Check]] = {
             "healthz": {"ping": _ping},
             "readyz": {"caches": self._check_caches},

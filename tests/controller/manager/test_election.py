@@ -239,9 +239,7 @@ def test_a_lease_that_could_not_be_renewed_is_reported_with_the_deadline_and_the
     )
     events: list[Any] = []
     settings = LeaderElection("a/lock", Config(2, 1, 0.1), "first")
-    campaign = Campaign(
-        settings, client, leaders, name="x", on_failure=failures.put, recorder=EventRecorder("x", events.append)
-    )
+    campaign = Campaign(settings, client, leaders, on_failure=failures.put, recorder=EventRecorder("x", events.append))
     campaign.start()
     error = failures.get(timeout=WAIT)
     campaign.cancel(WAIT)
@@ -286,7 +284,7 @@ def test_a_lost_lease_is_not_said_to_expire_while_workers_are_still_running(capl
         join=lambda: returned.wait(WAIT),
     )
     settings, recorder = LeaderElection("a/lock", PATIENT, "first"), EventRecorder("x", lambda event: None)
-    campaign = Campaign(settings, client, leaders, name="x", on_failure=failures.put, recorder=recorder)
+    campaign = Campaign(settings, client, leaders, on_failure=failures.put, recorder=recorder)
     campaign.start()
     assert str(failures.get(timeout=WAIT)).endswith("thief leads now")
     assert campaign.cancel(WAIT)
@@ -322,7 +320,7 @@ def test_health_and_metrics_tell_of_the_election(make: Callable[..., tuple[Manag
     status, text = http_get(f"http://{manager.http_address}/healthz?verbose")
     assert status == 200
     assert "[+]leader-election ok" in text
-    assert 'leader_election_master_status{name="first"} 1.0' in http_get(f"http://{manager.http_address}/metrics")[1]
+    assert 'leader_election_master_status{name="lock"} 1.0' in http_get(f"http://{manager.http_address}/metrics")[1]
 
 
 def test_an_unsafe_configuration_is_refused_when_the_manager_is_made(

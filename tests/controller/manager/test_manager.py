@@ -344,7 +344,7 @@ def test_ready_when_caches_are_filled_and_metrics_tell_of_the_work(
     wanted = 'controller_runtime_reconcile_total{controller="maps",result="requeue_after"} 1.0'
     eventually(lambda: wanted in http_get(f"http://{manager.http_address}/metrics")[1])
     metrics = http_get(f"http://{manager.http_address}/metrics")[1]
-    assert 'workqueue_depth{name="maps"} 0.0' in metrics
+    assert 'workqueue_depth{controller="maps",name="maps"} 0.0' in metrics
     assert "informer_objects{name=" in metrics
 
 

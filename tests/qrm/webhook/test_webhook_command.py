@@ -43,7 +43,7 @@ def test_it_serves_reviews_health_and_metrics_until_it_is_stopped(issue: Issue) 
             with urllib.request.urlopen(f"{health}/readyz", timeout=30) as answer:
                 assert answer.read() == b"ok"
             with urllib.request.urlopen(f"{health}/metrics", timeout=30) as answer:
-                assert b'_seconds_count{result="allowed",webhook="/validate--v1-pod"} 1.0' in answer.read()
+                assert b'_reviews_total{result="allowed",webhook="/validate--v1-pod"} 1.0' in answer.read()
             process.send_signal(signal.SIGTERM)
             assert process.wait(30) == 0
         finally:
