@@ -3,7 +3,7 @@
 FROM python:3.13-slim AS build
 RUN python -m venv --without-pip /venv
 COPY --from=pysedna . /src
-RUN python -m pip --python /venv/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[models,webhook]'
+RUN python -m pip --python /venv/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[models,tracing,webhook]'
 COPY requirements.txt /
 RUN python -m pip --python /venv/bin/python install --no-cache-dir --requirement /requirements.txt
 
