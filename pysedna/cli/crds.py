@@ -16,7 +16,7 @@ def command(file: Path | None) -> None:
     """
     if file is not None:
         from pysedna.cli.controller_file import ControllerFile
-        from pysedna.crd.definition import needs_conversion
+        from pysedna.controller.webhooks.conversion import needs_conversion
 
         definitions = ControllerFile(file).crds()
         for definition in filter(needs_conversion, definitions):

@@ -135,12 +135,6 @@ def rule(expression: str, message: str) -> msgspec.Meta:
     return msgspec.Meta(extra_json_schema={"x-kubernetes-validations": [{"rule": expression, "message": message}]})
 
 
-def needs_conversion(definition: Mapping[str, Any]) -> bool:
-    """Whether a definition needs a conversion webhook, and does not say where it is."""
-    conversion = definition["spec"].get("conversion") or {}
-    return conversion.get("strategy") == "Webhook" and not conversion.get("webhook")
-
-
 def without_descriptions(schema: Json) -> Json:
     """Return a copy of a schema that equals that of another one if both allow the same objects."""
     result = copy.deepcopy(schema)

@@ -19,7 +19,7 @@ from informers.objects.models import from_object, kind_of, to_json
 from informers.objects.views import Json
 from pysedna.controller.arguments import expect
 from pysedna.controller.webhooks.configurations import with_path
-from pysedna.crd.definition import needs_conversion, without_descriptions
+from pysedna.crd.definition import without_descriptions
 from pysedna.crd.structural import structural_schema
 
 CONVERSION_PATH = "/convert"
@@ -104,6 +104,12 @@ def check_conversions(definitions: Iterable[Mapping[str, Any]], conversions: Seq
                 f"{name} needs a conversion for {', '.join(missing)}, because its versions differ: "
                 "call manager.conversion(Hub, Spoke, to_hub=..., from_hub=...) in setup"
             )
+
+
+def needs_conversion(definition: Mapping[str, Any]) -> bool:
+    """Whether a definition needs a conversion webhook, and does not say where it is."""
+    conversion = definition["spec"].get("conversion") or {}
+    return conversion.get("strategy") == "Webhook" and not conversion.get("webhook")
 
 
 def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> Json:
