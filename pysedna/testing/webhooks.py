@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 from informers.errors import NotFoundError
 from informers.objects.views import Json
@@ -24,6 +25,7 @@ from pysedna.controller.webhooks.configurations import (
     with_path,
 )
 from pysedna.controller.webhooks.conversion import with_conversion_webhook
+from pysedna.serving.addresses import is_loopback
 from pysedna.testing.certificate import self_signed
 from pysedna.testing.control_plane.install import create_or_replace, install_crds, wait_until
 
@@ -49,14 +51,23 @@ def local_webhooks(
     :param client: may write webhook configurations and Leases; by default that of the manager
     :param keep: leave the configurations in place afterwards, so that writes fail until the next call replaces them
     :raises ApiError: a configuration or a CRD is refused
-    :raises ServerStartError: the API server has not called the server within a minute; a `FakeClient` never does
-    :raises ValueError: the conversions do not match the versions of `crds`
+    :raises ServerStartError: the API server has not called the server within a minute
+    :raises ValueError: the client is a `FakeClient` or that of a remote cluster, or the conversions do not match the
+        versions of `crds`
     """
     from pysedna.admission import Certificate  # needs an extra, and pytest loads this package in every project
     from pysedna.admission.serve import server_for
 
     client = client or manager.client
+    if not is_loopback(urlsplit(client.server).hostname or ""):
+        raise ValueError(
+            f"only a LocalCluster or ControlPlane on loopback can call these webhooks, not {client.server}"
+        )
     probe = _Probe(client, manager.name)
+    if not (manager.webhooks() or crds):  # nothing to serve, so openssl is not needed
+        probe.configure([])
+        yield
+        return
     with ExitStack() as stack:
         certificate, key = self_signed(Path(stack.enter_context(TemporaryDirectory(prefix="pysedna-"))), _HOST)
         handlers = {f"/{kind}": partial(probe.answer, kind) for kind in (MUTATING, VALIDATING)}

@@ -8,7 +8,7 @@ import pytest
 
 from informers import InvalidError, NotFoundError
 from pysedna.controller import AdmissionRequest, CustomResource, Manager
-from pysedna.testing import Cluster, local_webhooks
+from pysedna.testing import Cluster, FakeClient, local_webhooks
 
 
 class ConfigMap(CustomResource):
@@ -53,3 +53,16 @@ def test_writes_are_defaulted_and_validated_exactly_within_the_block(cluster: Cl
         with pytest.raises(NotFoundError):
             configs.get(legacy.key)
     configs.patch(new.key, {"data": {"size": "0"}})
+
+
+def test_a_client_whose_cluster_cannot_call_this_machine_is_refused() -> None:
+    with pytest.raises(ValueError, match="not fake://store"), local_webhooks(Manager(FakeClient(), name="fake")):
+        pass
+
+
+def test_a_manager_without_webhooks_does_not_need_openssl(
+    embedded_cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", "")
+    with local_webhooks(Manager(embedded_cluster.client, name="none")):
+        pass
