@@ -21,8 +21,6 @@ from pysedna.controller.reconcile.watches import Owns
 
 _EVENT = ("v1", "Event")
 _LEASE = ("coordination.k8s.io/v1", "Lease")
-# `Context.get` asks the server what a cache cannot answer. `list` already reveals all that `get` does.
-_READ = ("get", "list", "watch")
 _RECORD = ("create", "patch")  # a repeated event is counted in the first one
 
 Namespaces = Sequence[str] | None
@@ -73,9 +71,12 @@ def controller_permits(controller: Controller, owns: Sequence[Owns], resources: 
     """Yield what a controller needs. `owns` are those of `Manager.controller`, whose reconcile writes them itself."""
     for cache in controller.caches:
         name = FieldSelector.parse(str(cache.options.fields or "")).exact("metadata.name")
-        yield Permit(cache.kind, _READ, cache.options.namespaces, names=[name] if name else ())
+        # `Context.get` asks the server what a cache cannot answer, and reveals no more than `list` does.
+        verbs = ["list", "watch"] if cache.options.metadata_only else ["get", "list", "watch"]
+        yield Permit(cache.kind, verbs, cache.options.namespaces, names=[name] if name else ())
     kind, namespaces = controller.kind, controller.caches[0].options.namespaces
     namespaced = resources[kind].namespaced
+    yield Permit(kind, ["get"], namespaces)  # after a conflict, and to tell a move to another shard from a deletion
     yield Permit(_EVENT, _RECORD, namespaces if namespaced else "default")
     if isinstance(controller.reconciler, ObjectReconciler):
         yield from _reconciler_permits(controller.reconciler, namespaces, resources)
@@ -95,4 +96,4 @@ def _reconciler_permits(reconciler: ObjectReconciler, namespaces: Namespaces, re
         yield Permit(kind, ["patch"], namespaces)
     for child in reconciler.owns:
         # A server-side apply is a patch, and is also authorized as a create if the object is new.
-        yield Permit(child.kind, ["create", "patch", "delete"], child.namespaces)
+        yield Permit(child.kind, ["get", "create", "patch", "delete"], child.namespaces)
