@@ -21,14 +21,18 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from informers import Client, yaml
 from informers.metrics import RequestMetrics
+from pysedna.cli.edge_options import EdgeOptions
 from pysedna.cli.manager import load_controllers
 from pysedna.controller import LeaderElection, Manager
+from pysedna.controller.rbac.permission import policy_rules
 from pysedna.controller.reconcile.metrics import new_registry
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
+from pysedna.sedna.edge import HostPaths
 from pysedna.sedna.edge.identity import AnyClient
 from pysedna.sedna.edge.layer import EdgeLayer
 from qrm import Ceilings
+from tests.sedna import rbac_manifest
 from tests.support.managers import RunningManager
 
 DEPLOY = Path(__file__).parents[1] / "deploy"
@@ -51,6 +55,20 @@ def render(folder: Path) -> list[dict[str, Any]]:
 def test_the_definitions_are_those_of_pysedna_crds() -> None:
     stored = yaml.load_all((DEPLOY / "crds.yaml").read_text())
     assert stored == crds(), "run: pysedna crds > deploy/crds.yaml"
+
+
+def test_the_permissions_are_those_that_the_manager_declares() -> None:
+    assert rbac_manifest.FILE.read_text() == rbac_manifest.generate(), f"run: python -m {rbac_manifest.__name__}"
+
+
+def test_the_roles_for_edge_nodes_have_what_the_edge_layer_declares_in_addition() -> None:
+    manager = rbac_manifest.sedna_manager()
+    before = set(manager.permissions())
+    options = EdgeOptions("127.0.0.1:0", "sedna-edge", None, None, None, "sedna:lc", None, edge_any_client=False)
+    options.add_to(manager, rbac_manifest.NAMESPACE, HostPaths(("/",)))
+    roles = [role for role in yaml.load_all((DEPLOY / "edge.yaml").read_text()) if "rules" in role]
+    stored = {role["metadata"].get("namespace", ""): role["rules"] for role in roles}
+    assert stored == policy_rules(set(manager.permissions()) - before)
 
 
 def test_the_kustomization_in_the_guide_sets_image_namespace_and_options(tmp_path: Path) -> None:

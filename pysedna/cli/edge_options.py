@@ -15,7 +15,6 @@ from pysedna.cli.common import Failure, address
 if TYPE_CHECKING:
     import ssl
 
-    from informers import Client
     from pysedna.controller import Manager
     from pysedna.sedna.edge import EdgeSink, HostPaths
     from pysedna.sedna.edge.identity import Identity
@@ -104,7 +103,7 @@ class EdgeOptions:
         layer = EdgeLayer(
             manager,
             self.edge,
-            identity=self._identity(manager.client),
+            identity=self._identity(manager),
             tls=self._tls(),
             namespace=namespace,
             service=self.edge_service,
@@ -112,13 +111,14 @@ class EdgeOptions:
         )
         return layer.claims
 
-    def _identity(self, client: Client) -> Identity:
+    def _identity(self, manager: Manager) -> Identity:
         from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, NodeTokens, ServiceAccountTokens
 
         if self.edge_client_ca:
             return ClientCertificates()
         if self.edge_account:
-            return ServiceAccountTokens(client, self.edge_account)
+            manager.permit(("authentication.k8s.io/v1", "TokenReview"), "create")
+            return ServiceAccountTokens(manager.client, self.edge_account)
         if self.edge_tokens:
             return NodeTokens(_tokens(Path(self.edge_tokens)))
         _log.warning("--edge-any-client: every client that reaches %s can report as any node", self.edge)

@@ -14,6 +14,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from informers import Client, InformersError, KindNotFoundError, ObjectKey
+from informers.kinds import POD, SECRET
 from pysedna.controller import Manager, create_or_update
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.claims import Claims
@@ -44,6 +45,7 @@ KINDS = (
 RETRY = 2.0
 FIRST_CLAIMS = 10.0  # seconds for which the first manager of a cluster waits for the claims of learning jobs
 _POLL = 0.1
+_ENDPOINT_SLICE = ("discovery.k8s.io/v1", "EndpointSlice")
 
 
 class EdgeLayer:
@@ -83,6 +85,17 @@ class EdgeLayer:
         add_dataset_controller(manager, self.claims, host_paths)
         manager.add(DisconnectionWriter(manager, self.claims, KINDS), needs_caches=False)
         manager.add(self, needs_caches=False)
+        self._permit(manager, namespace)
+
+    def _permit(self, manager: Manager, namespace: str) -> None:
+        for kind in KINDS:
+            manager.permit((API_VERSION, kind), "get", "list", "watch")
+            manager.permit((API_VERSION, kind), "patch", subresource="status")
+        manager.permit(POD, "list")  # to check that a report comes from the node of a worker
+        manager.permit(SECRET, "get")
+        manager.permit(("v1", "ConfigMap"), "list", "create", "patch", namespace=namespace)
+        if self._service is not None:
+            manager.permit(_ENDPOINT_SLICE, "get", "create", "update", namespace=namespace)
 
     def port(self, timeout: float | None = None) -> int:
         """Return the port, and block until nodes can connect to it. Raises TimeoutError."""
@@ -166,7 +179,7 @@ def point_service(client: Client, service: ObjectKey, address: str, port: int) -
         slice_["endpoints"] = [{"addresses": [address], "conditions": {"ready": True}}]
         slice_["ports"] = [{"name": "", "port": port, "protocol": "TCP"}]
 
-    create_or_update(client.resource("discovery.k8s.io/v1", "EndpointSlice"), desired, mutate)
+    create_or_update(client.resource(_ENDPOINT_SLICE), desired, mutate)
 
 
 def own_address(server: str) -> str:

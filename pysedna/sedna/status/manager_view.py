@@ -57,6 +57,8 @@ class ManagerView:
     name = "status"
 
     def __init__(self, manager: Manager, *, namespaces: Sequence[str], links: Links | None) -> None:
+        manager.permit(("v1", "Node"), "list", "watch")
+        manager.permit(("v1", "Event"), "list")
         self._manager, self._namespaces, self._read_links = manager, namespaces, links
         self._nodes, self._rows = NodeCache(manager.client), JobRows()
         self._lock = threading.Lock()

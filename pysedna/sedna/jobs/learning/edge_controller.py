@@ -71,6 +71,7 @@ def add_learning_controllers(
 ) -> Controller:
     """Add the controller of a kind to a manager and, with a `sink`, the one that tells local controllers."""
     controller = add_job_controller(manager, kind, options=options, sink=None)
+    manager.permit(MODEL, "patch", subresource="status")  # when a job deploys a new version
     if sink is None:
         return controller
     name = kind.name

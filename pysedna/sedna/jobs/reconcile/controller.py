@@ -19,6 +19,7 @@ from informers.errors import ForbiddenError, InformersError
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SECRET, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
+from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import DATASET, MODEL, Base
 from pysedna.sedna.edge import EdgeSink, Key, NullSink, edge_object
 from pysedna.sedna.jobs.children import labels, names
@@ -80,6 +81,7 @@ def add_job_controller(
         now=lambda: rfc3339(time.time()),
         clock=manager.clock,
     )
+    _permit_writes(manager, kind)
     return manager.controller(
         name.lower(),
         job,
@@ -102,6 +104,20 @@ def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
     """
     reconcilers = [controller.reconciler for controller in manager.controllers()]
     return [pair for reconciler in reconcilers if isinstance(reconciler, JobReconciler) for pair in reconciler.jobs()]
+
+
+def _permit_writes(manager: Manager, kind: JobKind[S]) -> None:
+    """Declare what the reconciler sends besides the reads of its caches."""
+    manager.permit(kind.resource, "patch", subresource="status")
+    manager.permit(SERVICE, "create", "patch")
+    manager.permit(POD, "patch")  # to adopt those of Sedna's manager
+    if kind.lifecycle.workload_kind == DEPLOYMENT:
+        manager.permit(DEPLOYMENT, "create", "update", "delete")
+        manager.permit(AUTOSCALER, "get", "create", "update", "delete")
+    else:
+        manager.permit(POD, "create", "delete")
+    if issubclass(kind.spec, JobWorker):
+        manager.permit(kind.resource, "delete")  # after ttlSecondsAfterFinished
 
 
 def _caches(manager: Manager, kind: JobKind[S], options: JobOptions) -> dict[GroupVersionKind, SharedInformer]:

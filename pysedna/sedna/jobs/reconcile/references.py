@@ -73,6 +73,7 @@ def add_reference_controller(
         requeue_after = judge(seen.get("status") or {}).requeue_after
         return None if requeue_after is None else Result(requeue_after=requeue_after)
 
+    manager.permit(kind, "patch", subresource="status")
     secrets = Watch(SECRET, named_by("spec.credentialName"), metadata_only=True)
     return manager.controller(kind[1].lower(), kind, reconcile, watches=[secrets])
 
