@@ -78,3 +78,5 @@ def setup(manager: Manager) -> None:
     kinds = [apps_v1.StatefulSet, core_v1.Service, policy_v1.PodDisruptionBudget, net.Ingress]
     special = [Owns(core_v1.Secret, update=False), Owns(("cert-manager.io/v1", "Certificate"), optional=True)]
     manager.reconciler(App, reconcile, owns=[*kinds, *special], finalize=finalize)
+    manager.permit(core_v1.Pod, "get", subresource="log")
+    manager.permit(core_v1.Pod, "get", "create", subresource="exec")

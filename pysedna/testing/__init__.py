@@ -26,6 +26,7 @@ from pysedna.testing.errors import (
 from pysedna.testing.fake_recorder import FakeRecorder, RecordedEvent
 from pysedna.testing.reconcile import reconcile_once
 from pysedna.testing.round_trips import assert_round_trips
+from pysedna.testing.running import running_manager
 from pysedna.testing.webhooks import local_webhooks
 
 if TYPE_CHECKING:
@@ -63,5 +64,6 @@ __all__ = [
     "install_webhooks",
     "local_webhooks",
     "reconcile_once",
+    "running_manager",
     "self_signed",
 ]

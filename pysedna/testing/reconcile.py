@@ -7,12 +7,18 @@ from collections.abc import Callable
 from informers import Client, InformersError, ObjectKey
 from informers.key import as_key
 from pysedna.controller import Manager, Result
+from pysedna.testing.permissions import AccessLog
 
 _SYNC_SECONDS = 30.0
 
 
 def reconcile_once(
-    setup: Callable[[Manager], object], client: Client, key: ObjectKey | str, *, name: str | None = None
+    setup: Callable[[Manager], object],
+    client: Client,
+    key: ObjectKey | str,
+    *,
+    name: str | None = None,
+    rbac: bool = True,
 ) -> Result | None:
     """Reconcile one object as a newly started operator would, and return or raise what the reconcile does.
 
@@ -22,9 +28,13 @@ def reconcile_once(
     :param client: such as a `FakeClient` that has the object
     :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
     :param name: that of the controller, if `setup` adds several
+    :param rbac: check the requests against `pysedna.controller.Manager.permissions`
+    :raises AssertionError: a permission is missing; the message has the line to add
     :raises ValueError: there is not exactly one such controller
     """
-    manager = Manager(client, name="test", http=None)
+    __tracebackhide__ = True
+    log = AccessLog()
+    manager = Manager(log.observe(client), name="test", http=None)
     setup(manager)
     controllers = {controller.name: controller for controller in manager.controllers()}
     found = [controller for controller in controllers.values() if name in (None, controller.name)]
@@ -38,4 +48,8 @@ def reconcile_once(
             except InformersError:
                 if not cache.is_absent():
                     raise
-        return found[0].run_once(as_key(key))
+        try:
+            return found[0].run_once(as_key(key))
+        finally:
+            if rbac:
+                log.assert_permitted(manager)

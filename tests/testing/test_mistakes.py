@@ -17,7 +17,7 @@ FOUND_BY = dict(re.findall(r"^\| `([A-Z]\w+)`.*\| `?([a-z -]+)`? \|$", PAGE, re.
 
 def check(operator: mistakes.Operator, **options: Any) -> str:
     """Return the fault that makes the operator fail, in the words of the page."""
-    buckets = operator.buckets
+    buckets, options = operator.buckets, {"rbac": False, **options}
     try:
         assert_converges(operator.setup, operator.steps, external=lambda: buckets, reset=buckets.clear, **options)
     except AssertionError as failure:

@@ -1,15 +1,14 @@
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from informers import Client, to_json
 from lightkube.models.apps_v1 import Deployment
-from pysedna.controller import Manager, ObjectMeta, Status
+from pysedna.controller import ObjectMeta, Status
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import assert_converges
+from pysedna.testing import assert_converges, running_manager
 
 from controller import CRD, BackupPlan, BackupPlanSpec, deployment_of, setup
 
@@ -59,14 +58,8 @@ def test_the_controller_survives_faults() -> None:
 def cluster(local_cluster: LocalCluster) -> Iterator[LocalCluster]:
     """A cluster on which the controller runs."""
     local_cluster.install_crds([CRD])
-    manager = Manager(local_cluster.client, name="test", http=None)
-    setup(manager)
-    stop = threading.Event()
-    running = threading.Thread(target=manager.run, args=(stop,))
-    running.start()
-    yield local_cluster
-    stop.set()
-    running.join()
+    with running_manager(setup, local_cluster.client):
+        yield local_cluster
 
 
 def is_ready(plan: BackupPlan | None) -> bool:

@@ -40,6 +40,7 @@ def assert_converges(
     quiet: float = 3600.0,
     combinations: int = 0,
     replay: str | None = None,
+    rbac: bool = True,
 ) -> int:
     """Check that controllers reach the same state despite crashes, failed writes and stale caches.
 
@@ -69,13 +70,14 @@ def assert_converges(
     :param quiet: simulated seconds without a change that count as rest; later timers are not waited for
     :param combinations: how many further runs Hypothesis plays with several faults each; it must be installed
     :param replay: the faults from a report. Only that run is checked; it is played first, and with logging
+    :param rbac: check the requests of all runs against `pysedna.controller.Manager.permissions`
     :raises AssertionError: a check failed; the message tells how
     :raises ValueError: there is no step or controller, a fault is unknown, `quiet` is below 1 or infinite, or the
         outside system is not reset
     """
     __tracebackhide__ = True
     with needs_extra("localcluster", "assert_converges"):
-        from pysedna.testing.convergence.simulation import play, with_watched_kinds
+        from pysedna.testing.convergence.simulation import idle_manager, play, with_watched_kinds
     _validate(steps, ignore, skip, quiet)
     scenario = with_watched_kinds(Scenario(setup, steps, objects, kinds, invariant, external, reset, ignore, quiet))
     replayed = None if replay is None else play(scenario, [Fault.parse(text) for text in replay.split()])
@@ -110,6 +112,8 @@ def assert_converges(
                 raise failure
         if combinations and faults and (failure := _combine(attempt, faults, combinations)):
             raise failure
+    if rbac:
+        scenario.accesses.assert_permitted(idle_manager(scenario))
     return runs
 
 

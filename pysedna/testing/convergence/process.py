@@ -20,7 +20,7 @@ from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.reconcile.async_client import awaiting_stack
-from pysedna.testing.convergence.scenario import Violation
+from pysedna.testing.convergence.scenario import Scenario, Violation
 from pysedna.testing.fake_backend import FakeBackend, FakeStream
 from workqueue import Clock
 
@@ -77,15 +77,17 @@ class _PolledStream(WatchStream):
 
 
 class Process:
-    """A manager on which `setup` has run, with synced caches. Close it after use."""
+    """A manager on which the `setup` of a scenario has run, with synced caches. Close it after use."""
 
-    def __init__(self, setup: Callable[[Manager], object], connection: Connection, clock: Clock) -> None:
+    def __init__(self, scenario: Scenario, connection: Connection, clock: Clock) -> None:
         self.connection = connection
         self.errors: dict[tuple[str, ObjectKey], Exception] = {}
         """By controller and key, what the last reconcile has raised."""
         client, config = Client(cast(Backend, connection), compress=False), ReflectorConfig(watch_list=False)
-        self._manager = Manager(client, name="test", http=None, clock=clock, reflector_config=config)
-        setup(self._manager)
+        self._manager = Manager(
+            scenario.accesses.observe(client), name="test", http=None, clock=clock, reflector_config=config
+        )
+        scenario.setup(self._manager)
         self.controllers = self._manager.controllers()
         self._deliver()
         self._stack = ExitStack()

@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from pysedna.testing.permissions import AccessLog
+
 if TYPE_CHECKING:
     from informers.objects.models import Kind
     from pysedna.controller import Manager
@@ -68,6 +70,8 @@ class Scenario:
     reset: Callable[[], object] | None
     ignore: Sequence[str]
     quiet: float
+    accesses: AccessLog = field(default_factory=AccessLog)
+    """What the controllers have requested in any run."""
 
 
 @dataclass

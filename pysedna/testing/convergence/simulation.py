@@ -34,10 +34,16 @@ _RECONCILES_PER_KEY = 200  # in one step; more than this is a loop
 _RECONCILES = 5000
 
 
-def with_watched_kinds(scenario: Scenario) -> Scenario:
-    """Return the scenario with the kinds that its controllers need. Raises ValueError if there is no controller."""
+def idle_manager(scenario: Scenario) -> Manager:
+    """Return a manager with the declarations of the scenario, which is not part of any run."""
     manager = Manager(FakeClient(*scenario.objects, kinds=scenario.kinds), name="test", http=None)
     scenario.setup(manager)
+    return manager
+
+
+def with_watched_kinds(scenario: Scenario) -> Scenario:
+    """Return the scenario with the kinds that its controllers need. Raises ValueError if there is no controller."""
+    manager = idle_manager(scenario)
     if not manager.controllers():
         raise ValueError("setup must add at least one controller to the manager")
     served = {(info.api_version, info.kind) for info in manager.client.resources()}
@@ -230,7 +236,7 @@ class _Simulation:
     # The controller
 
     def _start(self) -> Process:
-        return Process(self._scenario.setup, Connection(self._world.server, self._write), self._clock)
+        return Process(self._scenario, Connection(self._world.server, self._write), self._clock)
 
     def _restart(self) -> None:
         self._process.close()

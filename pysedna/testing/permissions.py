@@ -1,0 +1,134 @@
+"""Checks the requests of a manager against the permissions that follow from its declarations.
+
+Requests are recorded and passed on, not refused. A refusal would be retried, or caught by the reconcile, and would hide
+the requests that come after it. This way a test fails once, with all the declarations that are missing.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import Any, NamedTuple, cast
+
+import msgspec
+
+from informers import Client, FieldSelector, WatchStream
+from informers.rest.decoder import ObjectDecoder
+from informers.rest.request import Backend, Command, CommandResult, Request
+from pysedna.controller import Manager
+from pysedna.controller.rbac.declarations import Permit
+from pysedna.controller.rbac.permission import VERBS, allows
+from pysedna.controller.rbac.resources import Resources
+
+_FOR_ALL_USERS = ("SelfSubjectAccessReview", "SelfSubjectReview", "SelfSubjectRulesReview")  # system:basic-user
+
+
+class Access(NamedTuple):
+    """What the API server asks its authorizer."""
+
+    kind: tuple[str, str]
+    subresource: str
+    verb: str
+    namespace: str
+    name: str
+
+
+class AccessLog:
+    """The accesses of the clients that `observe` has returned, except through `Client.raw`. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._causes: dict[Access, str] = {}  # with the first request that needed each
+
+    def observe(self, client: Client) -> Client:
+        """Return a client that sends its requests through `client`, and records them here."""
+        return client.wrap(lambda backend: cast(Backend, _ObservedBackend(backend, self)))
+
+    def record(self, request: Request, accesses: Iterator[Access]) -> None:
+        """Note what `request` needs."""
+        target = request.key or request.namespace
+        cause = f"{request.verb} {request.resource} {target}".rstrip()
+        for access in accesses:
+            self._causes.setdefault(access, cause)
+
+    def assert_permitted(self, manager: Manager) -> None:
+        """Raise AssertionError, with the declarations to add, unless the permissions of `manager` allow all of them."""
+        __tracebackhide__ = True
+        served = manager.client.resources()
+        resources, granted = Resources(served), set(manager.permissions(served))
+        missing: dict[tuple[tuple[str, str], str], dict[str, str]] = defaultdict(dict)
+        for access, cause in self._causes.copy().items():
+            names = [access.name] if access.name else []
+            permit = Permit(access.kind, [access.verb], access.namespace, access.subresource, names)
+            if not all(allows(granted, wanted) for wanted in permit.permissions(resources, None)):
+                keywords = _keywords(access, manager, namespaced=resources[access.kind].namespaced)
+                missing[access.kind, keywords].setdefault(access.verb, cause)
+        if missing:
+            lines = [_declaration(kind, keywords, causes) for (kind, keywords), causes in sorted(missing.items())]
+            heading = "RBAC would forbid requests that the manager has sent. Add to its setup:"
+            raise AssertionError("\n    ".join([heading, *lines]))
+
+
+def _keywords(access: Access, manager: Manager, *, namespaced: bool) -> str:
+    text = f', subresource="{access.subresource}"' if access.subresource else ""
+    limit = manager.namespaces
+    if namespaced and limit and access.namespace not in ([limit] if isinstance(limit, str) else limit):
+        text += f', namespace="{access.namespace}"' if access.namespace else ", namespace=ALL_NAMESPACES"
+    return text
+
+
+def _declaration(kind: tuple[str, str], keywords: str, causes: dict[str, str]) -> str:
+    verbs = sorted(causes, key=VERBS.index)
+    quoted = ", ".join(f'"{verb}"' for verb in verbs)
+    return f'manager.permit(("{kind[0]}", "{kind[1]}"), {quoted}{keywords})  # for: {causes[verbs[0]]}'
+
+
+class _ObservedBackend:
+    """A `Backend` that reports the requests of another one."""
+
+    def __init__(self, backend: Backend, log: AccessLog) -> None:
+        self._backend = backend
+        self._log = log
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._backend, name)
+
+    def call(self, request: Request, timeout: float | None) -> bytes:
+        self._log.record(request, _accesses(request, "patch" if request.verb == "apply" else request.verb))
+        response = self._backend.call(request, timeout)
+        if request.verb == "apply" and _may_have_created(request, response):
+            self._log.record(request, _accesses(request, "create"))
+        return response
+
+    def watch(self, request: Request, decoder: ObjectDecoder, **limits: float | None) -> WatchStream:
+        self._log.record(request, _accesses(request, "watch"))
+        return self._backend.watch(request, decoder, **limits)
+
+    def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
+        # A WebSocket is opened with a GET, and since Kubernetes 1.35 is also authorized as a create.
+        self._log.record(request, _accesses(request, "get", "create"))
+        return self._backend.exec(request, command, timeout)
+
+
+def _accesses(request: Request, *verbs: str) -> Iterator[Access]:
+    if request.info.kind in _FOR_ALL_USERS:
+        return
+    name = request.name
+    if request.verb in ("list", "watch"):
+        name = FieldSelector.parse(request.query.get("fieldSelector", "")).exact("metadata.name") or ""
+    for verb in verbs:
+        yield Access((request.info.api_version, request.info.kind), request.subresource, verb, request.namespace, name)
+    if "create" in verbs and request.body and b"blockOwnerDeletion" in request.body:
+        for owner in _metadata(request.body).get("ownerReferences") or ():
+            if owner.get("blockOwnerDeletion"):  # checked by OwnerReferencesPermissionEnforcement
+                kind = (owner["apiVersion"], owner["kind"])
+                yield Access(kind, "finalizers", "update", request.namespace, owner["name"])
+
+
+def _may_have_created(apply: Request, response: bytes) -> bool:
+    """Whether the applied object has no other field manager. A `Backend` does not return the status code."""
+    managers = {entry.get("manager") for entry in _metadata(response).get("managedFields") or ()}
+    return not apply.subresource and managers <= {apply.query.get("fieldManager")}
+
+
+def _metadata(body: bytes) -> dict[str, Any]:
+    return msgspec.json.decode(body).get("metadata") or {}

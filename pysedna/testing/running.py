@@ -1,0 +1,54 @@
+"""`running_manager`: an operator with all its threads, for the duration of a test."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+
+from informers import Client
+from pysedna.controller import LeaderElection, Manager
+from pysedna.testing.permissions import AccessLog
+
+
+@contextmanager
+def running_manager(
+    setup: Callable[[Manager], object],
+    client: Client,
+    *,
+    namespaces: Sequence[str] | None = None,
+    leader_election: LeaderElection | None = None,
+    rbac: bool = True,
+) -> Iterator[Manager]:
+    """Run a manager on another thread during a ``with`` block. Leaving the block stops it, and raises what ended it.
+
+    >>> from pysedna.testing import FakeClient
+    >>> def setup(manager):
+    ...     manager.reconciler(("v1", "Secret"), lambda secret, context: None)
+    >>> with running_manager(setup, FakeClient()) as manager:
+    ...     len(manager.controllers())
+    1
+
+    :param setup: adds the controllers to the manager
+    :param client: a `FakeClient`, or the client of a cluster. What the test itself sends through it is not checked
+    :param namespaces: as for `pysedna.controller.Manager`
+    :param leader_election: as for `pysedna.controller.Manager`
+    :param rbac: check the manager's requests against `pysedna.controller.Manager.permissions`
+    :raises AssertionError: at the end of the block, if a permission is missing; the message has the line to add
+    """
+    __tracebackhide__ = True
+    log, stop = AccessLog(), threading.Event()
+    manager = Manager(
+        log.observe(client), name="test", namespaces=namespaces, leader_election=leader_election, http=None
+    )
+    setup(manager)
+    with ThreadPoolExecutor(thread_name_prefix="manager") as thread:
+        run = thread.submit(manager.run, stop)
+        try:
+            yield manager
+        finally:
+            stop.set()
+            run.result()
+    if rbac:
+        log.assert_permitted(manager)

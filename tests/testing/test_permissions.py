@@ -1,0 +1,158 @@
+"""The test helpers fail on a request that the derived RBAC would forbid, and name the declaration to add."""
+
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from queue import SimpleQueue
+from typing import Any
+
+import pytest
+
+from informers import Client
+from pysedna.controller import ALL_NAMESPACES, Context, LeaderElection, Manager, RunnableFailed, owner_reference
+from pysedna.localcluster import LocalCluster
+from pysedna.testing import FakeClient, assert_converges, reconcile_once, running_manager
+from pysedna.testing.permissions import AccessLog
+
+APP, SECRET, POD, NODE = ("example.com/v1", "App"), ("v1", "Secret"), ("v1", "Pod"), ("v1", "Node")
+GET_SECRET = r'manager.permit\(\("v1", "Secret"\), "get"\)  # for: get secrets a/keys'
+
+
+def obj(kind: tuple[str, str], name: str, **fields: Any) -> dict[str, Any]:
+    return {"apiVersion": kind[0], "kind": kind[1], "metadata": {"name": name, "namespace": "a"}, **fields}
+
+
+def create_child(client: Client) -> None:
+    child = obj(SECRET, "child")
+    child["metadata"]["ownerReferences"] = [owner_reference(client.resource(APP).get("a/app"))]
+    client.resource(SECRET).create(child)
+
+
+def missing(send: Callable[[Client], object], *declarations: str) -> list[str]:
+    """Return the lines to add, for a manager of the namespace "a" that has the given ones."""
+    existing = [obj(APP, "app"), obj(POD, "pod"), obj(SECRET, "keys", data={"a": ""})]
+    log = AccessLog()
+    manager = Manager(log.observe(FakeClient(*existing)), name="test", namespaces=["a"], http=None)
+    exec("\n".join(declarations), {"manager": manager, "ALL_NAMESPACES": ALL_NAMESPACES})
+    send(manager.client)
+    try:
+        log.assert_permitted(manager)
+    except AssertionError as failure:
+        return [line.partition("#")[0].strip() for line in str(failure).splitlines()[1:]]
+    return []
+
+
+REQUESTS: dict[str, tuple[Callable[[Client], object], list[str]]] = {
+    "get": (lambda client: client.resource(SECRET).get("a/keys"), ['("v1", "Secret"), "get"']),
+    "another namespace": (
+        lambda client: client.resource(SECRET).list(namespace="b"),
+        ['("v1", "Secret"), "list", namespace="b"'],
+    ),
+    "all namespaces": (
+        lambda client: client.resource(SECRET).list(),
+        ['("v1", "Secret"), "list", namespace=ALL_NAMESPACES'],
+    ),
+    "cluster scope": (lambda client: client.resource(NODE).list(), ['("v1", "Node"), "list"']),
+    "apply a new object": (
+        lambda client: client.resource(SECRET).apply(obj(SECRET, "new", data={"b": ""}), field_manager="test"),
+        ['("v1", "Secret"), "create", "patch"'],
+    ),
+    "apply to an existing object": (
+        lambda client: client.resource(SECRET).apply(obj(SECRET, "keys", data={"b": ""}), field_manager="test"),
+        ['("v1", "Secret"), "patch"'],
+    ),
+    "logs": (lambda client: client.logs("a/pod"), ['("v1", "Pod"), "get", subresource="log"']),
+    "exec": (lambda client: client.exec("a/pod", ["true"]), ['("v1", "Pod"), "get", "create", subresource="exec"']),
+    "blockOwnerDeletion": (
+        create_child,
+        [
+            '("example.com/v1", "App"), "get"',
+            '("example.com/v1", "App"), "update", subresource="finalizers"',
+            '("v1", "Secret"), "create"',
+        ],
+    ),
+}
+
+
+@pytest.mark.parametrize(("send", "arguments"), REQUESTS.values(), ids=REQUESTS)
+def test_the_failure_has_the_lines_that_fix_it(send: Callable[[Client], object], arguments: list[str]) -> None:
+    lines = missing(send)
+    assert lines == [f"manager.permit({text})" for text in arguments]
+    assert missing(send, *lines) == []
+
+
+@pytest.mark.parametrize(
+    ("send", "allowed"),
+    [
+        (lambda secrets: secrets.get("a/keys"), True),
+        (lambda secrets: secrets.list(namespace="a", field_selector="metadata.name=keys"), True),
+        (lambda secrets: secrets.list(namespace="a", field_selector="metadata.name=other"), False),
+        (lambda secrets: secrets.list(namespace="a"), False),
+        (lambda secrets: secrets.create(obj(SECRET, "new")), False),
+    ],
+)
+def test_names_limit_a_permission_as_in_rbac(send: Callable[[Any], object], allowed: bool) -> None:
+    declaration = 'manager.permit(("v1", "Secret"), "get", "list", "create", names=["keys", "new"])'
+    assert (missing(lambda client: send(client.resource(SECRET)), declaration) == []) is allowed
+
+
+def reads_a_secret(manager: Manager) -> None:
+    def reconcile(app: dict[str, Any], context: Context) -> None:
+        with suppress(Exception):  # catching errors does not hide the request
+            context.get(SECRET, "a/keys")
+
+    manager.reconciler(APP, reconcile)
+
+
+def test_reconcile_once_checks_permissions_by_default() -> None:
+    with pytest.raises(AssertionError, match=GET_SECRET):
+        reconcile_once(reads_a_secret, FakeClient(obj(APP, "app")), "a/app")
+    reconcile_once(reads_a_secret, FakeClient(obj(APP, "app")), "a/app", rbac=False)
+
+
+def test_assert_converges_finds_a_request_that_only_a_fault_causes() -> None:
+    def reconcile(app: dict[str, Any], context: Context) -> None:
+        try:
+            context.apply_children([obj(("v1", "ConfigMap"), "child")])
+        except Exception:
+            context.get(SECRET, "a/keys")
+            raise
+
+    def setup(manager: Manager) -> None:
+        manager.reconciler(APP, reconcile, owns=[("v1", "ConfigMap")])
+
+    steps = [lambda client: client.resource(APP).create(obj(APP, "app"))]
+    assert_converges(setup, steps, skip=["*"])
+    with pytest.raises(AssertionError, match=GET_SECRET):
+        assert_converges(setup, steps)
+
+
+def test_running_manager_checks_the_requests_of_the_manager_but_not_those_of_the_test() -> None:
+    def setup(manager: Manager) -> None:
+        def reconcile(config_map: dict[str, Any], context: Context) -> None:
+            context.get(SECRET, "a/keys")
+            reconciled.set()
+
+        manager.reconciler(("v1", "ConfigMap"), reconcile)
+
+    reconciled = threading.Event()
+    with LocalCluster() as cluster:
+        cluster.client.resource("v1", "Namespace").create({"metadata": {"name": "a"}})
+        released = obj(("coordination.k8s.io/v1", "Lease"), "lock", spec={"leaseDurationSeconds": 1})
+        cluster.client.resource("coordination.k8s.io/v1", "Lease").create(released)
+        cluster.client.resource("v1", "ConfigMap").create(obj(("v1", "ConfigMap"), "settings"))
+        running = running_manager(setup, cluster.client, namespaces=["a"], leader_election=LeaderElection("a/lock"))
+        with pytest.raises(AssertionError, match=f"setup:\n    {GET_SECRET}$"), running:
+            assert reconciled.wait(60)
+
+
+def test_running_manager_raises_what_has_ended_the_manager() -> None:
+    class Broken:
+        def run(self, stop: threading.Event) -> None:
+            stops.put(stop)
+            raise OSError("broken")
+
+    stops: SimpleQueue[threading.Event] = SimpleQueue()
+    running = running_manager(lambda manager: manager.add(Broken()), FakeClient())
+    with pytest.raises(RunnableFailed, match="broken"), running:
+        assert stops.get(timeout=60).wait(60)  # the manager has noticed
