@@ -1,6 +1,7 @@
 """The manager under the rights of deploy/rbac.yaml: it is refused nothing, and has no right to spare.
 
 The demo also has an edge node, for which deploy/edge.yaml gives further rights. `tests/sedna/edge` compares these.
+The same is shown for an operator whose rights are all derived from its declarations.
 """
 
 from __future__ import annotations
@@ -17,7 +18,19 @@ import pytest
 from informers import Client, NotFoundError, Object, ObjectKey, yaml
 from informers.errors import ForbiddenError
 from informers.private_files import write_private
-from pysedna.controller import Manager, owner_reference
+from leaderelection import Config
+from pysedna.controller import (
+    Context,
+    CustomResource,
+    LeaderElection,
+    LeadershipLost,
+    Manager,
+    Status,
+    crd,
+    owner_reference,
+    rbac_manifests,
+)
+from pysedna.controller.rbac.permission import policy_rules
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.demo import story as demo
@@ -26,7 +39,7 @@ from pysedna.sedna.demo.recorder import Recorder
 from pysedna.sedna.demo.replicas import Replicas
 from pysedna.sedna.demo.run import WATCHED
 from pysedna.sedna.status.manager_view import ManagerView
-from pysedna.testing import BinariesMissingError, ControlPlane
+from pysedna.testing import BinariesMissingError, ControlPlane, reconcile_once, running_manager
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.ports import free_ports
 from tests.kube import all_kinds
@@ -47,7 +60,7 @@ POLICY = {
     "apiVersion": "audit.k8s.io/v1",
     "kind": "Policy",
     "omitStages": ["RequestReceived"],
-    "rules": [{"level": "Metadata", "users": [ACCOUNT]}, {"level": "None"}],
+    "rules": [{"level": "Metadata", "users": [ACCOUNT, "system:serviceaccount:operators:widgets"]}, {"level": "None"}],
 }
 # What only a race, or an admission plugin instead of a request, makes use of.
 SELDOM = {
@@ -59,6 +72,12 @@ SELDOM = {
     ("get", "sedna.io", "models"),
     *(("update", "sedna.io", f"{kind.lower()}s/finalizers") for kind in KINDS),
 }
+
+
+class Widget(CustomResource):
+    api_version = "rights.example.com/v1"
+    spec: dict[str, list[str]]
+    status: Status
 
 
 def documents(file: str = "rbac.yaml") -> list[dict[str, Any]]:
@@ -102,7 +121,7 @@ class Audit:
         self._from = len(self._lines())
 
     def _lines(self) -> list[str]:
-        return self.log.read_text().splitlines() if self.log.exists() else []
+        return self.log.read_text().split("\n")[:-1] if self.log.exists() else []  # the last may be incomplete
 
     def requests(self) -> Iterator[tuple[tuple[str, str, str], int]]:
         for line in self._lines()[self._from :]:
@@ -132,7 +151,7 @@ def plane(audit: Audit) -> Iterator[ControlPlane]:
     except BinariesMissingError as error:
         pytest.skip(str(error))
     try:
-        plane.install_crds(crds())
+        plane.install_crds([*crds(), crd(Widget)])
         plane.client.resource("v1", "Namespace").create({"metadata": {"name": NAMESPACE}})
         yield plane
     finally:
@@ -148,12 +167,16 @@ def kubeconfig(plane: ControlPlane, tmp_path_factory: pytest.TempPathFactory) ->
         if document["kind"] in ("Role", "RoleBinding"):
             again = {**document, "metadata": {**document["metadata"], **here}}
             plane.client.resource(document["apiVersion"], document["kind"]).create(again)
+    return kubeconfig_of(plane, "pysedna-system", "pysedna-manager", tmp_path_factory.mktemp("rights"))
+
+
+def kubeconfig_of(plane: ControlPlane, namespace: str, account: str, folder: Path) -> Path:
     request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"expirationSeconds": 3600}}
-    path = "/api/v1/namespaces/pysedna-system/serviceaccounts/pysedna-manager/token"
+    path = f"/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token"
     headers = {"Content-Type": "application/json"}
     answer = json.loads(plane.client.raw("POST", path, body=json.dumps(request).encode(), headers=headers))
-    text = for_user(plane.kubeconfig, user=ACCOUNT, token=answer["status"]["token"])
-    return write_private(tmp_path_factory.mktemp("rights") / "kubeconfig", text)
+    text = for_user(plane.kubeconfig, user=account, token=answer["status"]["token"])
+    return write_private(folder / "kubeconfig", text)
 
 
 @pytest.fixture(scope="module")
@@ -301,3 +324,76 @@ def test_where_owners_are_protected_its_children_are_accepted_thanks_to_one_rule
 
 def owner_of(owner: Object) -> Any:
     return Object.from_dict({"metadata": {"name": "x", "ownerReferences": [owner_reference(owner)]}}).controller
+
+
+def test_an_operator_runs_under_its_derived_rights_and_needs_each_of_them(
+    plane: ControlPlane, audit: Audit, tmp_path: Path
+) -> None:
+    def reconcile(widget: Widget, context: Context) -> None:
+        context.apply_children(
+            {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} for name in widget.spec["parts"]
+        )
+        widget.status.set("Ready", True, reason="Applied")
+        widgets.patch(widget.key, {"metadata": {"labels": {"edited": "meanwhile"}}})  # the status meets a conflict
+
+    def setup(manager: Manager) -> None:
+        manager.reconciler(Widget, reconcile, owns=[("v1", "ConfigMap")], finalize=lambda widget, context: None)
+
+    def used() -> set[tuple[str, str, str]]:
+        return {request for request, _ in audit.requests()}
+
+    widgets, config_maps = plane.client.resource(Widget), plane.client.resource("v1", "ConfigMap")
+    leases, lease = plane.client.resource("coordination.k8s.io/v1", "Lease"), "operators/widgets"
+    for name in ("operators", "shop"):
+        plane.client.resource("v1", "Namespace").create({"metadata": {"name": name}})
+    declared = Manager(plane.client, name="widgets", namespaces=["shop"], leader_election=LeaderElection(lease))
+    setup(declared)
+    permissions = declared.permissions([crd(Widget)])
+    for manifest in rbac_manifests(permissions, "operators/widgets"):
+        assert manifest["metadata"]["namespace"], "nothing is cluster-wide"
+        plane.client.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
+
+    with Client.from_kubeconfig(kubeconfig_of(plane, "operators", "widgets", tmp_path)) as client:
+        # The authorizer takes a moment to see new roles, and the admission plugin up to 30 s to see a new kind.
+        owner = {
+            "apiVersion": Widget.api_version,
+            "kind": "Widget",
+            "name": "w",
+            "uid": "1",
+            "blockOwnerDeletion": True,
+        }
+        probe = {"metadata": {"name": "probe", "namespace": "shop", "ownerReferences": [owner]}}
+        eventually(lambda: client.resource("v1", "ConfigMap").create(probe, dry_run=True), retry_on=(ForbiddenError,))
+        eventually(
+            lambda: Context(client).get(("coordination.k8s.io/v1", "Lease"), lease) is None, retry_on=(ForbiddenError,)
+        )
+        audit.begin()
+        # A missing Lease is created only after a lease duration. A short one may be lost on a busy machine.
+        hasty = LeaderElection(lease, Config(lease_duration=1.0, renew_deadline=0.8, retry_period=0.2))
+        with suppress(LeadershipLost), running_manager(setup, client, namespaces=["shop"], leader_election=hasty):
+            leases.wait_until(lease, lambda found: found is not None, WAIT)
+        leases.patch(lease, {"spec": {"holderIdentity": "other", "leaseDurationSeconds": 600}})
+        with running_manager(setup, client, namespaces=["shop"], leader_election=LeaderElection(lease)):
+            eventually(lambda: ("watch", "coordination.k8s.io", "leases") in used(), "it waits for a release")
+            leases.patch(lease, {"spec": {"holderIdentity": ""}})
+            taken = config_maps.create({"metadata": {"name": "b", "namespace": "shop"}})
+            widgets.create({"metadata": {"name": "w", "namespace": "shop"}, "spec": {"parts": ["a", "b"]}})
+            eventually(lambda: ("patch", "", "events") in used(), "the conflict is reported twice")
+            config_maps.delete(taken.key)
+            widgets.wait_until("shop/w", lambda found: found is not None and found.status.is_true("Ready"), WAIT)
+            widgets.patch("shop/w", {"spec": {"parts": ["a"]}})
+            config_maps.wait_until("shop/b", lambda found: found is None, WAIT)
+            widgets.delete("shop/w")
+            widgets.wait_until("shop/w", lambda found: found is None, WAIT)
+    assert [request for request, code in audit.requests() if code in (401, 403)] == []
+
+    # The server checks these two during an apply, so they are not in the audit log. A list may be sent as a watch.
+    implied = {("create", "", "configmaps"), ("update", "rights.example.com", "widgets/finalizers")}
+    rights = {(each.verb, each.api_group, each.resource) for each in permissions if each.verb != "list"}
+    eventually(lambda: rights - used() <= implied, "all other rights were used")
+    widgets.create({"metadata": {"name": "v", "namespace": "shop"}, "spec": {"parts": ["c"]}})
+    for verb, group, resource in implied:
+        fewer = [each for each in permissions if (each.verb, each.api_group, each.resource) != (verb, group, resource)]
+        poorer = plane.add_user(f"no-{verb}", rules=policy_rules(fewer)["shop"])
+        with pytest.raises(ForbiddenError, match=r"cannot create|blockOwnerDeletion"):
+            reconcile_once(setup, poorer.client, "shop/v")
