@@ -49,6 +49,10 @@ def test_a_shard_of_a_new_project_works_with_its_arguments_and_roles(
     token = kubectl("create", "token", "backups", "--namespace=backups-system").strip()
     write_private(tmp_path / "pod.kubeconfig", for_user(control_plane.kubeconfig, user="backups", token=token))
     client = control_plane.client
+    role = client.resource("rbac.authorization.k8s.io/v1", "Role").get("backups-system/backups")
+    for name in (name for rule in role["rules"] for name in rule.get("resourceNames", ())):
+        released = {"metadata": {"name": name, "namespace": "backups-system"}, "spec": {}}
+        client.resource("coordination.k8s.io/v1", "Lease").create(released)  # saves the wait for a missing one
     deployment = client.resource("apps/v1", "Deployment").get("backups-system/backups-shard-a")
     [container] = deployment["spec"]["template"]["spec"]["containers"]
     outside_a_pod = [f"--kubeconfig={tmp_path}/pod.kubeconfig", "--lease-namespace=backups-system", "--http="]
