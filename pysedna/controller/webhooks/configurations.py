@@ -27,8 +27,8 @@ def webhook_configurations(
 ) -> list[Json]:
     """Return the mutating and the validating configuration; one that would be empty is left out.
 
-    Behind a Service, webhooks for built-in kinds skip the namespace of the Service unless `namespaces` names it.
-    Otherwise they could block the pods, Secrets and Leases that they need to start.
+    Behind a Service, webhooks for built-in kinds skip kube-system and the namespace of the Service, unless
+    `namespaces` names them. Otherwise they could block their own pods, or those of the pod network.
 
     :param webhooks: those of `Manager.webhooks`
     :param name: the name of both configurations
@@ -72,7 +72,9 @@ def _entry(webhook: Webhook, client_config: Mapping[str, Any], resource: str, na
     if namespaces:
         entry["namespaceSelector"] = _namespace_selector("In", namespaces)
     elif "service" in client_config and _is_built_in(kind.group):
-        entry["namespaceSelector"] = _namespace_selector("NotIn", [client_config["service"]["namespace"]])
+        entry["namespaceSelector"] = _namespace_selector(
+            "NotIn", [*{client_config["service"]["namespace"], "kube-system"}]
+        )
     return entry
 
 

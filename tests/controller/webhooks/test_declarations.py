@@ -92,7 +92,9 @@ def test_each_webhook_is_configured_with_its_path_and_options(manager: Manager) 
 @pytest.mark.parametrize(
     ("kind", "client_config", "namespaces", "expected"),
     [
-        pytest.param(POD, SERVICE, None, [("NotIn", ["system"])], id="a webhook does not block its own pods"),
+        pytest.param(
+            POD, SERVICE, None, [("NotIn", ["kube-system", "system"])], id="a webhook does not block its own pods"
+        ),
         pytest.param(POD, {"url": "https://host"}, None, [], id="outside the cluster"),
         pytest.param(BACKUP, SERVICE, None, [], id="custom kind"),
         pytest.param(BACKUP, SERVICE, ["b", "a"], [("In", ["a", "b"])], id="the namespaces of the manager"),
