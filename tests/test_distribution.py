@@ -25,9 +25,6 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
     assert "Run the controllers" in run(pysedna, "--help")
     run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", f"{wheel}[models]")
     run(pysedna, "new", "backups")
-    files = sorted(path.name for path in (tmp_path / "backups").iterdir())
-    assert (
-        " ".join(files)
-        == "Dockerfile README.md controller.py manifests pyproject.toml requirements.txt test_controller.py"
-    )
+    expected = "Dockerfile README.md controller.py manifests pyproject.toml requirements.txt test_controller.py"
+    assert sorted(path.name for path in (tmp_path / "backups").iterdir()) == expected.split()
     assert run(pysedna, "crds", "backups/controller.py") in (tmp_path / "backups/manifests/crds.yaml").read_text()
