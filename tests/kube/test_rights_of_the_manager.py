@@ -52,6 +52,7 @@ RBAC = "rbac.authorization.k8s.io/v1"
 SEDNA = "sedna.io/v1alpha1"
 AUTOSCALER = ("autoscaling/v2", "HorizontalPodAutoscaler")
 ACCOUNT = "system:serviceaccount:pysedna-system:pysedna-manager"
+OPERATOR = "system:serviceaccount:operators:widgets"
 DEPLOY = Path(__file__).parents[2] / "deploy"
 NAMESPACE = "story"
 NODES = ("cloud-1", "edge-1", "edge-2")
@@ -60,7 +61,7 @@ POLICY = {
     "apiVersion": "audit.k8s.io/v1",
     "kind": "Policy",
     "omitStages": ["RequestReceived"],
-    "rules": [{"level": "Metadata", "users": [ACCOUNT, "system:serviceaccount:operators:widgets"]}, {"level": "None"}],
+    "rules": [{"level": "Metadata", "users": [ACCOUNT, OPERATOR]}, {"level": "None"}],
 }
 # What only a race, or an admission plugin instead of a request, makes use of.
 SELDOM = {
@@ -123,12 +124,12 @@ class Audit:
     def _lines(self) -> list[str]:
         return self.log.read_text().split("\n")[:-1] if self.log.exists() else []  # the last may be incomplete
 
-    def requests(self) -> Iterator[tuple[tuple[str, str, str], int]]:
+    def requests(self, user: str = ACCOUNT) -> Iterator[tuple[tuple[str, str, str], int]]:
         for line in self._lines()[self._from :]:
             event = json.loads(line)
             about = event.get("objectRef") or {}
             resource = "/".join(filter(None, (about.get("resource", ""), about.get("subresource", ""))))
-            if resource:
+            if resource and event["user"]["username"] == user:
                 yield (event["verb"], about.get("apiGroup", ""), resource), event["responseStatus"].get("code", 0)
 
 
@@ -340,7 +341,7 @@ def test_an_operator_runs_under_its_derived_rights_and_needs_each_of_them(
         manager.reconciler(Widget, reconcile, owns=[("v1", "ConfigMap")], finalize=lambda widget, context: None)
 
     def used() -> set[tuple[str, str, str]]:
-        return {request for request, _ in audit.requests()}
+        return {request for request, _ in audit.requests(OPERATOR)}
 
     widgets, config_maps = plane.client.resource(Widget), plane.client.resource("v1", "ConfigMap")
     leases, lease = plane.client.resource("coordination.k8s.io/v1", "Lease"), "operators/widgets"
@@ -385,7 +386,7 @@ def test_an_operator_runs_under_its_derived_rights_and_needs_each_of_them(
             config_maps.wait_until("shop/b", lambda found: found is None, WAIT)
             widgets.delete("shop/w")
             widgets.wait_until("shop/w", lambda found: found is None, WAIT)
-    assert [request for request, code in audit.requests() if code in (401, 403)] == []
+    assert [request for request, code in audit.requests(OPERATOR) if code in (401, 403)] == []
 
     # The server checks these two during an apply, so they are not in the audit log. A list may be sent as a watch.
     implied = {("create", "", "configmaps"), ("update", "rights.example.com", "widgets/finalizers")}
