@@ -14,7 +14,7 @@ Json = dict[str, Any]
 
 VERBS = (
     *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),
-    *("approve", "attest", "bind", "escalate", "impersonate", "sign", "use"),  # checked by admission, never sent
+    *("approve", "attest", "bind", "escalate", "impersonate", "sign", "use"),  # checked during other requests
 )
 _GROUP = "rbac.authorization.k8s.io"
 
