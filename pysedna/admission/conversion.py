@@ -7,9 +7,9 @@ from collections.abc import Sequence
 
 import msgspec
 
-from informers.errors import describe_exception
+from informers.errors import MalformedObjectError, describe_exception
 from informers.objects.views import Json
-from informers.redaction import redact, redact_record
+from informers.redaction import redact_record
 from pysedna.controller.webhooks.conversion import Conversion, convert
 from pysedna.serving.json_size import check_decoded_size
 
@@ -46,9 +46,10 @@ def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int,
             subject = _describe(obj)
             converted.append(msgspec.Raw(msgspec.json.encode(convert(obj, request.desired_api_version, conversions))))
         except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
-            problem = f"cannot convert {subject} to {request.desired_api_version}"[:_MAX_MESSAGE]
-            _log.exception("%s", problem)
-            message = redact(f"{problem}: {describe_exception(error)}")[:_MAX_MESSAGE].encode(errors="replace").decode()
+            problem = f"cannot convert {subject} to {request.desired_api_version}: {describe_exception(error)}"
+            message = problem[:_MAX_MESSAGE].encode(errors="replace").decode()
+            # The API server converts an update before it validates it, so an invalid object is not a bug.
+            _log.error("%s", message, exc_info=not isinstance(error, MalformedObjectError))
             return "failed", _encode(request.uid, result={"status": "Failure", "message": message})
     return "allowed", _encode(request.uid, result={"status": "Success"}, convertedObjects=converted)
 

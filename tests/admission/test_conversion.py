@@ -68,7 +68,7 @@ def test_one_failure_fails_the_review_and_names_the_object(
     assert (result, response["result"]["status"], list(response)) == ("failed", "Failure", ["uid", "result"])
     assert response["result"]["message"].startswith(problem)
     assert response["result"]["message"].endswith(reason)
-    assert caplog.messages == [problem]
+    assert caplog.messages == [response["result"]["message"]]
 
 
 @pytest.mark.parametrize("sent", [b"{", b'{"request": {"uid": "1"}}', body(*[{}] * 20_000)], ids=range(3))
