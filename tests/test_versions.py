@@ -163,6 +163,22 @@ def test_an_annotation_keeps_what_the_other_version_has_no_field_for() -> None:
     assert convert(stored, TimerV2.api_version, CONVERSIONS) == obj == original
 
 
+@pytest.mark.parametrize(
+    "rest",
+    [{}, {"spec": None}, {"spec": {"seconds": 0, "zone": "UTC"}}],
+    ids=["no spec", "null", "only defaults"],
+)
+def test_what_server_side_apply_leaves_of_an_object_is_converted_without_the_functions(rest: dict[str, Any]) -> None:
+    header = {"kind": "Timer", "metadata": {"name": "tea"}, "status": {"observedGeneration": 3}}
+    partial = {"apiVersion": TimerV2.api_version, **header, **rest}
+    assert convert(partial, TimerV3.api_version, CONVERSIONS) == {"apiVersion": TimerV3.api_version, **header}
+
+
+def test_a_partial_object_is_refused_if_a_value_would_be_lost() -> None:
+    with pytest.raises(MalformedObjectError, match="missing required field `minutes`"):
+        convert(timer("v2", zone="CET"), Timer.api_version, CONVERSIONS)
+
+
 def converted_by(function: Callable[[Any], Any], obj: dict[str, Any], spoke: type[Any] = TimerBeta) -> dict[str, Any]:
     return convert(obj, spoke.api_version, [Conversion(Timer, spoke, to_hub=function, from_hub=function)])
 

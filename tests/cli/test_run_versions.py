@@ -78,5 +78,8 @@ def use_all_versions(client: Client) -> None:
         changed = next(event.object.decode(TimerV2) for event in events if event.object["spec"]["seconds"])
     assert (changed.spec, changed.metadata.annotations) == (TimerSpecV2(2, 30, "EET"), {})
 
+    # When a client switches versions, the API server converts an object from which it has removed that client's fields.
+    assert v3.apply(timer("v3", duration="7s"), field_manager="user", force=True).spec.duration == "7s"
+
     with pytest.raises(ApiError, match=r"spec\.minutes: Invalid value: 100"):
         v2.patch(key, {"spec": {"minutes": 100}})

@@ -19,6 +19,7 @@ from informers.objects.models import from_object, kind_of, to_json
 from informers.objects.views import Json
 from pysedna.controller.arguments import expect
 from pysedna.controller.webhooks.configurations import with_path
+from pysedna.controller.webhooks.partial import convert_partial
 from pysedna.crd.definition import without_descriptions
 from pysedna.crd.structural import structural_schema
 
@@ -163,7 +164,12 @@ def _restore_nulls(data: Any, with_nulls: Any, schema: Json) -> None:
 
 def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type) -> Json:
     """Convert an object with a function, and add what the function may leave out."""
-    argument: object = from_object(obj, source)
+    try:
+        argument: object = from_object(obj, source)
+    except MalformedObjectError:
+        if (partial := convert_partial(obj, _schema(source), _schema(target))) is None:
+            raise
+        return {"apiVersion": kind_of(target).api_version, "kind": obj["kind"], **partial}
     before = encode(argument)
     returned = function(argument)
     called = getattr(function, "__name__", "the conversion function")

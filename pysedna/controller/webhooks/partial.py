@@ -1,0 +1,60 @@
+"""Converts objects that lack required fields, which no conversion function could be given. Pure.
+
+The API server sends one when a client switches to another version in a server-side apply. To find the fields to delete,
+it removes those that the client applied before and converts the rest (structured-merge-diff's ``Updater.prune``).
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from informers.objects.views import Json
+from pysedna.crd.definition import without_descriptions
+
+_HEADER = ("apiVersion", "kind", "metadata")
+
+
+def convert_partial(obj: Json, source: Json, target: Json) -> Json | None:
+    """Return the fields of a partial object that both schemas have, and its metadata.
+
+    Returns None if the object is not partial, or if a value would be lost. Parts of the status may be lost, because
+    the controller restores them.
+    """
+    if not _lacks_required(obj, source):
+        return None
+    fields = {name: value for name, value in obj.items() if name not in _HEADER}
+    lost: list[str] = []
+    common = _common(fields, without_descriptions(source), without_descriptions(target), "", lost)
+    if any(path.split(".")[1] != "status" for path in lost):
+        return None
+    return {"metadata": obj.get("metadata", {}), **common}
+
+
+def _lacks_required(value: Any, schema: Json) -> bool:
+    if isinstance(value, list):
+        return any(_lacks_required(item, schema.get("items", {})) for item in value)
+    if not isinstance(value, dict):
+        return False
+    if any(value.get(name) is None and not _field(schema, name).get("nullable") for name in schema.get("required", ())):
+        return True
+    return any(_lacks_required(item, _field(schema, name)) for name, item in value.items())
+
+
+def _common(fields: Json, source: Json, target: Json, path: str, lost: list[str]) -> Json:
+    """Return the fields that mean the same in both schemas. Adds the paths of the others to `lost`, unless unset."""
+    result = {}
+    for name, value in fields.items():
+        old, new = _field(source, name), _field(target, name)
+        if old == new:
+            result[name] = value
+        elif isinstance(value, dict) and "properties" in old:
+            if inner := _common(value, old, new, f"{path}.{name}", lost):
+                result[name] = inner
+        elif value not in (None, [], {}, old.get("default")):
+            lost.append(f"{path}.{name}")
+    return result
+
+
+def _field(schema: Json, name: str) -> Json:
+    field: Json = schema.get("properties", {}).get(name) or schema.get("additionalProperties", {})
+    return field
