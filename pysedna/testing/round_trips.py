@@ -101,11 +101,11 @@ class _RoundTrip:
         except Exception as error:
             lines.append(describe_exception(error))
             lines.append("If your webhook denies such objects, pass strategies for their fields.")
-            raise AssertionError("\n".join([f"converting a {title} fails. The smallest example:", *lines])) from error
+            raise AssertionError("\n".join([f"converting {title} fails. The smallest example:", *lines])) from error
         before, after = from_object(obj, self._source), from_object(back, self._source)
         if before != after and (changed := [*changes(encode(before), encode(after))]):
             lines += ["Before (-) and after (+):", *changed]
-            raise AssertionError("\n".join([f"converting a {title} changes it. The smallest example:", *lines]))
+            raise AssertionError("\n".join([f"converting {title} changes it. The smallest example:", *lines]))
 
     def _fails(self, obj: Json) -> bool:
         try:

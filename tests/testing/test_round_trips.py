@@ -49,7 +49,7 @@ def test_a_field_that_only_the_spoke_has_is_shown_with_the_smallest_object() -> 
     with pytest.raises(AssertionError) as failure:
         assert_round_trips(converting(Timer, TimerV2, forget_zone, to_v2))
     assert str(failure.value).splitlines() == [
-        "converting a Timer from v2 to v1 and back changes it. The smallest example:",
+        "converting Timer from v2 to v1 and back changes it. The smallest example:",
         '    v2: {"spec": {"minutes": 0, "seconds": 0, "zone": ""}}',
         '    v1: {"spec": {"seconds": 0}}',
         "Before (-) and after (+):",
