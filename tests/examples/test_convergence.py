@@ -2,6 +2,8 @@
 
 import importlib
 import runpy
+import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -61,6 +63,13 @@ SCENARIOS = {
 def test_an_operator_converges(example: str) -> None:
     module = runpy.run_path(str(EXAMPLES / example))
     assert_converges(module["setup"], SCENARIOS[example], kinds=[module["CRD"]])
+
+
+def test_the_cron_job_passes_its_own_tests() -> None:
+    # In another process, because its module `controller` has the name of that of every new project.
+    subprocess.run(
+        [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"], cwd=EXAMPLES / "cronjob", check=True
+    )
 
 
 def test_the_added_kind_of_job_converges(monkeypatch: pytest.MonkeyPatch) -> None:

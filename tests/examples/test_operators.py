@@ -44,7 +44,10 @@ def reports(reason: str) -> Callable[[Object], bool]:
     return predicate
 
 
-@pytest.mark.parametrize(("example", "limit"), [("pages.py", 25), ("shared_secrets.py", 40), ("application.py", 60)])
+@pytest.mark.parametrize(
+    ("example", "limit"),
+    [("pages.py", 25), ("shared_secrets.py", 40), ("application.py", 60), ("cronjob/controller.py", 100)],
+)
 def test_an_operator_stays_short(example: str, limit: int) -> None:
     assert sum(map(bool, (EXAMPLES / example).read_text().splitlines())) <= limit
 
