@@ -14,7 +14,7 @@ import threading
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 
-from informers import Client, Event, NotFoundError, Object, ObjectKey, Reason, Timeout
+from informers import Client, ConflictError, Event, NotFoundError, Object, ObjectKey, Reason, Timeout
 from pysedna.controller.operator import manifests
 from pysedna.controller.operator.children import relabel
 from pysedna.controller.reconcile.caches import Cache, get_live, list_metadata
@@ -25,6 +25,8 @@ from pysedna.controller.reconcile.watches import Owns
 
 _CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show a child
 _BY_OWNER_KEY = "owner-key"  # the name of an index
+
+_Child = tuple[Cache, Object]
 
 
 class Handover:
@@ -62,33 +64,37 @@ class Handover:
                 self._controller.enqueue(key)
 
     def fetch(self, owner: Object, context: Context) -> bool:
-        """Bring the children of `owner` into the caches. Return False if it cannot be reconciled yet."""
+        """Bring the children of `owner` into the caches. Return False if that has to be tried again."""
         self._survey(context)
         # A child that is missed when its owner is finalized stays for good.
         if owner.uid in self._complete and owner.deletion_timestamp is None:
             return True
         children = [*self._list_children(owner, context.client)]
-        if not all(self._shard.has(child) for _, child in children):
-            live = get_live(context.client.resource(self._owners.kind), owner.key)
-            if live is None or live.uid != owner.uid or not self._shard.has(live):
-                return False
-            children = [*self._move(children, live, context.client)]
         try:
+            if not all(self._shard.has(child) for _, child in children):
+                live = get_live(context.client.resource(self._owners.kind), owner.key)
+                if live is None or live.uid != owner.uid or not self._shard.has(live):
+                    return False
+                children = self._move(children, live, context.client)
             for cache, child in children:
                 cache.informer.wait_for(child, _CACHE_SECONDS)
-        except Timeout:
+        except (ConflictError, Timeout):  # a conflict is normal: the old shard relabels them too
             return False
         self._mark_complete([owner])
         return True
 
-    def send_on(self, key: ObjectKey, context: Context) -> None:
-        """Give the cached children of `key` to the shard that has their owner, if that is another one."""
+    def send_on(self, key: ObjectKey, context: Context) -> bool:
+        """Give the cached children of `key` to their owner's shard. Return False if that has to be tried again."""
         children = [(cache, child) for _, cache in self._children for child in cache.by_index(_BY_OWNER_KEY, str(key))]
         owner = get_live(context.client.resource(self._owners.kind), key) if children else None
         if owner is not None and not self._shard.has(owner):
             ours = [(cache, child) for cache, child in children if self._belongs(child, owner)]
-            if moved := [*self._move(ours, owner, context.client)]:
-                context.log.info("has left the shard %s; relabelled children: %d", self._shard.selector, len(moved))
+            try:
+                self._move(ours, owner, context.client)
+            except ConflictError:
+                return False
+            context.log.info("no longer matches the selector %s, its children follow it", self._shard.selector)
+        return True
 
     def _survey(self, context: Context) -> None:
         """Find the owners that need no `fetch`, with one list per kind instead of one per owner. Does so only once."""
@@ -115,7 +121,7 @@ class Handover:
             if cached is None or cached.resource_version != owner.resource_version:  # it may have been away meanwhile
                 self._complete.discard(owner.uid)
 
-    def _list_children(self, owner: Object, client: Client) -> Iterator[tuple[Cache, Object]]:
+    def _list_children(self, owner: Object, client: Client) -> Iterator[_Child]:
         # Only an owner with our finalizer can have children outside its namespace.
         anywhere = not owner.namespace or manifests.finalizer_of(self._controller.name) in owner.finalizers
         for owns, cache in self._children:
@@ -134,10 +140,11 @@ class Handover:
     def _belongs(self, child: Object, owner: Object) -> bool:
         return owner.uid in manifests.owner_uids(child) and not manifests.is_copy(child, self._controller.name)
 
-    def _move(
-        self, children: Iterable[tuple[Cache, Object]], owner: Object, client: Client
-    ) -> Iterator[tuple[Cache, Object]]:
-        """Relabel the children, and yield those that still exist. After a conflict, the reconcile is retried."""
+    def _move(self, children: Iterable[_Child], owner: Object, client: Client) -> list[_Child]:
+        """Give the children the shard labels of `owner`, and return those that still exist. Raises ConflictError."""
+        moved = []
         for cache, child in children:
             with suppress(NotFoundError):
-                yield cache, relabel(client.resource(cache.kind), child, self._shard.label_patch(child, owner))
+                labels = self._shard.label_patch(child, owner)
+                moved.append((cache, relabel(client.resource(cache.kind), child, labels)))
+        return moved

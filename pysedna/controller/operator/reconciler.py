@@ -157,9 +157,7 @@ class ObjectReconciler:
         self._delete_late_children(key, obj, context)
         if obj is None or not self._is_in_shard(obj):
             self._failing.pop(key, None)
-            if self._handover is not None:
-                self._handover.send_on(key, context)
-            return None
+            return None if self._handover is None or self._handover.send_on(key, context) else _LOADING
         if delay := self._loop_guard.delay(obj):
             return Result(requeue_after=delay)
         if self._missed_changes:

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from informers import ConflictError, LabelSelector, Object, ObjectKey
 from pysedna.controller import CacheOptions, Context, LeaderElection, Manager, Owns, Watch, named_by
 from pysedna.controller.operator.manifests import with_shard_labels
+from pysedna.controller.reconcile.controller import ControllerStatus
 from pysedna.controller.reconcile.shard import Shard
 from pysedna.testing import FakeClient
 from tests.support.managers import RunningManager
@@ -96,8 +97,8 @@ class World:
         (controller,) = self.shards[selector].manager.controllers()
         return [{obj.name for obj in cache.informer.lister.list()} for cache in controller.caches]
 
-    def runs(self, selector: str) -> int:
-        return self.shards[selector].manager.controllers()[0].status().runs
+    def status(self, selector: str) -> ControllerStatus:
+        return self.shards[selector].manager.controllers()[0].status()
 
 
 def config_map(key: str) -> Json:
@@ -194,20 +195,21 @@ def test_a_restart_costs_one_list_per_kind_of_child_and_no_write(world: World) -
     world.stop("shard=a")
     world.client.clear_actions()
     world.start("shard=a")
-    eventually(lambda: world.runs("shard=a") >= len(keys))
+    eventually(lambda: world.status("shard=a").runs >= len(keys))
     sent = [(action.verb, action.kind) for action in world.client.actions if action.verb != "watch"]
     assert sent == [("list", "ConfigMap")]  # the caches stream their lists
 
 
-def test_a_conflict_during_a_move_is_retried(world: World) -> None:
-    world.create("a", "kept", "dropped")
-    world.start("shard=a", "shard=b")
+@pytest.mark.parametrize(("running", "down"), [("shard=a", "shard=b"), ("shard=b", "shard=a")])
+def test_either_shard_moves_the_children_and_a_conflict_is_not_a_failure(world: World, running: str, down: str) -> None:
+    world.create("a", "one", "two")
+    world.start(running, down)
     world.wait_for("shard=a")
-    world.stop("shard=a")
+    world.stop(down)
     world.client.fail_next("patch", "ConfigMap", ConflictError("changed"))
-    world.move("b", "kept")
-    world.wait_for("shard=b")
-    assert world.children().keys() == {"kept"}
+    world.move("b")
+    eventually(lambda: [shard for _, shard in world.children().values()] == ["b", "b"])
+    assert world.status(running).failures == 0
 
 
 @pytest.mark.parametrize("stale", [["one", "two", "late"], []], ids=["child", "status"])
@@ -293,8 +295,7 @@ def test_a_child_cannot_have_its_own_value_for_a_shard_label(world: World) -> No
     world.before_apply["shard=a"] = lambda app, context: context.apply_children([child])
     world.create("a")
     world.start("shard=a")
-    (controller,) = world.shards["shard=a"].manager.controllers()
-    eventually(lambda: "default/child cannot have the label shard=b" in controller.status().last_error)
+    eventually(lambda: "default/child cannot have the label shard=b" in world.status("shard=a").last_error)
 
 
 def test_only_the_reconciled_kind_and_applied_children_are_filtered() -> None:
@@ -338,3 +339,29 @@ def test_replicas_of_a_shard_share_a_lease_and_shards_do_not() -> None:
     assert lease("shard=a,x") == lease("x, shard in (a)")
     assert lease("shard=a") == "apps-3d8dfb26"  # another name would give a shard two leaders during an upgrade
     assert len({lease(selector) for selector in (None, "shard=a", "shard=b", "shard!=a", "!shard")}) == 5
+
+
+def test_an_object_that_comes_back_brings_the_children_that_it_got_elsewhere(world: World) -> None:
+    world.create("a")
+    world.start("shard=a", "shard=b")
+    world.wait_for("shard=a")
+    world.move("b", "dropped")
+    world.wait_for("shard=b")
+    world.stop("shard=b")
+    eventually(lambda: world.cached("shard=a") == [set(), set()])
+    world.move("a", "new")
+    eventually(lambda: world.children().keys() == {"new"})
+
+
+def test_finalizing_finds_a_child_that_a_killed_shard_has_not_sent_on(world: World) -> None:
+    world.create("b", "other/far")
+    world.start("shard=b")
+    world.wait_for("shard=b")
+    (far,) = world.client.stored(*MAP)
+    metadata = {"name": "late", "namespace": "other", "annotations": dict(far.annotations)}
+    metadata["labels"] = {**far.labels, "shard": "a"}
+    world.maps.apply({**config_map(""), "metadata": metadata}, field_manager="app.example.com")
+    world.maps.create({"metadata": {**metadata, "name": "copy"}})
+    world.apps.delete(KEY)
+    eventually(lambda: not world.client.stored(*APP))
+    assert {name: shard for name, (_, shard) in world.children().items()} == {"copy": "a"}
