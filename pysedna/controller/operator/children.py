@@ -266,6 +266,7 @@ class ChildSet:
         return self._send(resource, manifest, uid=claimed.uid, resourceVersion=claimed.resource_version)
 
     def _create(self, resource: Resource, manifest: Json) -> Object:
+        self._check_shard(None)  # the reconcile may want it only because another shard has taken its siblings
         child = self._send(resource, manifest, resourceVersion=_ONLY_IF_ABSENT)
         if self._shard is not None and not manifests.can_reference(self.owner, child.namespace):
             # Another shard may have finalized the owner meanwhile, and the garbage collector does not know this child.
@@ -297,9 +298,9 @@ class ChildSet:
                 f"{whose}: delete it, or use another name"
             )
 
-    def _check_shard(self, child: Object) -> None:
-        """Raise Cancelled if `child` is in another shard because its owner is, which our cache may not show yet."""
-        if self._shard is not None and not self._shard.has(child):
+    def _check_shard(self, child: Object | None) -> None:
+        """Raise Cancelled if the owner has left the shard. For a `child` in the shard, its version is check enough."""
+        if self._shard is not None and (child is None or not self._shard.has(child)):
             owner = self._live_owner()
             if owner is not None and not self._shard.has(owner):
                 raise Cancelled(f"the object has left the shard {self._shard.selector}")

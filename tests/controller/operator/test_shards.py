@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import ConflictError, LabelSelector, Object, ObjectKey
+from informers.rest.request import Backend, Request
 from pysedna.controller import CacheOptions, Context, LeaderElection, Manager, Owns, Watch, named_by
 from pysedna.controller.operator.manifests import with_shard_labels
 from pysedna.controller.reconcile.controller import ControllerStatus
@@ -23,6 +24,21 @@ APP, MAP, SECRET = ("example.com/v1", "App"), ("v1", "ConfigMap"), ("v1", "Secre
 KEY = ObjectKey("default", "app")
 
 
+class SlowNetwork:
+    """A backend that calls `before_write` with the name of each object that is written."""
+
+    def __init__(self, backend: Backend, before_write: Callable[[str], None]) -> None:
+        self._backend, self._before_write = backend, before_write
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._backend, name)
+
+    def call(self, request: Request, timeout: float | None) -> bytes:
+        if request.is_write:
+            self._before_write(request.name)
+        return self._backend.call(request, timeout)
+
+
 class World:
     """A cluster with one app, whose spec names its children, and the shards that have been started."""
 
@@ -33,6 +49,7 @@ class World:
         self.shards: dict[str | None, RunningManager] = {}
         self.finalized: list[str | None] = []
         self.before_apply: dict[str | None, Callable[[Json, Context], object]] = {}
+        self.before_write: dict[str, Callable[[], None]] = {}  # called once, by the name of the object
 
     def create(self, shard: str | None, *children: str, name: str = "app") -> None:
         metadata = {"name": name, "namespace": "default", "labels": {"shard": shard} if shard else {}}
@@ -53,10 +70,14 @@ class World:
             context.apply_children(map(config_map, app["spec"]["children"]))
             app["status"] = {"by": str(selector)}
 
-        manager = Manager(self.client, name="test", selector=selector, http=None)
+        client = self.client.wrap(lambda backend: SlowNetwork(backend, self._before_write))
+        manager = Manager(client, name="test", selector=selector, http=None)
         finalize = lambda app, context: self.finalized.append(selector)  # noqa: E731
         manager.reconciler(APP, reconcile, owns=[owns], finalize=finalize, **options)
         self.shards[selector] = self.stack.enter_context(RunningManager(manager))
+
+    def _before_write(self, name: str) -> None:
+        self.before_write.pop(name, lambda: None)()
 
     def stop(self, selector: str | None) -> None:
         assert self.shards.pop(selector).stop() is None
@@ -71,16 +92,18 @@ class World:
         self.apps.wait_until(key, done, TIMEOUT)
 
     @contextmanager
-    def paused(self, selector: str, *children: str) -> Iterator[None]:
-        """Change the spec, and hold the shard's reconcile of it before it writes."""
+    def paused(self, selector: str, *children: str, creating: str = "") -> Iterator[None]:
+        """Change the spec, and hold the shard's reconcile of it: at its start, or while it is `creating` a child."""
         entered, resume = threading.Event(), threading.Event()
 
-        def pause(app: Json, context: Context) -> None:
-            if app["spec"]["children"] == [*children]:
-                entered.set()
-                assert resume.wait(TIMEOUT)
+        def pause() -> None:
+            entered.set()
+            assert resume.wait(TIMEOUT)
 
-        self.before_apply[selector] = pause
+        if creating:
+            self.before_write[creating] = pause
+        else:
+            self.before_apply[selector] = lambda app, _: pause() if app["spec"]["children"] == [*children] else None
         self.apps.patch(KEY, {"spec": {"children": children}})
         assert entered.wait(TIMEOUT)
         try:
@@ -212,10 +235,8 @@ def test_either_shard_moves_the_children_and_a_conflict_is_not_a_failure(world: 
     assert world.status(running).failures == 0
 
 
-@pytest.mark.parametrize("stale", [["one", "two", "late"], []], ids=["child", "status"])
-def test_a_reconcile_that_outlasts_a_move_overwrites_neither_children_nor_status(
-    world: World, stale: list[str]
-) -> None:
+@pytest.mark.parametrize("stale", [["one"], ["new"], []], ids=["take back", "create", "status"])
+def test_a_reconcile_that_outlasts_a_move_writes_nothing(world: World, stale: list[str]) -> None:
     world.create("a", "one", "two")
     world.start("shard=a", "shard=b")
     world.wait_for("shard=a")
@@ -232,7 +253,7 @@ def test_a_child_that_the_old_shard_creates_too_late_is_sent_on_and_pruned(world
     world.create("a")
     world.start("shard=a", "shard=b")
     world.wait_for("shard=a")
-    with world.paused("shard=a", "late"):
+    with world.paused("shard=a", "late", creating="late"):
         world.move("b", "wanted")
         world.wait_for("shard=b")
         world.client.clear_actions()
@@ -246,7 +267,7 @@ def test_a_child_in_another_namespace_that_is_created_after_another_shard_has_fi
     world.create("a")
     world.start("shard=a", "shard=b")
     world.wait_for("shard=a")
-    with world.paused("shard=a", "other/late"):
+    with world.paused("shard=a", "other/late", creating="late"):
         world.apps.delete(KEY)
         world.move("b")
         eventually(lambda: not world.client.stored(*APP))
