@@ -91,11 +91,15 @@ def test_a_mistake_is_explained(client: FakeClient, children: ChildSet, given: A
     assert len(client.writes) == writes
 
 
-def test_a_child_that_another_shard_has_taken_is_not_pruned(client: FakeClient, children: ChildSet) -> None:
+@pytest.mark.parametrize("named", [False, True])
+def test_a_child_that_another_shard_has_taken_is_not_touched(
+    client: FakeClient, children: ChildSet, named: bool
+) -> None:
     stale = snapshot(client, children.owner, Shard(LabelSelector.parse("!shard")))
     for name in ("owner", "child"):
         client.resource(MAP).patch(f"default/{name}", {"metadata": {"labels": {"shard": "b"}}})
+    before = client.stored(*MAP)
     stale.apply([])
     with pytest.raises(Cancelled, match="has left the shard"):
-        stale.prune()
-    assert client.stored(*MAP, "default/child")
+        stale.apply([CHANGED]) if named else stale.prune()
+    assert client.stored(*MAP) == before

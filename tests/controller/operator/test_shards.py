@@ -249,6 +249,27 @@ def test_a_reconcile_that_outlasts_a_move_writes_nothing(world: World, stale: li
     assert (world.client.stored(*MAP), world.client.stored(*APP)) == before
 
 
+def test_the_old_shard_leaves_the_status_to_a_new_one_that_is_down(world: World) -> None:
+    world.create("a", "child")
+    world.start("shard=a")
+    world.wait_for("shard=a")
+    with world.paused("shard=a"):
+        world.move("b")
+        before = world.client.stored(*APP)
+    world.stop("shard=a")
+    assert world.client.stored(*APP) == before
+
+
+def test_a_shard_that_starts_sends_on_the_children_of_objects_that_have_left(world: World) -> None:
+    world.create("a", "child")
+    world.start("shard=a")
+    world.wait_for("shard=a")
+    world.stop("shard=a")
+    world.move("b")
+    world.start("shard=a")
+    eventually(lambda: world.children()["child"][1] == "b")
+
+
 def test_a_child_that_the_old_shard_creates_too_late_is_sent_on_and_pruned(world: World) -> None:
     world.create("a")
     world.start("shard=a", "shard=b")
@@ -288,7 +309,7 @@ def test_an_object_that_moves_while_it_is_deleted_is_finalized_with_its_children
 
 def test_an_object_that_no_shard_selects_keeps_its_children_until_one_does(world: World) -> None:
     world.create("a", "child")
-    world.start("shard=a", predicates=[lambda event: event.new is not None])
+    world.start("shard=a", owns=Owns(MAP, [lambda event: False]), predicates=[lambda event: event.old is None])
     world.wait_for("shard=a")
     uid, _ = world.children()["child"]
     world.move("none")
