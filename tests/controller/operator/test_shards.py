@@ -47,7 +47,7 @@ class World:
         self.client = FakeClient(kinds=[APP])
         self.apps, self.maps = self.client.resource(APP), self.client.resource(MAP)
         self.shards: dict[str | None, RunningManager] = {}
-        self.finalized: list[str | None] = []
+        self.finalized: set[str | None] = set()  # a shard may finalize an object more than once
         self.before_apply: dict[str | None, Callable[[Json, Context], object]] = {}
         self.before_write: dict[str, Callable[[], None]] = {}  # called once, by the name of the object
 
@@ -72,7 +72,7 @@ class World:
 
         client = self.client.wrap(lambda backend: SlowNetwork(backend, self._before_write))
         manager = Manager(client, name="test", selector=selector, http=None)
-        finalize = lambda app, context: self.finalized.append(selector)  # noqa: E731
+        finalize = lambda app, context: self.finalized.add(selector)  # noqa: E731
         manager.reconciler(APP, reconcile, owns=[owns], finalize=finalize, **options)
         self.shards[selector] = self.stack.enter_context(RunningManager(manager))
 
@@ -293,7 +293,7 @@ def test_a_child_in_another_namespace_that_is_created_after_another_shard_has_fi
         world.move("b")
         eventually(lambda: not world.client.stored(*APP))
     world.stop("shard=a")
-    assert (world.children(), world.finalized) == ({}, ["shard=b"])
+    assert (world.children(), world.finalized) == ({}, {"shard=b"})
 
 
 def test_an_object_that_moves_while_it_is_deleted_is_finalized_with_its_children(world: World) -> None:
@@ -304,7 +304,7 @@ def test_an_object_that_moves_while_it_is_deleted_is_finalized_with_its_children
     world.apps.delete(KEY)
     world.move("b")
     eventually(lambda: not world.client.stored(*APP))
-    assert (world.children(), world.finalized) == ({}, ["shard=b"])
+    assert (world.children(), world.finalized) == ({}, {"shard=b"})
 
 
 def test_an_object_that_no_shard_selects_keeps_its_children_until_one_does(world: World) -> None:
@@ -316,7 +316,7 @@ def test_an_object_that_no_shard_selects_keeps_its_children_until_one_does(world
     eventually(lambda: world.children() == {"child": (uid, "none")})
     world.move("a", "child", "new")
     world.wait_for("shard=a")
-    assert (world.children()["child"], world.finalized) == ((uid, "a"), [])
+    assert (world.children()["child"], world.finalized) == ((uid, "a"), set())
 
 
 @pytest.mark.parametrize(("selector", "shard", "edit"), [("shard=a", "a", None), ("!shard", None, "b")])
