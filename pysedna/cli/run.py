@@ -59,7 +59,7 @@ class RunOptions(ManagerOptions):
 @click.option(
     "--name",
     metavar="NAME",
-    show_default="that of FILE",
+    show_default="that of FILE, or of its directory for controller.py",
     callback=subdomain,
     help="Name of the manager and its Lease. Different programs in a namespace need different names.",
 )
@@ -125,8 +125,12 @@ def command(**values: Any) -> None:
 
 
 def name_of(file: Path) -> str:
-    """Return the default name of the manager that runs `file`: "shared-secrets" for shared_secrets.py."""
-    return "-".join(re.findall(r"[a-z0-9]+", file.stem.lower())) or "controller"
+    """Return the default name of the manager that runs `file`: "shared-secrets" for shared_secrets.py.
+
+    Most projects have a controller.py, and they must not share a Lease, so it takes the name of its directory.
+    """
+    name = file.resolve().parent.name if file.stem == "controller" else file.stem
+    return "-".join(re.findall(r"[a-z0-9]+", name.lower())) or "controller"
 
 
 def lease_name(name: str, namespaces: Sequence[str]) -> str:

@@ -112,7 +112,7 @@ def test_a_change_restarts_the_controller_and_keeps_the_objects(project: Path, o
     source = controller.read_text()
     with Client.from_kubeconfig(kubeconfig) as client:
         deployments = client.resource(DEPLOYMENT)
-        wait_for("manager controller is running")
+        wait_for("manager backups is running")
         metadata = {"name": "database", "namespace": "default"}
         client.resource(PLAN).create({"metadata": metadata, "spec": {"volume": "data"}})
         deployments.wait_until("default/database", lambda found: uses("busybox:1.37", found), timeout=60)

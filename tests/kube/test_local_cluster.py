@@ -96,7 +96,7 @@ def test_run_installs_the_crd_and_starts_the_controller(tmp_path: Path) -> None:
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as run:
         try:
             kubeconfig = next(line for line in run.stdout if "KUBECONFIG=" in line).strip().partition("=")[2]
-            assert any("manager controller is running" in line for line in run.stdout)
+            assert any("manager backups is running" in line for line in run.stdout)
             with Client.from_kubeconfig(kubeconfig) as client:
                 assert client.server.startswith("https://")
                 plans = client.resource("example.com/v1", "BackupPlan")

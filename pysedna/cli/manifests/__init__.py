@@ -127,8 +127,7 @@ def _options(file: Path, target: Path, given: Mapping[str, Any]) -> "Options":
     values = {"file": source, **saved, **given}
     if "ca-file" in given:
         values["ca-file"] = os.path.relpath(given["ca-file"], target)
-    default = name_of(file)
-    values.setdefault("name", name_of(file.resolve().parent) if default == "controller" else default)
+    values.setdefault("name", name_of(file))
     values.setdefault("image", f"{values['name']}:1")
     try:
         return msgspec.convert(values, Options)
