@@ -10,13 +10,12 @@ from pysedna.admission.functions import handler
 from pysedna.admission.review import Handler
 from pysedna.admission.server import AdmissionServer
 from pysedna.controller import Manager
-from pysedna.controller.webhooks.configurations import PORT
 
 __all__ = ["serve_webhooks", "server_for"]
 
 
 @contextmanager
-def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str = f":{PORT}") -> Iterator[int]:
+def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str = ":9443") -> Iterator[int]:
     """Serve the webhooks and conversions of a manager over HTTPS, and yield the port. `pysedna run` does this for you.
 
     Call `Manager.run` inside the block. The server then answers before the first reconcile and after the last one,
