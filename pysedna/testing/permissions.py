@@ -21,6 +21,10 @@ from pysedna.controller.rbac.permission import VERBS, allows
 from pysedna.controller.rbac.resources import Resources
 
 _FOR_ALL_USERS = ("SelfSubjectAccessReview", "SelfSubjectReview", "SelfSubjectRulesReview")  # system:basic-user
+_CLUSTER_ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
+_BINDINGS = {(_CLUSTER_ROLE[0], "RoleBinding"), (_CLUSTER_ROLE[0], "ClusterRoleBinding")}
+# Binding a role needs either "bind" or all of its permissions. These roles have too many to declare.
+_USER_FACING_ROLES = ("view", "edit", "admin", "cluster-admin")
 
 
 class Access(NamedTuple):
@@ -68,8 +72,15 @@ class AccessLog:
             raise AssertionError("\n    ".join([heading, *lines]))
 
 
+def unobserved(client: Client) -> Client:
+    """Return a client whose requests are not recorded, even if `client` is a result of `AccessLog.observe`."""
+    return client.wrap(lambda backend: backend.observed if isinstance(backend, _ObservedBackend) else backend)
+
+
 def _keywords(access: Access, manager: Manager, *, namespaced: bool) -> str:
     text = f', subresource="{access.subresource}"' if access.subresource else ""
+    if access.verb == "bind":  # for all roles, it would allow the controller to make itself an administrator
+        text += f', names=["{access.name}"]'
     limit = manager.namespaces
     if namespaced and limit and access.namespace not in ([limit] if isinstance(limit, str) else limit):
         text += f', namespace="{access.namespace}"' if access.namespace else ", namespace=ALL_NAMESPACES"
@@ -86,27 +97,27 @@ class _ObservedBackend:
     """A `Backend` that reports the requests of another one."""
 
     def __init__(self, backend: Backend, log: AccessLog) -> None:
-        self._backend = backend
+        self.observed = backend
         self._log = log
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._backend, name)
+        return getattr(self.observed, name)
 
     def call(self, request: Request, timeout: float | None) -> bytes:
         self._log.record(request, _accesses(request, "patch" if request.verb == "apply" else request.verb))
-        response = self._backend.call(request, timeout)
+        response = self.observed.call(request, timeout)
         if request.verb == "apply" and _may_have_created(request, response):
             self._log.record(request, _accesses(request, "create"))
         return response
 
     def watch(self, request: Request, decoder: ObjectDecoder, **limits: float | None) -> WatchStream:
         self._log.record(request, _accesses(request, "watch"))
-        return self._backend.watch(request, decoder, **limits)
+        return self.observed.watch(request, decoder, **limits)
 
     def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
         # A WebSocket is opened with a GET, and since Kubernetes 1.35 is also authorized as a create.
         self._log.record(request, _accesses(request, "get", "create"))
-        return self._backend.exec(request, command, timeout)
+        return self.observed.exec(request, command, timeout)
 
 
 def _accesses(request: Request, *verbs: str) -> Iterator[Access]:
@@ -122,6 +133,10 @@ def _accesses(request: Request, *verbs: str) -> Iterator[Access]:
             if owner.get("blockOwnerDeletion"):  # checked by OwnerReferencesPermissionEnforcement
                 kind = (owner["apiVersion"], owner["kind"])
                 yield Access(kind, "finalizers", "update", request.namespace, owner["name"])
+    if "create" in verbs and request.body and (request.info.api_version, request.info.kind) in _BINDINGS:
+        role = msgspec.json.decode(request.body).get("roleRef") or {}
+        if role.get("kind") == "ClusterRole" and role.get("name") in _USER_FACING_ROLES:
+            yield Access(_CLUSTER_ROLE, "", "bind", "", role["name"])
 
 
 def _may_have_created(apply: Request, response: bytes) -> bool:

@@ -28,6 +28,7 @@ from pysedna.controller.webhooks.conversion import with_conversion_webhook
 from pysedna.serving.addresses import is_loopback
 from pysedna.testing.certificate import self_signed
 from pysedna.testing.control_plane.install import create_or_replace, install_crds, wait_until
+from pysedna.testing.permissions import unobserved
 
 if TYPE_CHECKING:
     from pysedna.admission.review import Request, Response
@@ -58,7 +59,7 @@ def local_webhooks(
     from pysedna.admission import Certificate  # needs an extra, and pytest loads this package in every project
     from pysedna.admission.serve import server_for
 
-    client = client or manager.client
+    client = unobserved(client or manager.client)  # in a cluster, the manager does not send these requests
     if not is_loopback(urlsplit(client.server).hostname or ""):
         raise ValueError(
             f"only a LocalCluster or ControlPlane on loopback can call these webhooks, not {client.server}"

@@ -11,10 +11,11 @@ import pytest
 from informers import Client
 from pysedna.controller import ALL_NAMESPACES, Context, LeaderElection, Manager, RunnableFailed, owner_reference
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import FakeClient, assert_converges, reconcile_once, running_manager
+from pysedna.testing import FakeClient, assert_converges, local_webhooks, reconcile_once, running_manager
 from pysedna.testing.permissions import AccessLog
 
 APP, SECRET, POD, NODE = ("example.com/v1", "App"), ("v1", "Secret"), ("v1", "Pod"), ("v1", "Node")
+RBAC = "rbac.authorization.k8s.io/v1"
 GET_SECRET = r'manager.permit\(\("v1", "Secret"\), "get"\)  # for: get secrets a/keys'
 
 
@@ -26,6 +27,11 @@ def create_child(client: Client) -> None:
     child = obj(SECRET, "child")
     child["metadata"]["ownerReferences"] = [owner_reference(client.resource(APP).get("a/app"))]
     client.resource(SECRET).create(child)
+
+
+def bind(client: Client, kind: str, name: str) -> None:
+    binding = obj((RBAC, "RoleBinding"), "team", roleRef={"kind": kind, "name": name})
+    client.resource(RBAC, "RoleBinding").apply(binding, field_manager="test")
 
 
 def missing(send: Callable[[Client], object], *declarations: str) -> list[str]:
@@ -63,6 +69,14 @@ REQUESTS: dict[str, tuple[Callable[[Client], object], list[str]]] = {
     ),
     "logs": (lambda client: client.logs("a/pod"), ['("v1", "Pod"), "get", subresource="log"']),
     "exec": (lambda client: client.exec("a/pod", ["true"]), ['("v1", "Pod"), "get", "create", subresource="exec"']),
+    "bind a user-facing role": (
+        lambda client: bind(client, "ClusterRole", "edit"),
+        [f'("{RBAC}", "ClusterRole"), "bind", names=["edit"]', f'("{RBAC}", "RoleBinding"), "create", "patch"'],
+    ),
+    "bind another role": (
+        lambda client: bind(client, "Role", "edit"),
+        [f'("{RBAC}", "RoleBinding"), "create", "patch"'],
+    ),
     "blockOwnerDeletion": (
         create_child,
         [
@@ -144,6 +158,15 @@ def test_running_manager_checks_the_requests_of_the_manager_but_not_those_of_the
         running = running_manager(setup, cluster.client, namespaces=["a"], leader_election=LeaderElection("a/lock"))
         with pytest.raises(AssertionError, match=f"setup:\n    {GET_SECRET}$"), running:
             assert reconciled.wait(60)
+
+
+def test_registering_local_webhooks_needs_no_permission_of_the_manager() -> None:
+    with (
+        LocalCluster() as cluster,
+        running_manager(lambda manager: None, cluster.client) as manager,
+        local_webhooks(manager),
+    ):
+        pass
 
 
 def test_running_manager_raises_what_has_ended_the_manager() -> None:
