@@ -208,8 +208,16 @@ def test_objects_that_kubectl_apply_would_leave_behind_are_named() -> None:
     output = manifests("--selector a=b")
     assert "kubectl delete deployment fish --namespace fish-system\n" in output
     assert "kubectl delete validatingwebhookconfiguration fish\n" in output
+    assert output.rindex("kubectl delete") < output.index("kubectl apply")  # or two shards would overlap
     assert not (FOLDER / "webhooks.yaml").exists()
     assert "kubectl delete" not in manifests("--image fish:2")
+
+
+def test_the_output_says_when_cert_manager_is_needed() -> None:
+    FILE.write_text(ADMISSION)
+    assert "need cert-manager" in manifests()
+    FILE.write_text(PLAIN)
+    assert "cert-manager" not in manifests()
 
 
 def test_files_of_the_user_are_neither_deleted_nor_overwritten() -> None:

@@ -73,7 +73,7 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
 
     Options are saved in options.yaml in the folder, and apply to later runs and to --check.
     """
-    from pysedna.cli.manifests.objects import leftovers
+    from pysedna.cli.manifests.objects import CERTIFICATE_FILE, leftovers
 
     target = output or file.parent / DEFAULT_FOLDER
     given = {name.replace("_", "-"): value for name, value in values.items() if value not in (None, (), False)}
@@ -90,9 +90,15 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
     differences = folder.update(target, wanted)
     for path, difference in differences.items():
         click.echo(f"{'deleted' if difference == 'obsolete' else 'wrote'} {path}")
-    click.echo(f"to install: kubectl apply -k {shlex.quote(str(target))}" if differences else f"{target} is up to date")
-    if commands := leftovers(before, wanted):
-        click.echo("\n  ".join(["if the previous version is installed, delete what is no longer needed:", *commands]))
+    if not differences:
+        click.echo(f"{target} is up to date")
+        return
+    if commands := leftovers(before, wanted):  # first, or an old shard would reconcile the objects of the new ones
+        heading = "if the previous version is installed, first delete what is no longer needed:"
+        click.echo("\n  ".join([heading, *commands]))
+    if CERTIFICATE_FILE in wanted:
+        click.echo("the webhooks need cert-manager in the cluster; to do without it, pass --tls-secret and --ca-file")
+    click.echo(f"to install: kubectl apply -k {shlex.quote(str(target))}")
 
 
 def generate(file: Path, target: Path, given: Mapping[str, Any]) -> dict[str, str]:

@@ -22,6 +22,7 @@ from pysedna.controller.rbac.resources import Resources
 from pysedna.controller.webhooks.configurations import PORT, webhook_configurations
 from pysedna.controller.webhooks.conversion import with_conversion_webhook
 
+CERTIFICATE_FILE = "certificate.yaml"
 _HTTP_PORT = 8080
 _CERTIFICATE_DIRECTORY = "/etc/webhook"
 _MAX_NAME = 63  # of a label value
@@ -109,7 +110,7 @@ def files(declared: Declarations, options: Options, ca: bytes | None = None) -> 
         "crds.yaml": crds,
         "rbac.yaml": rbac_manifests(declared.permissions, ObjectKey(options.home, options.name)),
         "deployment.yaml": [_deployment(shard, declared, options) for shard in shards(options)],
-        "certificate.yaml": list(_certificates(options)) if uses_cert_manager else [],
+        CERTIFICATE_FILE: list(_certificates(options)) if uses_cert_manager else [],
         "webhooks.yaml": [_service(options), *configurations] if declared.serves else [],
     }
     texts = {name: yaml.dump_all(documents) for name, documents in objects.items() if documents}
