@@ -74,6 +74,15 @@ def test_a_user_may_do_what_the_rules_say_in_the_namespace_and_nothing_else(
         user.client.resource("v1", "Pod").delete_collection(namespace=own_namespace)
 
 
+def test_binding_an_aggregated_role_needs_its_permissions(control_plane: ControlPlane) -> None:
+    rule = {"verbs": ["create"], "apiGroups": ["rbac.authorization.k8s.io"], "resources": ["rolebindings"]}
+    user = control_plane.add_user(f"binder-{secrets.token_hex(4)}", rules=[rule], namespace="default")
+    bindings = user.client.resource("rbac.authorization.k8s.io/v1", "RoleBinding")
+    binding = {"metadata": {"name": "team", "namespace": "default"}, "roleRef": {"kind": "ClusterRole", "name": "edit"}}
+    with pytest.raises(ForbiddenError, match="attempting to grant RBAC permissions not currently held"):
+        bindings.create(binding, dry_run=True)
+
+
 def test_a_user_without_a_namespace_may_do_it_everywhere(control_plane: ControlPlane) -> None:
     name = f"auditor-{secrets.token_hex(4)}"
     health = {"verbs": ["get"], "nonResourceURLs": ["/metrics"]}

@@ -26,6 +26,7 @@ CONTROLLERS = (
     "job-controller",
     "ttl-after-finished-controller",
     "serviceaccount-controller",
+    "clusterrole-aggregation-controller",  # without it, the roles view, edit and admin are empty
 )
 """The controllers of kube-controller-manager that run by default."""
 
@@ -235,6 +236,10 @@ class Servers:
         return self._get("/readyz") == b"ok" and bool(self._get("/api/v1/namespaces/default"))
 
     def _controllers_are_active(self) -> bool:
+        if "clusterrole-aggregation-controller" in self._controllers:
+            admin = self._get("/apis/rbac.authorization.k8s.io/v1/clusterroles/admin")
+            if b'"pods/log"' not in admin:  # this rule arrives last, through view and edit
+                return False
         if "serviceaccount-controller" not in self._controllers:
             return True
         return bool(self._get("/api/v1/namespaces/default/serviceaccounts/default"))
