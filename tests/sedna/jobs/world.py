@@ -338,6 +338,9 @@ class HandManager:
     def recorder(self, component: str) -> Any:
         return self._recorder
 
+    def permit(self, *arguments: Any, **options: Any) -> None:
+        pass
+
     def controller(
         self,
         name: str,
