@@ -1,7 +1,4 @@
-"""Runs a web application for each App. Try it with `pysedna run --local examples/application.py`.
-
-The embedded cluster starts no pods for a StatefulSet, so an App does not become ready there.
-"""
+"""Runs a web application for each App. Try it with `pysedna run --local examples/application.py`."""
 
 import secrets
 from collections.abc import Iterator
@@ -61,7 +58,7 @@ def children(app: App) -> Iterator[Child]:
 def reconcile(app: App, context: Context) -> None:
     status = context.apply_children(children(app))[apps_v1.StatefulSet].status
     app.status.replicas = (status and status.readyReplicas) or 0
-    if app.status.replicas == app.spec.replicas:
+    if app.status.replicas == app.spec.replicas:  # not on the embedded cluster, which runs no StatefulSets
         app.status.set("Ready", True, reason="Running")
     else:
         last_line = context.client.logs(f"{app.key}-0", tail=1, default="")
