@@ -1,12 +1,13 @@
 """Tests of the CronJob operator that need no cluster. Run them with `pytest` in this folder."""
 
 from collections.abc import Callable
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 import pytest
-from controller import CRD, setup
+from controller import CRD, last_and_next, setup
 from lightkube.models.batch_v1 import Job
 
+from pysedna.controller import TerminalError
 from pysedna.testing import FakeClient, assert_converges, assert_round_trips
 
 KIND, KEY = ("example.com/v1", "CronJob"), "default/report"
@@ -26,6 +27,10 @@ def create(**spec: object) -> Step:
 
 def suspend(value: bool) -> Step:
     return lambda client: client.resource(KIND).patch(KEY, {"spec": {"suspend": value}})
+
+
+def reschedule(schedule: str) -> Step:
+    return lambda client: client.resource(KIND).patch(KEY, {"spec": {"schedule": schedule}})
 
 
 def finish(condition: str) -> Step:
@@ -76,6 +81,25 @@ SCENARIOS: dict[str, list[Step | timedelta]] = {
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_it_converges(name: str) -> None:
     assert_converges(setup, SCENARIOS[name], kinds=[CRD], skip=CHANGES_HISTORY)
+
+
+def test_a_changed_schedule_does_not_move_the_last_run_back() -> None:
+    def last_run_is_on_day_2(client: FakeClient) -> None:
+        assert client.resource(KIND).get(KEY)["status"]["lastScheduleTime"] == "2026-01-02T12:00:00Z"
+
+    steps: list[Step | timedelta] = [create(), DAY, DAY, reschedule("0 12 1 * *"), last_run_is_on_day_2]
+    assert_converges(setup, steps, kinds=[CRD], skip=["*"])
+
+
+@pytest.mark.parametrize(("now", "hours"), [("11:59:59.5", [11, 12]), ("12:00:00", [12, 13]), ("12:00:00.5", [12, 13])])
+def test_a_run_is_due_from_its_exact_time(now: str, hours: list[int]) -> None:
+    assert [run.hour for run in last_and_next("0 * * * *", datetime.fromisoformat(f"2026-01-01T{now}Z"))] == hours
+
+
+@pytest.mark.parametrize(("schedule", "problem"), [("61 * * * *", "Bad minute"), ("0 0 */31 * 1#2", "no date matches")])
+def test_an_invalid_schedule_is_not_retried(schedule: str, problem: str) -> None:
+    with pytest.raises(TerminalError, match=problem):
+        last_and_next(schedule, datetime.fromisoformat("2026-01-01T00:00Z"))
 
 
 def test_no_field_is_lost_between_the_versions() -> None:
