@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import operator
 from collections.abc import Callable, Mapping
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Any
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from hypothesis.strategies import SearchStrategy
 
 _METADATA = {"name": "example", "namespace": "default"}
+_LABELED = {**_METADATA, "labels": {"app": "example"}, "annotations": {"note": "example"}}
 
 
 def assert_round_trips(
@@ -97,6 +99,7 @@ class _RoundTrip:
         try:
             converted = convert(obj, self._other, self._conversions)
             lines.append(_show(converted))
+            _check_metadata(converted["metadata"])
             back = convert(converted, self._start, self._conversions)
         except Exception as error:
             lines.append(describe_exception(error))
@@ -116,12 +119,14 @@ class _RoundTrip:
 
     def _objects(self, overrides: Mapping[str, SearchStrategy[Any]]) -> SearchStrategy[Json]:
         """Return a strategy for objects as the API server would store them: with defaults, and valid."""
+        from hypothesis import strategies as st
+
         from pysedna.apiserver.registry.schema import StructuralSchema
         from pysedna.testing.schema_strategies import paths, values
 
         schema = crd(self._source)["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
-        header = {"apiVersion": self._start, "kind": self._kind, "metadata": _METADATA}
-        fields = {name: field for name, field in schema["properties"].items() if name not in header}
+        headers = [{"apiVersion": self._start, "kind": self._kind, "metadata": each} for each in (_METADATA, _LABELED)]
+        fields = {name: field for name, field in schema["properties"].items() if name not in headers[0]}
         required = [name for name in schema.get("required", ()) if name in fields]
         body = {"type": "object", "properties": fields, "required": required}
         known = paths(body)
@@ -130,8 +135,17 @@ class _RoundTrip:
                 hint = "".join(f"; did you mean {close!r}?" for close in get_close_matches(path, known, n=1))
                 raise ValueError(f"strategies: {self._source.__name__} has no field {path!r}{hint}")
         server = StructuralSchema(schema)
-        objects = values(body, overrides).map(lambda generated: server.default(header | generated))
+        objects = st.builds(operator.or_, st.sampled_from(headers), values(body, overrides)).map(server.default)
         return objects.filter(lambda obj: not server.problems(obj))
+
+
+def _check_metadata(metadata: Json) -> None:
+    """Raise ValueError for a label or annotation that makes the API server reject the result of a conversion."""
+    from pysedna.apiserver.store.naming import annotation_problems, label_problems
+
+    labels, annotations = metadata.get("labels"), metadata.get("annotations", {})
+    for problem in (*label_problems(labels, "metadata.labels"), *annotation_problems(annotations)):
+        raise ValueError(f"{problem.field}: {problem.message}")
 
 
 def _version(api_version: str) -> str:

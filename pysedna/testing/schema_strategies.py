@@ -20,10 +20,12 @@ from pysedna.apiserver.registry.schema import INT_OR_STRING
 Overrides = Mapping[str, st.SearchStrategy[Any]]
 
 # Without these limits, a pod template exceeds the size that Hypothesis allows for an example.
-_EXTRA_ITEMS = 2  # of a list or dict, beyond its minimum
-_DEEP, _DEEP_FIELDS = 3, 3  # an object at this depth or below has at most this many optional fields
+_DEEP = 3  # the depth at which the stricter limits begin
+_EXTRA_ITEMS, _DEEP_EXTRA_ITEMS = 6, 2  # of a list or dict, beyond its minimum
+_DEEP_FIELDS = 3  # optional fields of an object
 _INT64 = 2**63
-_ANY = st.booleans() | st.integers(-_INT64, _INT64 - 1) | st.text()
+_SCALAR = st.booleans() | st.integers(-_INT64, _INT64 - 1) | st.text()
+_ANY = _SCALAR | st.lists(_SCALAR, max_size=2) | st.dictionaries(st.text(), _SCALAR, max_size=2)
 
 
 def values(schema: Json, overrides: Overrides, path: str = "") -> st.SearchStrategy[Any]:
@@ -45,15 +47,16 @@ def _not_null(schema: Json, overrides: Overrides, path: str) -> st.SearchStrateg
     if "enum" in schema:
         return st.sampled_from(schema["enum"])
     if schema.get(INT_OR_STRING):
-        return _integers(schema) | _strings(schema)
+        digits = st.nothing() if schema.keys() & {"pattern", "minLength", "maxLength"} else st.integers(0).map(str)
+        return _integers(schema) | _strings(schema) | digits  # "80" is easily confused with 80
     match schema.get("type"):
         case "object" if "properties" in schema:
             return _objects(schema, overrides, path)
         case "object":
             item = values(schema.get("additionalProperties", {}), overrides, f"{path}[]")
-            return st.dictionaries(st.text(), item, **_size(schema, "Properties"))
+            return st.dictionaries(st.text(), item, **_size(schema, "Properties", path))
         case "array":
-            return _lists(schema, values(schema["items"], overrides, f"{path}[]"))
+            return _lists(schema, overrides, path)
         case "string":
             return _strings(schema)
         case "integer":
@@ -74,16 +77,16 @@ def _objects(schema: Json, overrides: Overrides, path: str) -> st.SearchStrategy
     return chosen.flatmap(lambda names: st.fixed_dictionaries(required | {name: fields[name] for name in names}))
 
 
-def _lists(schema: Json, item: st.SearchStrategy[Any]) -> st.SearchStrategy[list[Any]]:
-    size = _size(schema, "Items")
+def _lists(schema: Json, overrides: Overrides, path: str) -> st.SearchStrategy[list[Any]]:
+    item, size = values(schema["items"], overrides, f"{path}[]"), _size(schema, "Items", path)
     if keys := schema.get("x-kubernetes-list-map-keys"):
         return st.lists(item, unique_by=lambda entry: tuple(map(entry.get, keys)), **size)
     return st.lists(item, unique=schema.get("x-kubernetes-list-type") == "set", **size)
 
 
-def _size(schema: Json, unit: str) -> dict[str, Any]:
-    least = schema.get(f"min{unit}", 0)
-    return {"min_size": least, "max_size": min(least + _EXTRA_ITEMS, schema.get(f"max{unit}", math.inf))}
+def _size(schema: Json, unit: str, path: str) -> dict[str, Any]:
+    least, extra = schema.get(f"min{unit}", 0), _EXTRA_ITEMS if path.count(".") < _DEEP else _DEEP_EXTRA_ITEMS
+    return {"min_size": least, "max_size": min(least + extra, schema.get(f"max{unit}", math.inf))}
 
 
 def _strings(schema: Json) -> st.SearchStrategy[str]:

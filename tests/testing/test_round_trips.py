@@ -1,6 +1,7 @@
 """`assert_round_trips` finds what conversions lose, among the objects that a schema allows."""
 
 import datetime
+import re
 import uuid
 from collections.abc import Callable
 from typing import Annotated, Any, Literal
@@ -56,6 +57,44 @@ def test_a_field_that_only_the_spoke_has_is_shown_with_the_smallest_object() -> 
         '-   spec.zone: ""',
         '+   spec.zone: "UTC"',
     ]
+
+
+@pytest.mark.parametrize(
+    ("spec", "change"),
+    [
+        (list[bool], lambda items: items[:3]),
+        (int | str, lambda port: int(port) if re.fullmatch(r"[0-9]{3,9}", str(port)) else port),
+        (Any, lambda value: "" if isinstance(value, dict) else value),
+    ],
+    ids=["a long list", "a number in a string", "a nested value"],
+)
+def test_the_loss_of_a_less_common_value_is_found(spec: Any, change: Callable[[Any], Any]) -> None:
+    with pytest.raises(AssertionError, match="changes it"):
+        assert_round_trips(copying(*versions(spec), change))
+
+
+@pytest.mark.parametrize("field", ["labels", "annotations"])
+def test_the_loss_of_metadata_is_found(field: str) -> None:
+    v1, v2 = versions(bool)
+
+    def overwrite(old: Any) -> Any:
+        setattr(old.metadata, field, {})
+        return v2(spec=old.spec)
+
+    with pytest.raises(AssertionError, match=rf"-   metadata\.{field}"):
+        assert_round_trips(converting(v1, v2, lambda new: v1(spec=new.spec), overwrite))
+
+
+@pytest.mark.parametrize(("field", "key"), [("labels", "kept"), ("annotations", "not a key")])
+def test_metadata_that_an_api_server_would_reject_is_found(field: str, key: str) -> None:
+    v1, v2 = versions(bool)
+
+    def keep(old: Any) -> Any:
+        getattr(old.metadata, field)[key] = "not a label value"
+        return v2(spec=old.spec)
+
+    with pytest.raises(AssertionError, match=rf"metadata\.{field}: Invalid value"):
+        assert_round_trips(converting(v1, v2, lambda new: v1(spec=new.spec), keep))
 
 
 def test_a_status_with_another_schema_must_be_converted() -> None:

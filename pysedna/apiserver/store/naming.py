@@ -45,13 +45,7 @@ def metadata_problems(resource: ResourceType, metadata: Json) -> Iterator[FieldE
     if prefix and resource.group not in _PATH_GROUPS and not _SUBDOMAIN.fullmatch(f"{prefix}a"):
         yield FieldError.invalid("metadata.generateName", prefix, _BAD_SUBDOMAIN)
     yield from label_problems(metadata.get("labels"), "metadata.labels")
-    annotations = metadata.get("annotations") or {}
-    for key in annotations:
-        if not _is_qualified(key.lower()):
-            yield FieldError.invalid("metadata.annotations", key, _BAD_KEY)
-    if annotations and sum(len(text.encode()) for entry in annotations.items() for text in entry) > _ANNOTATIONS_SIZE:
-        text = f"Too long: may not be more than {_ANNOTATIONS_SIZE} bytes"
-        yield FieldError("metadata.annotations", text, "FieldValueTooLong")
+    yield from annotation_problems(metadata.get("annotations") or {})
     owners = metadata.get("ownerReferences") or []
     for index, owner in enumerate(owners):
         for field in ("apiVersion", "kind", "name", "uid"):
@@ -95,6 +89,15 @@ def label_problems(labels: Json | None, path: str) -> Iterator[FieldError]:
             yield FieldError.invalid(path, value, _BAD_VALUE)
         elif len(value) > 63:
             yield FieldError.invalid(path, value, "must be no more than 63 bytes")
+
+
+def annotation_problems(annotations: Json) -> Iterator[FieldError]:
+    for key in annotations:
+        if not _is_qualified(key.lower()):
+            yield FieldError.invalid("metadata.annotations", key, _BAD_KEY)
+    if annotations and sum(len(text.encode()) for entry in annotations.items() for text in entry) > _ANNOTATIONS_SIZE:
+        text = f"Too long: may not be more than {_ANNOTATIONS_SIZE} bytes"
+        yield FieldError("metadata.annotations", text, "FieldValueTooLong")
 
 
 def _is_qualified(key: str) -> bool:
