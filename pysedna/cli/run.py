@@ -150,7 +150,6 @@ def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
     from pysedna.localcluster import LocalCluster
 
     with control_plane_errors(), LocalCluster(control_plane=control_plane) as cluster:
-        click.echo(f"to use the {control_plane} cluster in another terminal: export KUBECONFIG={cluster.kubeconfig}")
         yield cluster.kubeconfig
 
 
@@ -169,6 +168,9 @@ def _run(options: RunOptions) -> None:
             _install(manager.client, versioned)
         if options.webhooks:
             _serve_webhooks(manager, versioned if manager.conversions() else [], options, servers)
+        if options.local:  # only now, so that the first write finds its CRD and is checked by the webhooks
+            export = f"export KUBECONFIG={options.kubeconfig}"
+            click.echo(f"to use the {options.control_plane} cluster in another terminal: {export}")
 
     with ExitStack() as servers:
         options.run(setup)

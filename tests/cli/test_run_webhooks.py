@@ -66,8 +66,7 @@ def running(*arguments: str | Path) -> Iterator[Callable[[str], str]]:
 def test_a_local_cluster_calls_the_webhooks_of_the_latest_version_of_the_file(file: Path) -> None:
     with running("--local", "--reload", file) as after, Client.from_kubeconfig(after("KUBECONFIG=")) as client:
         configs, empty = client.resource("v1", "ConfigMap"), {"data": {"size": "0"}}
-        after("manager sizes is running")
-        config = configs.create({"metadata": {"name": "a", "namespace": "default"}})
+        config = configs.create({"metadata": {"name": "a", "namespace": "default"}})  # as early as a user can
         assert config["data"] == {"size": "1"}
         with pytest.raises(InvalidError, match="must not be 0"):
             configs.patch(config.key, empty)
