@@ -7,9 +7,9 @@ from collections.abc import Sequence
 
 import msgspec
 
-from informers.errors import MalformedObjectError, describe_exception
+from informers.errors import MalformedObjectError
 from informers.objects.views import Json
-from informers.redaction import redact_record
+from informers.redaction import redact, redact_record
 from pysedna.controller.webhooks.conversion import Conversion, convert
 from pysedna.serving.json_size import check_decoded_size
 
@@ -46,10 +46,13 @@ def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int,
             subject = _describe(obj)
             converted.append(msgspec.Raw(msgspec.json.encode(convert(obj, request.desired_api_version, conversions))))
         except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
-            problem = f"cannot convert {subject} to {request.desired_api_version}: {describe_exception(error)}"
+            # The API server converts an object before it validates it, so an invalid one is not a bug.
+            invalid = isinstance(error, MalformedObjectError)
+            # The message goes to the client, and that of another exception may contain secrets.
+            reason = redact(str(error)) if invalid else f"{type(error).__name__}; see the log of the webhook"
+            problem = f"cannot convert {subject} to {request.desired_api_version}: {reason}"
             message = problem[:_MAX_MESSAGE].encode(errors="replace").decode()
-            # The API server converts an update before it validates it, so an invalid object is not a bug.
-            _log.error("%s", message, exc_info=not isinstance(error, MalformedObjectError))
+            _log.error("%s", message, exc_info=not invalid)
             return "failed", _encode(request.uid, result={"status": "Failure", "message": message})
     return "allowed", _encode(request.uid, result={"status": "Success"}, convertedObjects=converted)
 

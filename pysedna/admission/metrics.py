@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager
 
 from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram
 
@@ -41,8 +41,8 @@ class AdmissionMetrics:
                 self._results.labels(path, result)
 
     def in_flight(self, path: str) -> AbstractContextManager[object]:
-        """Count a request during the block, unless its path is not that of a webhook."""
-        return self._in_flight[path].track_inprogress() if path in self._in_flight else nullcontext()
+        """Count a request during the block."""
+        return self._in_flight[path].track_inprogress()
 
     def observe(self, path: str, result: str, seconds: float) -> None:
         """Count one review."""

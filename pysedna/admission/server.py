@@ -6,7 +6,6 @@ import asyncio
 import logging
 import threading
 import time
-import traceback
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
@@ -15,7 +14,7 @@ from types import TracebackType
 
 from aiohttp import web
 
-from informers.redaction import redact, redact_record
+from informers.redaction import redact_record
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.conversion import review_conversion
 from pysedna.admission.metrics import AdmissionMetrics, CollectorRegistry
@@ -40,10 +39,11 @@ _log.addFilter(redact_record)
 class AdmissionServer:
     """Calls a handler for each AdmissionReview. A context manager.
 
-    Handlers are called on up to 32 threads at once. Large reviews are handled one at a time, beside the others.
+    Each path has up to 32 threads, so that a slow handler does not delay the others or the conversions. Reviews over
+    64 KiB are handled one at a time, on one more thread.
 
-    :param address: "host:port", or ":port" for all addresses; port 0 takes a free one
-    :param certificate: what the server identifies itself with
+    :param address: "host:port", or ":port" for all addresses; port 0 picks a free one
+    :param certificate: the TLS certificate of the server
     :param handlers: maps paths such as "/validate-pods" to functions that return `allow(...)`, `deny(...)` or
         `patch(...)`. If one raises, the request is denied, whatever the failure policy of the webhook is.
     :param conversions: if there are any, ConversionReviews are answered at /convert
@@ -76,12 +76,13 @@ class AdmissionServer:
 
     @property
     def port(self) -> int:
-        """The port that it listens on, or 0 while it does not."""
+        """The port that it listens on, or 0 if it is not running."""
         return 0 if self._server is None else self._server.port
 
     def start(self) -> None:
         """Start to listen. Raises OSError if the address is not available."""
-        self._small, self._large = asyncio.Semaphore(_THREADS), asyncio.Semaphore(1)
+        self._small = {path: asyncio.Semaphore(_THREADS) for path in self._reviewers}
+        self._large = asyncio.Semaphore(1)
         server = HttpServer("admission-https", self._handle, _LIMITS, tls=self._certificate.context)
         self._large_reviews: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         server.start(*self._address)
@@ -105,7 +106,7 @@ class AdmissionServer:
         return server.drained
 
     def check(self) -> None:
-        """Raise RuntimeError if it does not listen. A readiness check.
+        """Check that the server is ready for requests.
 
         :raises RuntimeError: the server has not started, or has stopped
         """
@@ -124,16 +125,12 @@ class AdmissionServer:
     def respond(self, path: str, body: bytes) -> tuple[int, str, bytes]:
         """Return the status, the content type and the body of the response to a POST request.
 
-        :param path: the path of the URL, which selects the handler
+        :param path: that of a handler, or /convert
         :param body: an `admission.k8s.io/v1` AdmissionReview, or a ConversionReview, as JSON
         """
-        path = path.partition("?")[0]
-        review = self._reviewers.get(path)
-        if review is None:
-            return 404, "text/plain; charset=utf-8", f"use {' or '.join(self._reviewers)}\n".encode()
         start = time.monotonic()
         try:
-            result, answer = review(body)
+            result, answer = self._reviewers[path](body)
         except ValueError as error:
             _log.warning("%s: %s", path, error)
             self._metrics.observe(path, "invalid", time.monotonic() - start)
@@ -156,6 +153,8 @@ class AdmissionServer:
             response = text_error(405, "use POST")
             response.headers["Allow"] = "POST"
             return response
+        if request.path not in self._reviewers:
+            return text_error(404, f"use {' or '.join(self._reviewers)}")
         result: Future[tuple[int, str, bytes]] = Future()
         result.set_running_or_notify_cancel()
 
@@ -167,7 +166,7 @@ class AdmissionServer:
 
         small = len(body) <= _SMALL_BODY and decoded_size(body) <= _SMALL_DECODED
         with self._metrics.in_flight(request.path):
-            async with self._small if small else self._large:
+            async with self._small[request.path] if small else self._large:
                 activate()
                 review = partial(respond, request.path, body)
                 if small:  # unlike the thread of an executor, a daemon lets the process exit while a handler hangs
@@ -194,6 +193,5 @@ def _decide(path: str, handler: Handler, request: Request, body: bytes) -> tuple
     except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
         # An HTTP error would count as an unreachable webhook, and the failure policy might then admit the object.
         _log.exception("%s failed for %.63s %.63s/%.253s", path, request.kind.kind, request.namespace, request.name)
-        problem = traceback.format_exception_only(error)[-1].strip()  # even if str(error) raises an exception
-        message = f"the webhook failed: {redact(problem)}".encode(errors="replace").decode()
+        message = f"the webhook failed with {type(error).__name__}; see its log"  # the message may contain secrets
         return "failed", encode(body, request.uid, deny(message, code=500))

@@ -54,9 +54,9 @@ def failing(function: Callable[[object], object]) -> list[Conversion]:
     ("obj", "conversions", "reason"),
     [
         (timer("v1", seconds="many"), CONVERSIONS, "Expected `int`, got `str` - at `$.spec.seconds`"),
-        (timer("v9"), CONVERSIONS, "Timer.versions.example.com has no conversion for versions.example.com/v9"),
-        (timer("v1", seconds=1), failing(lambda old: 1 / 0), "ZeroDivisionError: division by zero"),
-        (timer("v1", seconds=1), failing(lambda old: sys.exit("bye")), "SystemExit: bye"),
+        (timer("v9"), CONVERSIONS, "LookupError; see the log of the webhook"),
+        (timer("v1", seconds=1), failing(lambda old: int("a secret")), "ValueError; see the log of the webhook"),
+        (timer("v1", seconds=1), failing(lambda old: sys.exit("bye")), "SystemExit; see the log of the webhook"),
     ],
 )
 def test_one_failure_fails_the_review_and_names_the_object(

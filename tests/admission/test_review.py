@@ -52,7 +52,7 @@ def certificate(issue: Callable[[str], tuple[Path, Path]]) -> Certificate:
 def ask(certificate: Certificate, handler: Handler, **members: Any) -> Json:
     """The response that an API server gets from a webhook with this handler."""
     server = AdmissionServer("127.0.0.1:0", certificate, {"/a": handler})
-    status, _, answer = server.respond("/a?timeout=10s", body(**members))
+    status, _, answer = server.respond("/a", body(**members))
     review = json.loads(answer)
     assert (status, review["apiVersion"], review["kind"]) == (200, "admission.k8s.io/v1", "AdmissionReview")
     response: Json = review["response"]
@@ -116,9 +116,10 @@ def test_a_handler_that_fails_rejects_the_request(certificate: Certificate, capl
         raise KeyError("tier")
 
     response = ask(certificate, broken)
-    message = "the webhook failed: KeyError: 'tier'"
+    message = "the webhook failed with KeyError; see its log"
     assert response == {"allowed": False, "status": {"code": 500, "reason": "InternalError", "message": message}}
     assert "/a failed for Deployment shop/web" in caplog.text
+    assert "KeyError: 'tier'" in caplog.text
 
 
 class _UnreadableError(Exception):
@@ -152,11 +153,11 @@ def test_whatever_a_handler_raises_the_request_is_rejected(
     ],
 )
 def test_a_decision_with_a_value_of_the_wrong_type_rejects_the_request(
-    certificate: Certificate, answer: Any, message: str
+    certificate: Certificate, answer: Any, message: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     response = ask(certificate, lambda request: answer())
     assert not response["allowed"]
-    assert response["status"]["message"] == f"the webhook failed: TypeError: {message}"
+    assert f"TypeError: {message}" in caplog.text
 
 
 @pytest.mark.parametrize(
@@ -167,15 +168,15 @@ def test_a_decision_with_a_value_of_the_wrong_type_rejects_the_request(
     ],
 )
 def test_an_answer_that_makes_no_sense_rejects_the_request(
-    certificate: Certificate, answer: Any, members: Json, message: str
+    certificate: Certificate, answer: Any, members: Json, message: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     response = ask(certificate, lambda request: answer, **members)
     assert not response["allowed"]
-    assert message in response["status"]["message"]
+    assert message in caplog.text
 
 
 @pytest.mark.parametrize("text", [b"", b"{", b"[]", b"{}", b'{"request": {}}', b'{"request": "\xff"}', b"[" * 100_000])
-def test_anything_else_than_a_review_is_an_error_of_the_caller(certificate: Certificate, text: bytes) -> None:
+def test_anything_but_a_review_is_an_error_of_the_caller(certificate: Certificate, text: bytes) -> None:
     server = AdmissionServer("127.0.0.1:0", certificate, {"/a": lambda request: allow()})
     status, _, answer = server.respond("/a", text)
     assert status == 400

@@ -8,7 +8,7 @@ import ssl
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPSConnection
 from pathlib import Path
 from urllib.request import urlopen
@@ -164,6 +164,23 @@ def test_a_manager_serves_webhooks_without_being_the_leader(pair: tuple[Path, Pa
         running.result(300)
     labels = {"webhook": path, "result": "allowed"}
     assert manager.registry.get_sample_value("pysedna_webhook_reviews_total", labels) == 1
+
+
+def test_a_handler_that_hangs_does_not_block_other_paths(pair: tuple[Path, Path]) -> None:
+    reached, go = threading.Semaphore(0), threading.Event()
+
+    def hang(request: Request) -> Response:
+        reached.release()
+        go.wait()
+        return allow()
+
+    server = AdmissionServer("127.0.0.1:0", Certificate(*pair), {"/hang": hang, PATH: validate})
+    with server, ExitStack() as stack:
+        stack.callback(go.set)
+        for _ in range(32):
+            stack.enter_context(connect(server.port, pair[0])).request("POST", "/hang", review("slow"))
+            assert reached.acquire(timeout=30)
+        assert ask(stack.enter_context(connect(server.port, pair[0])), review("other"))[0] == 200
 
 
 def test_large_reviews_do_not_keep_small_ones_waiting(pair: tuple[Path, Path]) -> None:
