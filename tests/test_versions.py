@@ -96,7 +96,7 @@ async def later(obj: Any) -> Any: ...
     [
         (Timer, TimerV2, from_v2, "spoke: Timer.versions.example.com already has a conversion for v2"),
         (TimerV2, TimerV3, from_v2, "hub: Timer.versions.example.com already has the hub v1, got v2"),
-        (Timer, Timer, from_v2, "spoke: expected another version than that of the hub, got v1"),
+        (Timer, Timer, from_v2, "spoke: expected a version other than that of the hub, got v1"),
         (Timer, variant(kind="Clock"), from_v2, "expected a version of Timer.versions.example.com, got Clock"),
         (Timer, ("versions.example.com/v3", "Timer"), from_v2, "spoke: expected the class of a version"),
         (Timer, TimerV3, later, "to_hub: expected a function that is not async"),

@@ -53,7 +53,7 @@ class Conversion:
         if _name(self.hub) != _name(self.spoke):
             raise ValueError(f"spoke: expected a version of {_name(self.hub)}, got {_name(self.spoke)}")
         if _version(self.hub) == _version(self.spoke):
-            raise ValueError(f"spoke: expected another version than that of the hub, got {_version(self.spoke)}")
+            raise ValueError(f"spoke: expected a version other than that of the hub, got {_version(self.spoke)}")
 
 
 def check_addition(conversions: Iterable[Conversion], new: Conversion) -> None:
