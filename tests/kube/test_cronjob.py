@@ -48,7 +48,7 @@ def kubectl(control_plane: ControlPlane, tmp_path: Path) -> Iterator[Kubectl]:
     subprocess.run([*PYSEDNA, "manifests", "controller.py", *options], cwd=EXAMPLE, check=True)
     (tmp_path / "kustomization.yaml").write_text(without_a_node(port))
     kubectl("apply", "--warnings-as-errors", "-k", str(tmp_path))
-    kubectl("wait", "--for=condition=Established", "crd/cronjobs.example.com")
+    kubectl.wait_for_crd("cronjobs.example.com")
     released = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "cronjob"}}
     kubectl("create", "-f", "-", stdin=released)  # saves the wait for a missing one
     token = kubectl("create", "token", "cronjob").strip()

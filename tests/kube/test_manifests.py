@@ -45,7 +45,7 @@ def test_a_shard_of_a_new_project_works_with_its_arguments_and_roles(
     options = ["--namespace=default", "--selector=shard=a", "--selector=shard!=a"]
     subprocess.run([*PYSEDNA, "manifests", "controller.py", *options], cwd=project, check=True)
     kubectl("apply", "--warnings-as-errors", "-k", str(project / "manifests"))
-    kubectl("wait", "--for=condition=Established", "crd/backupplans.example.com")
+    kubectl.wait_for_crd("backupplans.example.com")
     token = kubectl("create", "token", "backups", "--namespace=backups-system").strip()
     write_private(tmp_path / "pod.kubeconfig", for_user(control_plane.kubeconfig, user="backups", token=token))
     client = control_plane.client

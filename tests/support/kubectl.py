@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.waiting import TIMEOUT
+from tests.support.waiting import TIMEOUT, eventually
 
 
 @cache
@@ -50,6 +50,10 @@ class Kubectl:
         """Return stdout and stderr of a command, whatever its exit code."""
         done = self.run(*arguments, stdin=stdin)
         return done.stdout + done.stderr
+
+    def wait_for_crd(self, name: str) -> None:
+        """Wait until a CRD is established. ``kubectl wait`` fails at once while its conditions are still null."""
+        eventually(lambda: self.run("wait", "--for=condition=Established", f"crd/{name}").returncode == 0)
 
     def run(self, *arguments: str, stdin: object = None, **variables: str) -> subprocess.CompletedProcess[str]:
         """Run a command, whatever its exit code.

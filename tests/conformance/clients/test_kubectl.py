@@ -247,7 +247,7 @@ def test_definitions_and_their_objects(
     kubectl: Kubectl, group: str, definition: Json, widget: Callable[..., Json]
 ) -> None:
     kubectl("create", "-f", "-", stdin=definition)
-    kubectl("wait", f"crd/widgets.{group}", "--for=condition=Established", "--timeout=10s")
+    kubectl.wait_for_crd(f"widgets.{group}")
     assert kubectl("apply", "-f", "-", stdin=widget("w", size=3)) == f"widget.{group}/w created\n"
     assert kubectl("get", f"widgets.{group}", "--no-headers").split() == ["w", "3"]
     assert kubectl("get", definition["spec"]["names"]["shortNames"][0], "-o", "name") == f"widget.{group}/w\n"
