@@ -150,11 +150,22 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
     if "dryRun" in request.query or "dryRun" in options or request.verb == "deletecollection":
         return
     kind, stored = (request.info.api_version, request.info.kind), _decode(response)
-    if request.verb != "delete" or stored.deletion_timestamp is not None:
-        on_write(kind, stored.key, stored)
-    else:  # the response is the last state of the object, or a Status
+    gone = request.verb == "delete" if stored.deletion_timestamp is None else not _is_held(stored)
+    if gone:  # the response is the last state of the object, or a Status
         uid = options.get("preconditions", {}).get("uid") or stored.uid
         on_write(kind, ObjectKey(request.namespace, request.name), None, uid=uid)
+    else:
+        on_write(kind, stored.key, stored)
+
+
+def _is_held(obj: Object) -> bool:
+    """Whether the server keeps an object that is being deleted, as in its ``ShouldDeleteDuringUpdate``.
+
+    An update that removes the last finalizer deletes the object. Its response has the version from before the update.
+    """
+    if (obj.api_version, obj.kind) == ("v1", "Namespace") and obj.get("spec", {}).get("finalizers"):
+        return True
+    return bool(obj.finalizers or obj["metadata"].get("deletionGracePeriodSeconds"))
 
 
 class _ExpiringStream(WatchStream):

@@ -215,7 +215,26 @@ def test_the_client_of_a_run_records_its_writes() -> None:
     maps.delete("ns/b")
     assert recorded[0] == ("ConfigMap", "ns/a", created.resource_version)
     assert recorded[1] == ("ConfigMap", "ns/a", marked.resource_version)
+    assert recorded[2] == ("ConfigMap", "ns/a", "gone")  # the response still has the version of `marked`
     assert recorded[-1] == ("ConfigMap", "ns/b", "gone")
+
+
+@pytest.mark.parametrize(
+    ("kind", "metadata", "spec"),
+    [
+        (POD, {"namespace": "ns", "finalizers": ["example.com/wait"]}, {"containers": [{"name": "a", "image": "a"}]}),
+        (POD, {"namespace": "ns"}, {"nodeName": "edge", "containers": [{"name": "a", "image": "a"}]}),
+        (("v1", "Namespace"), {}, {"finalizers": ["kubernetes"]}),
+    ],
+)
+def test_a_terminating_object_is_not_taken_for_gone(kind: tuple[str, str], metadata: Any, spec: Any) -> None:
+    recorded: list[Object | None] = []
+    client = FakeClient()
+    key = client.resource(kind).create({"metadata": {"name": "a", **metadata}, "spec": spec}).key
+    client.resource(kind).delete(key)
+    context = Context(client, on_write=lambda kind, target, stored, uid="": recorded.append(stored))
+    patched = context.client.resource(kind).patch(key, {"metadata": {"labels": {"a": "b"}}})
+    assert [stored and stored.resource_version for stored in recorded] == [patched.resource_version]
 
 
 def test_a_run_ends_after_the_last_write_that_it_has_sent() -> None:
