@@ -9,10 +9,11 @@ from typing import Any
 import pytest
 
 from informers import Client
-from pysedna.controller import ALL_NAMESPACES, Context, LeaderElection, Manager, RunnableFailed, owner_reference
+from pysedna.controller import ALL_NAMESPACES, Context, LeaderElection, Manager, Owns, RunnableFailed, owner_reference
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import FakeClient, assert_converges, local_webhooks, reconcile_once, running_manager
 from pysedna.testing.permissions import AccessLog
+from tests.support.waiting import TIMEOUT
 
 APP, SECRET, POD, NODE = ("example.com/v1", "App"), ("v1", "Secret"), ("v1", "Pod"), ("v1", "Node")
 RBAC = "rbac.authorization.k8s.io/v1"
@@ -179,3 +180,16 @@ def test_running_manager_raises_what_has_ended_the_manager() -> None:
     running = running_manager(lambda manager: manager.add(Broken()), FakeClient())
     with pytest.raises(RunnableFailed, match="broken"), running:
         assert stops.get(timeout=60).wait(60)  # the manager has noticed
+
+
+def test_the_search_for_unlabeled_children_keeps_to_the_name_that_is_permitted() -> None:
+    def setup(manager: Manager) -> None:
+        owns = [Owns(("v1", "Secret"), fields="metadata.name=ca")]
+        manager.reconciler(("example.com/v1", "App"), lambda app, context: reconciled.set(), owns=owns)
+
+    reconciled, client = threading.Event(), FakeClient(kinds=[("example.com/v1", "App")])
+    apps = client.resource("example.com/v1", "App")
+    app = apps.create({"metadata": {"name": "a", "namespace": "default"}})
+    apps.patch(app.key, {"status": {"observedGeneration": 0}}, subresource="status")  # a missed change starts it
+    with running_manager(setup, client):
+        assert reconciled.wait(TIMEOUT)

@@ -197,8 +197,7 @@ class ChildSet:
         if self._shard is not None:
             self._check_shard_labels(self._shard, child, f"{kind[1]} {key}")
             manifest = manifests.with_shard_labels(manifest, self.owner, self._shard.keys)
-        namespaces = self._kinds[kind].cache.informer.namespaces
-        if key.namespace and namespaces and key.namespace not in namespaces:
+        if not self._kinds[kind].cache.covers(key):
             raise ValueError(f"the namespace of {kind[1]} {key} is not watched: add it to Owns(..., namespaces=)")
         selector = str(self._kinds[kind].cache.options.labels or "")
         if not LabelSelector.parse(selector).matches(manifest["metadata"]["labels"]):

@@ -60,7 +60,7 @@ class Handover:
     def observe_child(self, event: Event) -> None:
         """Queue the owner of a cached child if it is not in the shard; the controller drops such keys."""
         for key in manifests.owner_keys(event.new) if event.new is not None else ():
-            if key not in self._owners.informer.lister:
+            if self._owners.covers(key) and key not in self._owners.informer.lister:
                 self._controller.enqueue(key)
 
     def fetch(self, owner: Object, context: Context) -> bool:
@@ -135,7 +135,7 @@ class Handover:
     ) -> Iterator[Object]:
         """Yield the children that `cache` would have if there were no shards."""
         labels = [f"{manifests.CONTROLLER}={self._controller.name}", str(owns.labels or ""), label]
-        return list_metadata(client, cache, ",".join(filter(None, labels)), fields=owns.fields, namespace=namespace)
+        return list_metadata(client, cache, ",".join(filter(None, labels)), namespace=namespace)
 
     def _belongs(self, child: Object, owner: Object) -> bool:
         return owner.uid in manifests.owner_uids(child) and not manifests.is_copy(child, self._controller.name)

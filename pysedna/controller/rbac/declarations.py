@@ -17,7 +17,7 @@ from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.rbac.permission import VERBS, Permission
 from pysedna.controller.rbac.resources import Resources
 from pysedna.controller.reconcile.controller import Controller
-from pysedna.controller.reconcile.watches import Owns
+from pysedna.controller.reconcile.watches import CacheOptions, Owns
 
 _EVENT = ("v1", "Event")
 _LEASE = ("coordination.k8s.io/v1", "Lease")
@@ -70,30 +70,35 @@ def election_permits(lease: ObjectKey) -> Iterator[Permit]:
 def controller_permits(controller: Controller, owns: Sequence[Owns], resources: Resources) -> Iterator[Permit]:
     """Yield what a controller needs. `owns` are those of `Manager.controller`, whose reconcile writes them itself."""
     for cache in controller.caches:
-        name = FieldSelector.parse(str(cache.options.fields or "")).exact("metadata.name")
         # `Context.get` asks the server what a cache cannot answer, and reveals no more than `list` does.
         verbs = ["list", "watch"] if cache.options.metadata_only else ["get", "list", "watch"]
-        yield Permit(cache.kind, verbs, cache.options.namespaces, names=[name] if name else ())
-    kind, namespaces = controller.kind, controller.caches[0].options.namespaces
+        yield _for_selected(cache.kind, cache.options, verbs)
+    kind, options = controller.kind, controller.caches[0].options
     namespaced = resources[kind].namespaced
-    yield Permit(kind, ["get"], namespaces)  # after a conflict, and to tell a move to another shard from a deletion
-    yield Permit(_EVENT, _RECORD, namespaces if namespaced else "default")
+    yield _for_selected(kind, options, ["get"])  # after a conflict, and to tell a move to another shard from a deletion
+    yield Permit(_EVENT, _RECORD, options.namespaces if namespaced else "default")
     if isinstance(controller.reconciler, ObjectReconciler):
-        yield from _reconciler_permits(controller.reconciler, namespaces, resources)
+        yield from _reconciler_permits(controller.reconciler, options, resources)
         owns = controller.reconciler.owns
     if any(resources[child.kind].namespaced or not namespaced for child in owns):
         # The admission plugin OwnerReferencesPermissionEnforcement requires it for blockOwnerDeletion.
-        yield Permit(kind, ["update"], namespaces, "finalizers")
+        yield _for_selected(kind, options, ["update"], "finalizers")
 
 
-def _reconciler_permits(reconciler: ObjectReconciler, namespaces: Namespaces, resources: Resources) -> Iterator[Permit]:
+def _reconciler_permits(reconciler: ObjectReconciler, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
     kind = reconciler.kind
     if reconciler.reports_status:
-        yield Permit(kind, ["update"], namespaces, "status")
+        yield _for_selected(kind, options, ["update"], "status")
     # A child outside its owner's namespace cannot have an owner reference, so the owner gets a finalizer.
     outside = (child.namespaces is not None or not resources[child.kind].namespaced for child in reconciler.owns)
     if reconciler.finalize is not None or (resources[kind].namespaced and any(outside)):
-        yield Permit(kind, ["patch"], namespaces)
+        yield _for_selected(kind, options, ["patch"])
     for child in reconciler.owns:
         # A server-side apply is a patch, and is also authorized as a create if the object is new.
-        yield Permit(child.kind, ["get", "create", "patch", "delete"], child.namespaces)
+        yield _for_selected(child.kind, child, ["get", "create", "patch", "delete"])
+
+
+def _for_selected(kind: Kind, options: CacheOptions, verbs: Sequence[str], subresource: str = "") -> Permit:
+    """Return a permit for the objects that `options` select, as far as RBAC can express it."""
+    name = FieldSelector.parse(str(options.fields or "")).exact("metadata.name")
+    return Permit(kind, verbs, options.namespaces, subresource, [name] if name else ())

@@ -53,6 +53,11 @@ class Cache:
         """Whether `key` has to wait for this cache: for its own namespace if that is cached, or else for all."""
         return not (self.informer.has_synced() or self.informer.has_synced(key.namespace) or self.is_absent())
 
+    def covers(self, key: ObjectKey) -> bool:
+        """Whether `key` is in one of the namespaces of the cache, or is cluster-scoped."""
+        namespaces = self.informer.namespaces
+        return not (key.namespace and namespaces) or key.namespace in namespaces
+
     def selects(self, obj: Object) -> bool:
         """Whether `obj` matches the selectors of the cache."""
         return (self._labels.empty or self._labels.matches(obj.labels)) and self._fields.matches(obj)
@@ -149,17 +154,10 @@ def get_live(resource: Resource, key: ObjectKey) -> Object | None:
         return None
 
 
-def list_metadata(
-    client: Client,
-    cache: Cache,
-    labels: str,
-    *,
-    fields: FieldSelector | str | None = None,
-    namespace: str | None = None,
-) -> Iterator[Object]:
-    """Ask the server for the metadata of objects that `cache` may lack, in the namespaces that it has synced.
+def list_metadata(client: Client, cache: Cache, labels: str, *, namespace: str | None = None) -> Iterator[Object]:
+    """Ask the server for the metadata of the objects that `cache` would have if its label selector were `labels`.
 
-    With `namespace`, only objects in that namespace are returned.
+    Only the namespaces that it has synced are listed; with `namespace`, only that one.
     """
     if cache.is_absent():
         return
@@ -169,6 +167,7 @@ def list_metadata(
         return
     watched = cache.informer.namespaces if namespaced else ()
     names: Sequence[str | None] = watched if watched and not namespace else [namespace]
+    fields = cache.options.fields  # RBAC may allow only the name in it
     for name in filter(cache.informer.has_synced, names):
         source = resource.list_watch(
             namespace=name, label_selector=labels, field_selector=fields, managed_fields=True, metadata_only=True

@@ -293,10 +293,11 @@ class Controller:
     def _handler(self, watch: Watch) -> Callable[[Event], None]:
         own = self.caches[0]
         # An object that the controller does not select is not its business, even if a child of it changes.
-        selective = watch.map is not own_key and (own.options.labels or own.options.fields or own.options.namespaces)
+        mapped = watch.map is not own_key
+        selective = own.options.labels or own.options.fields or own.options.namespaces
 
         def enqueue(key: ObjectKey, event: Event) -> None:
-            if selective and key not in own.informer.lister:
+            if mapped and not (key in own.informer.lister if selective else own.covers(key)):
                 return
             if _log.isEnabledFor(logging.DEBUG):
                 _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))

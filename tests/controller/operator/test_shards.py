@@ -16,6 +16,7 @@ from pysedna.controller.operator.manifests import with_shard_labels
 from pysedna.controller.reconcile.controller import ControllerStatus
 from pysedna.controller.reconcile.shard import Shard
 from pysedna.testing import FakeClient
+from pysedna.testing.permissions import AccessLog
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
 
@@ -368,6 +369,32 @@ def test_a_plain_reconcile_is_told_of_a_deletion_but_not_of_a_move(world: World)
         world.apps.delete("default/deleted")
         eventually(lambda: ("deleted", False) in calls)
     assert calls[2:] == [("deleted", False)]
+
+
+def test_a_shard_does_not_read_the_owner_of_a_child_outside_its_namespaces(world: World) -> None:
+    world.create("a", "vault/child")
+    world.start("shard=a")
+    world.wait_for("shard=a")
+    world.stop("shard=a")
+    reconciled, log = threading.Event(), AccessLog()
+    manager = Manager(log.observe(world.client), name="test", namespaces=["shop"], selector="shard=a", http=None)
+    manager.reconciler(APP, lambda app, context: reconciled.set(), owns=[Owns(MAP, namespaces=["vault"])])
+    world.apps.create({"metadata": {"name": "app", "namespace": "shop", "labels": {"shard": "a"}}})
+    with RunningManager(manager):
+        assert reconciled.wait(TIMEOUT)
+    log.assert_permitted(manager)
+
+
+def test_a_watch_does_not_queue_an_object_in_the_namespace_of_another_shard(world: World) -> None:
+    keys: list[ObjectKey] = []
+    ours = ObjectKey("shop", "app")
+    world.maps.create(config_map("shared/settings"))
+    manager = Manager(world.client, name="test", namespaces=["shop"], http=None)
+    watch = Watch(MAP, lambda settings: [KEY, ours], namespaces=["shared"])
+    manager.controller("apps", APP, lambda key, context: keys.append(key), watches=[watch])
+    with RunningManager(manager):
+        eventually(lambda: keys)
+    assert keys == [ours]
 
 
 def test_replicas_of_a_shard_share_a_lease_and_shards_do_not() -> None:

@@ -101,6 +101,16 @@ CASES: dict[str, tuple[Setup, set[str]]] = {
         ),
         {READ, EVENTS, "get,list,watch secrets [ca]"},
     ),
+    "a reconciler of one name": (
+        lambda manager: manager.reconciler(
+            App, nothing, finalize=nothing, owns=[SECRET], cache=CacheOptions(fields="metadata.name=a")
+        ),
+        {"get,list,watch,patch apps [a]", EVENTS, f"{STATUS} [a]", f"{BLOCK} [a]", f"{CHILD} secrets"},
+    ),
+    "a child of one name": (
+        lambda manager: manager.reconciler(App, nothing, owns=[Owns(SECRET, fields="metadata.name=ca")]),
+        {READ, EVENTS, STATUS, BLOCK, f"{CHILD} secrets [ca]"},
+    ),
     "the events of a cluster-scoped kind are in the default namespace": (
         lambda manager: manager.controller("a", NODE, nothing),
         {"get,list,watch nodes", f"{EVENTS} in default"},
