@@ -47,14 +47,14 @@ class ControllerFile:
         with self._own_traceback():
             setup(manager)
 
-    def crds(self) -> list[dict[str, Any]]:
-        """Return the CustomResourceDefinitions in the variables of the file, also those in lists. Warns if none."""
+    def crds(self, *, warn_if_none: bool = True) -> list[dict[str, Any]]:
+        """Return the CustomResourceDefinitions in the variables of the file, including those in lists."""
         found: dict[str, dict[str, Any]] = {}
         for value in vars(self._module).values():
             for candidate in value if isinstance(value, list | tuple) else (value,):
                 if isinstance(candidate, dict) and candidate.get("kind") == "CustomResourceDefinition":
                     found[candidate["metadata"]["name"]] = candidate
-        if not found:
+        if warn_if_none and not found:
             click.echo(f"{self._path.name} defines no CRD; a custom kind needs a line like CRD = crd(MyKind)", err=True)
         return list(found.values())
 

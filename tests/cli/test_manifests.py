@@ -14,6 +14,7 @@ from informers import yaml
 from pysedna.cli import cli
 from pysedna.cli.manifests.objects import shards
 from pysedna.cli.manifests.options import Options
+from pysedna.cli.run import name_of
 
 PLAIN = """
 from pysedna.controller import CustomResource, Status, crd
@@ -96,6 +97,15 @@ def test_shards_share_a_role_that_names_a_lease_for_each(arguments: str) -> None
         len([name for role in objects("Role") for rule in role["rules"] for name in rule.get("resourceNames", ())]) == 3
     )
     assert len(objects("ServiceAccount")) == 1
+
+
+@pytest.mark.parametrize("arguments", ['("v1", "Node"), print', 'Fish, print, cache=CacheOptions(namespaces=["a"])'])
+def test_shards_per_namespace_are_refused_if_they_would_reconcile_the_same_objects(arguments: str) -> None:
+    source = f"from pysedna.controller import CacheOptions{PLAIN}    manager.controller('other', {arguments}"
+    FILE.write_text(f"{source})")
+    assert "each shard would run the controller other" in manifests("-n a -n b --per-namespace", code=1)
+    FILE.write_text(f"{source}, needs_leadership=False)")
+    manifests("-n a -n b --per-namespace")
 
 
 @pytest.mark.parametrize(
@@ -239,6 +249,29 @@ def test_another_file_does_not_take_over_the_folder() -> None:
     assert "name: other-fish\n" in Path("other/options.yaml").read_text()
 
 
+def test_a_controller_of_built_in_kinds_is_not_asked_for_a_crd() -> None:
+    FILE.write_text('def setup(manager): manager.reconciler(("v1", "Secret"), print)')
+    assert "CRD" not in manifests()
+
+
+@pytest.mark.parametrize("declaration", ["reconciler(Pond, print)", "webhook(Pond, validate=print)"])
+def test_a_class_without_its_crd_is_named(declaration: str) -> None:
+    pond = "class Pond(CustomResource):\n    api_version = 'example.com/v1'\n    spec: dict[str, str]\n"
+    FILE.write_text(f"{PLAIN}    manager.{declaration}\n{pond}")
+    assert "defines no CRD for Pond" in manifests()
+
+
+def test_a_crd_that_is_too_large_for_a_client_side_apply_is_applied_on_the_server() -> None:
+    assert "to install: kubectl apply -k manifests\n" in manifests()
+    FILE.write_text(f"{PLAIN}\nCRD['spec']['versions'][0]['schema']['openAPIV3Schema']['description'] = 'x' * 2**18")
+    assert "to install: kubectl apply --server-side -k manifests\n" in manifests()
+
+
+def test_run_gives_the_manager_the_same_default_name() -> None:
+    manifests()
+    assert f"--name={name_of(FILE)}" in containers()[0]["args"]
+
+
 def test_a_request_in_setup_is_explained() -> None:
     FILE.write_text(PLAIN + '    manager.client.resource("v1", "Pod").get("a/b")\n')
     assert "setup cannot send requests" in manifests(code=1)
@@ -249,6 +282,7 @@ def test_a_request_in_setup_is_explained() -> None:
     [
         ("--name 1st", "--name: expected a letter"),
         ("--name admin", "would replace an object of Kubernetes itself"),
+        ("--name default", "would replace an object of Kubernetes itself"),
         ("--image ''", "--image: expected a name"),
         ("--namespace A", "--namespace: 'A' is not a valid"),
         ("--install-namespace ''", "--install-namespace: '' is not a valid"),

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from pysedna.cli.manifests.options import Options
 
 DEFAULT_FOLDER = "manifests"
+_MAX_ANNOTATION_BYTES = 256 * 1024  # a client-side apply copies each object into an annotation
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CERTIFICATE-----")
 
@@ -98,7 +99,8 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
         click.echo("\n  ".join([heading, *commands]))
     if CERTIFICATE_FILE in wanted:
         click.echo("the webhooks need cert-manager in the cluster; to do without it, pass --tls-secret and --ca-file")
-    click.echo(f"to install: kubectl apply -k {shlex.quote(str(target))}")
+    server_side = " --server-side" if len(wanted.get("crds.yaml", "")) > _MAX_ANNOTATION_BYTES else ""
+    click.echo(f"to install: kubectl apply{server_side} -k {shlex.quote(str(target))}")
 
 
 def generate(file: Path, target: Path, given: Mapping[str, Any]) -> dict[str, str]:

@@ -2,25 +2,55 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NoReturn, cast
+
+import click
 
 from informers import Client, ObjectKey
 from informers.list_watch import Outage, WatchListSupport
+from informers.objects.models import kind_of
+from informers.objects.views import Json
 from informers.rest.request import Backend
+from pysedna.cli.common import Failure
 from pysedna.cli.controller_file import ControllerFile
 from pysedna.cli.manifests.objects import Declarations, Shard, shards
 from pysedna.cli.manifests.options import Options
 from pysedna.cli.run import lease_name
 from pysedna.controller import LeaderElection, Manager
+from pysedna.controller.operator.reconciler import is_custom
+from pysedna.controller.rbac.resources import Resources
 
 
 def declarations_of(file: ControllerFile, options: Options) -> Declarations:
     """Return what the file declares, with the permissions of all shards."""
-    crds = file.crds()
+    crds = file.crds(warn_if_none=False)
     managers = [_manager(file, options, shard) for shard in shards(options)]
+    _warn_of_missing_crds(managers[0], crds)
+    if options.per_namespace and len(set(options.namespaces)) > 1:
+        _check_split_by_namespace(managers[0], Resources(crds))
     permissions = [permission for manager in managers for permission in manager.permissions(crds)]
     return Declarations(crds, permissions, managers[0].webhooks(), managers[0].conversions())
+
+
+def _warn_of_missing_crds(manager: Manager, crds: Sequence[Json]) -> None:
+    defined = {(crd["spec"]["group"], crd["spec"]["names"]["kind"]) for crd in crds}
+    declared = [*(controller.kind for controller in manager.controllers()), *(each.kind for each in manager.webhooks())]
+    for kind in dict.fromkeys(map(kind_of, declared)):
+        if is_custom(kind) and (kind.group, kind.kind) not in defined:
+            advice = f"unless another project installs it, add a line like CRD = crd({kind.kind})"
+            click.echo(f"the file defines no CRD for {kind.kind}; {advice}", err=True)
+
+
+def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
+    """Raise Failure if a controller's objects do not depend on the namespaces of its manager."""
+    for controller in manager.controllers():
+        follows_manager = resources[controller.kind].namespaced and controller.caches[0].options.namespaces is None
+        if controller.needs_leadership and not follows_manager:
+            raise Failure(
+                f"--per-namespace: each shard would run the controller {controller.name} for the same objects, because "
+                f"{controller.kind[1]} is cluster-scoped or cached in fixed namespaces; use --selector instead"
+            )
 
 
 def _manager(file: ControllerFile, options: Options, shard: Shard) -> Manager:

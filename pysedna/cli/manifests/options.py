@@ -12,7 +12,8 @@ OPTIONS_FILE = "options.yaml"
 
 # A Service's name starts with a letter, and the name of a shard's Deployment needs room for a suffix.
 _NAME = re.compile(r"[a-z]([-a-z0-9]{0,38}[a-z0-9])?")
-_RESERVED = ("admin", "cluster-admin", "edit", "view", "kube")  # built-in ClusterRoles, and kube-system
+# Built-in ClusterRoles, kube-system, and the service account of every pod that names none.
+_RESERVED = ("admin", "cluster-admin", "edit", "view", "kube", "default")
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):

@@ -164,7 +164,6 @@ class Manager:
         self._owns: dict[str, list[Owns]] = {}  # by the name of the controller
         self._permits = [] if leader_election is None else [*election_permits(as_key(leader_election.lock))]
         self._transforms: list[Callable[[Object], Object]] = []
-        self._led: list[Controller] = []  # those that need leadership
         self._begun = self._caches_started = False
         # Runnables do not declare which caches they read, so they are held until all have synced. None after that.
         self._held: list[tuple[RunnableGroup, Runnable]] | None = []
@@ -345,12 +344,11 @@ class Manager:
                 timeout=timeout,
                 min_interval=min_interval,
                 shard=None if isinstance(reconcile, ObjectReconciler) else shard,  # that one handles moves itself
+                needs_leadership=needs_leadership,
             )
             if isinstance(reconcile, ObjectReconciler):
                 reconcile.bind(controller, self.client)
             self._controllers[name], self._owns[name] = controller, owned
-            if needs_leadership:
-                self._led.append(controller)
             if self._caches_started:
                 self.informers.start()
         group.add(controller)
@@ -623,13 +621,16 @@ class Manager:
             self.informers.start()
         self._others.start()
         # A replica on which no controller can work must not take the lease.
-        self._wait_for_caches(stop, or_until=lambda: any(controller.is_ready() for controller in self._led))
+        self._wait_for_caches(stop, or_until=self._can_lead)
         self._pause(stop, 0.0)
         if self._campaign is None:
             self._leaders.start()
         else:
             self._campaign.start()  # starts the leaders when it has won
         self._wait_for_caches(stop)
+
+    def _can_lead(self) -> bool:
+        return any(controller.needs_leadership and controller.is_ready() for controller in self.controllers())
 
     def _wait_for_caches(self, stop: threading.Event | None, or_until: Callable[[], bool] = lambda: False) -> None:
         next_warning, interval = time.monotonic() + 1.0, 0.005

@@ -47,7 +47,7 @@ _LOADING = Result(requeue_after=0.1)
 def default_name(kind: Kind, manager: str) -> str:
     """Return the name of a reconciler. A custom kind has one controller, but many programs watch a built-in one."""
     api_version, name = kind_of(kind)
-    suffix = api_group(api_version) if _is_custom(kind) else manager
+    suffix = api_group(api_version) if is_custom(kind) else manager
     return re.sub(r"[^a-z0-9.]+", "-", f"{name}.{suffix}".lower())[:63].strip(".-")
 
 
@@ -80,7 +80,7 @@ class ObjectReconciler:
         self.name, self.kind, self.owns = name, kind, owns
         self.function: Function = reconcile_function(function, "reconcile", "object")
         self.finalize: Function | None = finalize and reconcile_function(finalize, "finalize", "object")
-        self.reports_status = _is_custom(kind) and _has_status(kind)
+        self.reports_status = is_custom(kind) and _has_status(kind)
         self._reported = status.REPORTED_FIELDS if self.reports_status else frozenset()
         self._replaced: dict[ObjectKey, str] = {}  # the version that a write of the status replaces, until its event
         self._peers = peers
@@ -314,7 +314,8 @@ def _failure(obj: Object, error: Exception, secrets: set[str]) -> Failure:
     return Failure(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message[:_MESSAGE_LIMIT])
 
 
-def _is_custom(kind: Kind) -> bool:
+def is_custom(kind: Kind) -> bool:
+    """Whether a kind is a custom resource, judging by its class or its API group."""
     if isinstance(kind, type) and issubclass(kind, CustomResource):
         return True
     group = api_group(kind_of(kind).api_version)

@@ -115,6 +115,7 @@ class Controller:
     :param timeout: seconds that a reconcile may take; None means no limit
     :param min_interval: the least seconds between the starts of two reconciles of a key
     :param shard: `reconcile` is not called for an object that exists outside it, which it might take for deleted
+    :param needs_leadership: whether the manager runs it only on the leader; kept as an attribute
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
     """
 
@@ -134,6 +135,7 @@ class Controller:
         timeout: float | None = None,
         min_interval: float = 0.0,
         shard: Shard | None = None,
+        needs_leadership: bool = True,
     ) -> None:
         expect(isinstance(workers, int), "workers", "a whole number", workers)
         expect(isinstance(min_interval, int | float), "min_interval", "a number of seconds", min_interval)
@@ -145,6 +147,7 @@ class Controller:
         if not 0 <= min_interval < math.inf:
             raise ValueError(f"min_interval must be at least 0 seconds and finite, not {min_interval}")
         self.name = name
+        self.needs_leadership = needs_leadership
         self.queue = queue
         self.reconciler = reconcile
         self._reconcile = reconcile_function(reconcile)
