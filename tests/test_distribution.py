@@ -7,6 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from pysedna.localcluster import LocalCluster
+from tests.support.waiting import TIMEOUT
+
 ROOT = Path(__file__).parent.parent
 PACKAGES = "workqueue informers leaderelection qrm pysedna.controller pysedna.sedna.jobs pysedna.testing"
 
@@ -24,6 +27,19 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
     run(python, "-c", f"import {', '.join(PACKAGES.split())}")
     assert "Run the controllers" in run(pysedna, "--help")
     run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", f"{wheel}[models]")
+    with LocalCluster() as cluster:
+        command = [pysedna, "run", "--install-crds", "--no-leader-elect", f"--kubeconfig={cluster.kubeconfig}"]
+        with subprocess.Popen([*command, ROOT / "examples/pages.py"], cwd=tmp_path) as operator:
+            try:
+                pages = cluster.client.resource("example.com/v1", "Page")
+                definitions = cluster.client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
+                definitions.wait_until(
+                    "pages.example.com", lambda crd: "Established" in str(crd and crd["status"]), TIMEOUT
+                )
+                pages.create({"metadata": {"name": "welcome", "namespace": "default"}, "spec": {"title": "Hello"}})
+                cluster.client.resource("v1", "ConfigMap").wait_until("default/welcome", bool, TIMEOUT)
+            finally:
+                operator.terminate()
     run(pysedna, "new", "backups")
     expected = "Dockerfile README.md controller.py manifests pyproject.toml requirements.txt test_controller.py"
     assert sorted(path.name for path in (tmp_path / "backups").iterdir()) == expected.split()
