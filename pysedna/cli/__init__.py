@@ -32,7 +32,7 @@ SIGNALLED = 130
 @click.group(context_settings={"help_option_names": ["-h", "--help"], "show_default": True})
 @click.version_option(package_name="pysedna")
 def cli() -> None:
-    """Run the Sedna controllers, a local test cluster, or the agent that protects important pods."""
+    """Write, test and run Kubernetes controllers: your own, those of Sedna, and the agent for OOM priorities."""
     if sys.platform == "win32":
         raise Failure(f"the command line needs Linux or macOS, but this system is {sys.platform}")
 
