@@ -15,7 +15,7 @@ from dataclasses import replace
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 
-from informers import LabelSelector, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
+from informers import Event, LabelSelector, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.cache.wait_for_sync import by_reason
 from informers.key import as_key
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
@@ -81,6 +81,7 @@ class ControllerOptions(TypedDict, total=False):
     timeout: float | None
     rate_limiter: RateLimiter[ObjectKey] | None
     min_interval: float
+    event_delay: Callable[[ObjectKey, Event], float] | None
     needs_leadership: bool
 
 
@@ -290,6 +291,7 @@ class Manager:
         timeout: float | None = None,
         rate_limiter: RateLimiter[ObjectKey] | None = None,
         min_interval: float = 0.0,
+        event_delay: Callable[[ObjectKey, Event], float] | None = None,
         needs_leadership: bool = True,
     ) -> Controller:
         """Add a controller. Its workers start when its caches have synced and the election is won.
@@ -306,6 +308,8 @@ class Manager:
         :param timeout: seconds that a reconcile may take; cooperative, see `Context.check`
         :param rate_limiter: the backoff of failed keys; by default from 5 ms to 1000 s
         :param min_interval: the least seconds between two reconciles of an object, however often it changes or fails
+        :param event_delay: returns the seconds that a key may wait after an event, so that one reconcile handles
+            several events; the earliest time counts. It runs in the event handler, so it must be fast
         :param needs_leadership: False runs it on every replica
         :raises DuplicateName: another controller has this name
         :raises ManagerStopped: the manager is stopping or has stopped
@@ -343,6 +347,7 @@ class Manager:
                 workers=workers,
                 timeout=timeout,
                 min_interval=min_interval,
+                event_delay=event_delay,
                 shard=None if isinstance(reconcile, ObjectReconciler) else shard,  # that one handles moves itself
                 needs_leadership=needs_leadership,
             )

@@ -114,6 +114,7 @@ class Controller:
     :param workers: how many keys are reconciled at once
     :param timeout: seconds that a reconcile may take; None means no limit
     :param min_interval: the least seconds between the starts of two reconciles of a key
+    :param event_delay: returns the seconds that a key may wait after an event
     :param shard: `reconcile` is not called for an object that exists outside it, which it might take for deleted
     :param needs_leadership: whether the manager runs it only on the leader; kept as an attribute
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
@@ -134,12 +135,14 @@ class Controller:
         workers: int = 1,
         timeout: float | None = None,
         min_interval: float = 0.0,
+        event_delay: Callable[[ObjectKey, Event], float] | None = None,
         shard: Shard | None = None,
         needs_leadership: bool = True,
     ) -> None:
         expect(isinstance(workers, int), "workers", "a whole number", workers)
         expect(isinstance(min_interval, int | float), "min_interval", "a number of seconds", min_interval)
         expect(timeout is None or isinstance(timeout, int | float), "timeout", "a number of seconds or None", timeout)
+        expect(event_delay is None or callable(event_delay), "event_delay", "a function or None", event_delay)
         if workers < 1:
             raise ValueError(f"workers must be at least 1, not {workers}")
         if timeout is not None and timeout <= 0:
@@ -162,6 +165,7 @@ class Controller:
         self._cache_timeout = _CACHE_SECONDS
         self._timeout = timeout
         self._throttle = Throttle(min_interval) if min_interval else None
+        self._event_delay = event_delay
         self._own_writes = OwnWrites(self.caches)
         self._lock = threading.Lock()
         self._active = self._runs = self._failures = 0
@@ -304,7 +308,10 @@ class Controller:
                 return
             if _log.isEnabledFor(logging.DEBUG):
                 _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
-            self.queue.add(key, priority=priority(event))
+            if self._event_delay is not None and (delay := self._event_delay(key, event)) > 0:
+                self.queue.add_after(key, delay, priority=priority(event))
+            else:
+                self.queue.add(key, priority=priority(event))
 
         return event_handler(watch, enqueue)
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from informers import ObjectKey
+from informers import Event, ObjectKey
 from pysedna.controller import Context, Manager
 from pysedna.controller.reconcile.controller import Throttle
 from pysedna.testing import FakeClient
@@ -52,6 +52,26 @@ def test_changes_within_the_interval_cause_one_run(run: RunManager) -> None:
     eventually(lambda: clock.advance(1) or len(seen) > 1)
     assert seen[:2] == ["", "2"]
     assert clock.now() >= 10
+
+
+def test_a_delayed_event_waits_for_its_time_or_for_an_event_without_delay(run: RunManager) -> None:
+    clock, client = FakeClock(), FakeClient()
+    maps, seen = client.resource(CONFIG_MAP), list[str]()
+    manager = Manager(client, name="m", http=None, clock=clock)
+
+    def delay(key: ObjectKey, event: Event) -> float:
+        return float(event.object["data"]["delay"])
+
+    controller = manager.controller("maps", CONFIG_MAP, lambda key, context: seen.append(key.name), event_delay=delay)
+    run(manager)
+    for name in ("patient", "urgent"):
+        maps.create({"metadata": {"name": name, "namespace": "ns"}, "data": {"delay": "10"}})
+    eventually(lambda: controller.queue.statistics().waiting == 2)
+    maps.patch(ObjectKey("ns", "urgent"), {"data": {"delay": "0"}})
+    eventually(lambda: seen)
+    assert seen == ["urgent"]
+    clock.advance(10)
+    eventually(lambda: "patient" in seen)
 
 
 @pytest.mark.parametrize("value", [-1, float("inf"), float("nan")])
