@@ -51,6 +51,7 @@ STATUS: Write = ("Status", GroupVersionKind("", ""), "")
 # Seconds. After a failure that took longer, the other actions wait too. They would probably time out one by one,
 # while the status says nothing and other jobs wait for this thread.
 SLOW = 1.0
+_NAMES_PER_EVENT = 10
 
 
 def write_of(action: Action) -> Write:
@@ -175,6 +176,7 @@ def _gist(problem: Problem | None) -> tuple[str, list[str]] | None:
 class ExecutionResult:
     """The result of the actions. `behind`: the caches lack recent changes, so the job must be run again."""
 
+    done: list[Action] = field(default_factory=list)
     problems: list[Problem] = field(default_factory=list)
     failures: list[Exception] = field(default_factory=list)
     behind: bool = False
@@ -188,11 +190,35 @@ def execute(
     recorder: EventRecorder,
     job: Job[Any],
 ) -> ExecutionResult:
-    """Do the actions in order and record in `failed` which of them have failed.
+    """Do the actions in order, record in `failed` which of them have failed, and record events for the others.
 
     Raises only the errors that say that this reconcile may no longer act.
     """
     outcome = ExecutionResult()
+    try:
+        _act_in_order(actions, failed, client, job, outcome)
+    finally:
+        for reason, message in events_of(outcome.done):
+            recorder.event(job.object, "Normal", reason, message)
+    return outcome
+
+
+def events_of(done: Iterable[Action]) -> list[tuple[str, str]]:
+    """The reason and message of the events for these actions. Actions with the same verb and cause share one."""
+    groups: dict[tuple[str, str], list[str]] = {}
+    for action in done:
+        why = "" if isinstance(action, Create) else f": {action.why}"
+        groups.setdefault((_VERBS[type(action)], why), []).append(f"{action.kind[1]} {key_of(action).name}")
+    events = []
+    for (verb, why), names in groups.items():
+        more = f" and {len(names) - _NAMES_PER_EVENT} more" if len(names) > _NAMES_PER_EVENT else ""
+        events.append((f"Successful{verb}", f"{verb}d {', '.join(names[:_NAMES_PER_EVENT])}{more}{why}"))
+    return events
+
+
+def _act_in_order(
+    actions: Sequence[Action], failed: FailedWrites, client: Client, job: Job[Any], outcome: ExecutionResult
+) -> None:
     failures: dict[Write, Problem | None] = {}
     slow = False
     left = list(actions)
@@ -202,42 +228,35 @@ def execute(
             continue  # the child may exist already; the next reconcile, with a newer cache, will know
         began = failed.clock.now()
         try:
-            done = _act(action, client.resource(action.kind), job, outcome)
+            _act(action, client.resource(action.kind), job, outcome)
         except InformersError as error:
             if _is_failure(action, error, outcome):
                 failures[write_of(action)] = _problem(action, error)
                 slow = failed.clock.now() - began > SLOW
         else:
             failed.record_success(write_of(action))
-            if done:
-                recorder.event(job.object, "Normal", "Successful" + _VERBS[type(action)], done)
     failed.record_failures(failures, slow=slow, untried=map(write_of, left))
-    return outcome
 
 
 _VERBS: Mapping[type, str] = {Create: "Create", Replace: "Update", Patch: "Update", Delete: "Delete"}
 
 
-def _act(action: Action, resource: Resource, job: Job[Any], outcome: ExecutionResult) -> str:
-    """Do one action; returns the message of its event, empty if nothing was done."""
-    key = key_of(action)
-    what = f"{action.kind[1]} {key.name}"
+def _act(action: Action, resource: Resource, job: Job[Any], outcome: ExecutionResult) -> None:
+    """Do one action, and add it to `outcome.done` unless the child to create exists already."""
     if isinstance(action, Create):
         try:
             live = resource.create(action.manifest)
         except AlreadyExistsError:
             _already_exists(action, resource, job, outcome)
-            return ""
+            return
         _expect_labels(action.manifest, live, job)
-        return f"Created {what}"
-    if isinstance(action, Replace):
+    elif isinstance(action, Replace):
         _expect_labels(action.manifest, resource.replace(action.manifest), job)
-        return f"Updated {what}: {action.why}"
-    if isinstance(action, Patch):
-        resource.patch(key, action.patch, subresource=action.subresource)
-        return f"Updated {what}: {action.why}"
-    resource.delete(key, uid=action.uid)
-    return f"Deleted {what}: {action.why}"
+    elif isinstance(action, Patch):
+        resource.patch(action.key, action.patch, subresource=action.subresource)
+    else:
+        resource.delete(action.key, uid=action.uid)
+    outcome.done.append(action)
 
 
 def _expect_labels(wanted: Mapping[str, Any], live: Mapping[str, Any], job: Job[Any]) -> None:
