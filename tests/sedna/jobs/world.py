@@ -7,6 +7,7 @@ are delivered when the test says so, watches can be lost, and managers take turn
 
 from __future__ import annotations
 
+import math
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -317,6 +318,7 @@ class HandManager:
         self.cluster, self._setups, self._recorder, self._sink = cluster, setups, recorder, sink
         self.client = Client(cluster, self._wait_for_turn)
         self.errors: list[Exception] = []
+        self.reconciles = 0
         self.running: Turn | None = None
         self.fail_next: InformersError | None = None
         self.fault: Callable[[str, Kind, ObjectKey], InformersError | None] = lambda verb, kind, key: None
@@ -349,6 +351,7 @@ class HandManager:
         *,
         owns: Iterable[Kind] = (),
         watches: Iterable[Watch],
+        event_delay: Callable[[ObjectKey, Event], float] = lambda key, event: 0.0,
         **options: Any,
     ) -> None:
         listers: dict[Kind, Lister] = {}
@@ -359,15 +362,19 @@ class HandManager:
             listers.setdefault(watch.kind, informer.lister)
             if isinstance(watch.map, NamedBy):
                 watch = replace(watch, map=watch.map.bind(self.informers.informer(kind), Object))
-            informer.handlers.append(self._handler(name, watch))
+            informer.handlers.append(self._handler(name, watch, event_delay))
             for obj in informer.indexer.list():
                 informer.handlers[-1](Event(EventType.ADD, None, obj, Reason.INITIAL))
 
-    def _handler(self, name: str, watch: Watch) -> Callable[[Event], None]:
+    def _handler(self, name: str, watch: Watch, delay: Callable[[ObjectKey, Event], float]) -> Callable[[Event], None]:
         def enqueue(key: ObjectKey, event: Event) -> None:
-            self.queue[name, key] = self.clock.now()
+            self._add(name, key, delay(key, event))
 
         return event_handler(watch, enqueue)
+
+    def _add(self, name: str, key: ObjectKey, delay: float) -> None:
+        """Queue a key. As in a `WorkQueue`, the earlier time counts."""
+        self.queue[name, key] = min(self.queue.get((name, key), math.inf), self.clock.now() + delay)
 
     # Steps
 
@@ -444,6 +451,7 @@ class HandManager:
             raise fault
 
     def _reconcile(self, name: str, key: ObjectKey) -> None:
+        self.reconciles += 1
         try:
             result = self._reconcilers[name](key)
         except Exception as error:  # noqa: BLE001 - the controller would log it and try again
@@ -451,7 +459,7 @@ class HandManager:
             self.queue[name, key] = self.clock.now()
         else:
             if result is not None:
-                self.queue[name, key] = self.clock.now() + result.requeue_after
+                self._add(name, key, result.requeue_after)
 
 
 class Turn:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Generic, TypeVar
 
-from informers import KindNotFoundError, Lister, NotFoundError, Object, ObjectKey, SharedInformer
+from informers import Event, KindNotFoundError, Lister, NotFoundError, Object, ObjectKey, SharedInformer
 from informers.errors import ForbiddenError, InformersError
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SECRET, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
@@ -31,7 +31,7 @@ from pysedna.sedna.jobs.children.references import resolve
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workload_name, workloads_of
 from pysedna.sedna.jobs.errors import ChildrenNotWritten
-from pysedna.sedna.jobs.reconcile import indexes
+from pysedna.sedna.jobs.reconcile import batching, indexes
 from pysedna.sedna.jobs.reconcile.diff import starts_workers
 from pysedna.sedna.jobs.reconcile.executor import (
     MAX_DELAY,
@@ -82,18 +82,21 @@ def add_job_controller(
         clock=manager.clock,
     )
     _permit_writes(manager, kind)
+    by_label = indexes.to_job_of_label(name)
     return manager.controller(
         name.lower(),
         job,
         reconciler,
         owns=children,
         watches=[
-            *(Watch(of, indexes.to_jobs(name, jobs, of)) for of in (*children, *holders)),
-            Watch(POD, indexes.to_job_of_label(name)),
+            *(Watch(of, indexes.except_owner(job, indexes.to_jobs(name, jobs, of))) for of in children),
+            *(Watch(of, indexes.to_jobs(name, jobs, of)) for of in holders),
+            Watch(POD, indexes.except_owner(job, by_label) if POD in children else by_label),
             Watch(SECRET, indexes.to_jobs_of_secret(name, jobs, holders), metadata_only=True),
         ],
         workers=options.workers,
         rate_limiter=ItemExponentialFailureRateLimiter(0.005, MAX_DELAY, clock=manager.clock),
+        event_delay=reconciler.event_delay,
     )
 
 
@@ -164,6 +167,16 @@ class JobReconciler(Generic[S]):
     def jobs(self) -> list[tuple[Object, list[Object]]]:
         """The jobs in the cache, each with the pods whose labels have its name."""
         return [(job, self._pods_by_label(job.key)) for job in self._listers[self._kind.resource].list()]
+
+    def event_delay(self, key: ObjectKey, event: Event) -> float:
+        """Seconds that the reconcile of a job may wait after an event."""
+        job = self._listers[self._kind.resource].get(key)
+        if job is None:
+            return 0.0
+        workers = self._pods_by_label(key)
+        if self._kind.lifecycle.workload_kind == DEPLOYMENT:
+            workers = [*self._listers[DEPLOYMENT].by_index(owner_index(job.kind), job.uid), *workers]
+        return batching.event_delay(event, job, self._kind.lifecycle, workers)
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
         """Bring one job closer to what its spec asks for. Changes that this causes, or waits for, come back as events.
@@ -277,7 +290,7 @@ class JobReconciler(Generic[S]):
         and after each change of the spec, which may have removed one.
         """
         asked = any(worker.autoscaling is not None for worker in workers)
-        if not asked and job.status.get("observedGeneration") == job.generation:
+        if not asked and job.generation in (1, job.status.get("observedGeneration")):
             return []
         resource = context.client.resource(AUTOSCALER)
         found = []

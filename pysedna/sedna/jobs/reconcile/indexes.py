@@ -11,6 +11,7 @@ from typing import Any
 
 from informers import Lister, Object, ObjectKey
 from informers.kinds import SECRET, GroupVersionKind
+from pysedna.controller import owners
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
@@ -111,6 +112,17 @@ def to_job_of_label(kind: str) -> Map:
 
     def keys(obj: Object) -> list[ObjectKey]:
         return [ObjectKey(obj.namespace, obj.labels[key])] if obj.labels.get(key) else []
+
+    return keys
+
+
+def except_owner(kind: GroupVersionKind, to_keys: Map) -> Map:
+    """Like `to_keys`, but without the job that controls the object: a second watch would reconcile it a second time."""
+    to_owner = owners(kind)
+
+    def keys(obj: Object) -> list[ObjectKey]:
+        owner = set(to_owner(obj))
+        return [key for key in to_keys(obj) if key not in owner]
 
     return keys
 

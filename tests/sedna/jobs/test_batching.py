@@ -1,0 +1,119 @@
+"""What it costs to start a job, and which events never wait for others."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+
+import pytest
+
+from informers import ObjectKey
+from informers.kinds import POD
+from pysedna.sedna.jobs import add_job_controller
+from pysedna.sedna.jobs.kinds import JOB_KINDS
+from pysedna.sedna.jobs.reconcile.batching import BATCH_PERIOD
+from pysedna.sedna.jobs.reconcile.diff import Delete
+from pysedna.sedna.jobs.reconcile.executor import events_of
+from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.federated_scene import FederatedScene
+
+AVAILABLE = {"status": {"observedGeneration": 1, "updatedReplicas": 1, "availableReplicas": 1}}
+
+
+def react(manager: world.HandManager, *, after: float = 0.0) -> None:
+    """Let the manager do all that is due after that many seconds. Nothing else in the cluster moves."""
+    manager.clock.advance(after)
+    # Children first, in the order in which a reconcile writes.
+    while manager.pull(world.POD) | manager.pull(world.DEPLOYMENT) | manager.pull_all() | manager.run_due():
+        pass
+
+
+@pytest.fixture
+def starting(scene: FederatedScene) -> FederatedScene:
+    """A job whose pods exist but have not started."""
+    scene.job()
+    react(scene.manager)
+    return scene
+
+
+@pytest.mark.parametrize(
+    ("kind", "workers", "creations"),
+    [("FederatedLearningJob", 4, 6), ("ReidJob", 5, 6), ("ObjectSearchService", 3, 7)],
+)
+def test_five_workers_that_start_in_turn_cost_two_status_writes_and_one_event(
+    kind: str, workers: int, creations: int
+) -> None:
+    cluster, recorder, requests = world.Cluster(), FakeRecorder(), Counter[str]()
+    for manifest in (make.model("model"), *(make.dataset(f"data-{index}") for index in range(workers))):
+        cluster.create(manifest)
+    manager = world.HandManager(cluster, [partial(add_job_controller, kind=JOB_KINDS[kind])], recorder=recorder)
+    manager.fault = lambda verb, of, key: requests.update([verb])
+    metadata, spec = {"name": "job", "namespace": "ns"}, make.spec_of(kind, workers=workers)
+    cluster.create({"apiVersion": world.SEDNA, "kind": kind, "metadata": metadata, "spec": spec})
+    react(manager)
+    for of, patch in ((world.POD, {"status": {"phase": "Running"}}), (world.DEPLOYMENT, AVAILABLE)):
+        for worker in cluster.all(of):
+            cluster.patch(of, worker["metadata"]["name"], patch, subresource="status")
+            react(manager, after=0.1)
+    assert cluster.all((world.SEDNA, kind))[0]["status"]["active"] == 5, "the last worker is reported at once"
+    react(manager, after=60)
+    assert requests == {"get": 2, "create": creations, "patch": 2}
+    assert (len(recorder.events), manager.reconciles) == (1, 3)
+
+
+def test_progress_is_reported_after_the_batch_period(starting: FederatedScene) -> None:
+    starting.cluster.set_phase("defects-aggregation-0", "Running")
+    react(starting.manager)
+    assert "defects-aggregation-0" in starting.status()["message"]
+    react(starting.manager, after=BATCH_PERIOD)
+    assert "defects-aggregation-0" not in starting.status()["message"]
+
+
+RESTARTED = {"status": {"containerStatuses": [{"name": "worker", "restartCount": 1}]}}
+URGENT: dict[str, Callable[[world.Cluster], None]] = {
+    "pod is gone": lambda cluster: cluster.stop_pod("defects-train-0"),
+    "pod is being deleted": lambda cluster: cluster.delete(world.POD, "defects-train-0"),
+    "pod has failed": lambda cluster: cluster.set_phase("defects-train-0", "Failed"),
+    "pod has succeeded": lambda cluster: cluster.set_phase("defects-train-0", "Succeeded"),
+    "pod has restarted": lambda cluster: cluster.patch(world.POD, "defects-train-0", RESTARTED, subresource="status"),
+    "pod is relabelled": lambda cluster: cluster.patch(world.POD, "defects-train-0", {"metadata": {"labels": None}}),
+    "service is gone": lambda cluster: cluster.delete(world.SERVICE, "defects-aggregation"),
+    "service is edited": lambda cluster: cluster.patch(
+        world.SERVICE, "defects-aggregation", {"spec": {"selector": {"a": "b"}}}
+    ),
+    "model is edited": lambda cluster: cluster.patch(world.MODEL, "model", {"spec": {"url": "/models/other.pb"}}),
+    "job is edited": lambda cluster: cluster.patch(world.FL, "defects", {"spec": {"pretrainedModel": {"name": "m"}}}),
+    "job is annotated": lambda cluster: cluster.patch(world.FL, "defects", {"metadata": {"annotations": {"a": "b"}}}),
+    "job has finished": lambda cluster: cluster.patch(
+        world.FL, "defects", {"status": {"conditions": [{"type": "Failed", "status": "True"}]}}, subresource="status"
+    ),
+}
+
+
+@pytest.mark.parametrize("change", URGENT)
+def test_only_progress_waits_while_workers_start(starting: FederatedScene, change: str) -> None:
+    URGENT[change](starting.cluster)
+    starting.manager.pull_all()
+    assert starting.manager.run_due()
+
+
+def test_the_node_that_a_pod_is_bound_to_does_not_wait(scene: FederatedScene) -> None:
+    manifest = make.federated_manifest()
+    manifest["spec"]["trainingWorkers"][0]["template"] = make.template()
+    scene.cluster.create({**manifest, "metadata": {"name": "defects", "namespace": "ns"}})
+    react(scene.manager)
+    scene.cluster.bind("defects-train-0", "edge-7")
+    scene.manager.pull_all()
+    assert scene.manager.run_due()
+
+
+def test_actions_with_the_same_cause_share_an_event_of_limited_length() -> None:
+    done = [Delete(POD, ObjectKey("ns", name), "uid", "it is old") for name in "abcdefghijkl"]
+    done.insert(1, Delete(POD, ObjectKey("ns", "z"), "uid", "it has failed"))
+    names = "Pod a, Pod b, Pod c, Pod d, Pod e, Pod f, Pod g, Pod h, Pod i, Pod j"
+    assert events_of(done) == [
+        ("SuccessfulDelete", f"Deleted {names} and 2 more: it is old"),
+        ("SuccessfulDelete", "Deleted Pod z: it has failed"),
+    ]
