@@ -39,6 +39,7 @@ from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import Runnable, RunnableGroup
 from pysedna.controller.manager.signals import on_signals
+from pysedna.controller.manager.switch_interval import SwitchInterval
 from pysedna.controller.operator.reconciler import ObjectReconciler, default_name
 from pysedna.controller.rbac.declarations import Permit, controller_permits, election_permits
 from pysedna.controller.rbac.permission import Permission, without_redundant
@@ -169,6 +170,7 @@ class Manager:
         # Runnables do not declare which caches they read, so they are held until all have synced. None after that.
         self._held: list[tuple[RunnableGroup, Runnable]] | None = []
         self._abandoned = threading.Event()
+        self._switch_interval = SwitchInterval()
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
         self._events = EventBroadcaster(client, metrics=EventMetrics(self.registry))
@@ -582,6 +584,9 @@ class Manager:
         raised after everything was told to stop. After LeadershipLost and ShutdownTimeout, code of this manager may
         still be running: exit the process.
 
+        In the main thread, it lowers `sys.setswitchinterval` while another thread computes, so that the caches keep up.
+        It leaves an interval other than Python's default alone.
+
         :param stop: may be omitted in the main thread, where SIGTERM and SIGINT stop the manager too
         :raises AddressUnavailable: it cannot listen on `http`
         :raises LeadershipLost: the lease was lost; the workers were not waited for
@@ -594,7 +599,7 @@ class Manager:
                 raise ManagerStopped(f"manager {self.name!r} has already been run")
             self._begun = True
         failure: BaseException | None = None
-        with on_signals(self._inbox.put):
+        with on_signals(self._inbox.put), self._switch_interval:
             try:
                 self._start(stop)
                 address = self.http_address
@@ -683,6 +688,8 @@ class Manager:
         except Empty:
             if stop is not None and stop.is_set():
                 raise _Stop from None
+            if seconds >= _POLL:  # not during the first second, when the caches keep the interpreter busy
+                self._switch_interval.adjust(time.monotonic())
             return
         if isinstance(message, BaseException):
             raise message

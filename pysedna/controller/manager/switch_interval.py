@@ -1,0 +1,69 @@
+"""Shortens Python's switch interval while a thread computes, so that informers and requests keep their pace.
+
+A thread releases the GIL for each TLS record that it reads. If another thread is running Python code, getting the GIL
+back takes one switch interval: 5 ms by default, which limits a watch to about 130 pods per second. A permanently short
+interval would cost an ordinary operator a tenth more CPU time, so it applies only while waits are that long.
+See "Beside a thread that computes" in docs/internals/performance.md.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import Self
+
+_log = logging.getLogger(__name__)
+_DEFAULT, _SHORT = 0.005, 0.00005
+_LONG_WAIT = _DEFAULT / 2
+_PROBES = 3  # one long wait may be a garbage collection
+_HOLD = 2.0  # seconds until the next probe, which needs the default interval
+
+
+def _gil_wait() -> float:
+    """Let another thread take the GIL, and return the seconds until this one has it again."""
+    started = time.monotonic()
+    time.sleep(0.0002)
+    return time.monotonic() - started
+
+
+class SwitchInterval:
+    """Adjusts `sys.setswitchinterval`. A context manager that restores the default.
+
+    The setting belongs to the process. So this does nothing outside the main thread, or if the program has chosen an
+    interval itself.
+    """
+
+    def __init__(self, gil_wait: Callable[[], float] = _gil_wait) -> None:
+        self._gil_wait = gil_wait
+        self._short_until: float | None = None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._restore()
+
+    def adjust(self, now: float) -> None:
+        """Choose the interval. Call it several times per second with a monotonic time; it blocks for a moment."""
+        if self._short_until is not None and now < self._short_until:
+            return
+        self._restore()
+        if threading.current_thread() is not threading.main_thread() or not _interval_is(_DEFAULT):
+            return
+        if all(self._gil_wait() >= _LONG_WAIT for _ in range(_PROBES)):
+            _log.debug("a thread is computing: the switch interval is %g s for the next %g s", _SHORT, _HOLD)
+            sys.setswitchinterval(_SHORT)
+            self._short_until = now + _HOLD
+
+    def _restore(self) -> None:
+        if self._short_until is not None and _interval_is(_SHORT):
+            sys.setswitchinterval(_DEFAULT)
+        self._short_until = None
+
+
+def _interval_is(seconds: float) -> bool:
+    return math.isclose(sys.getswitchinterval(), seconds)
