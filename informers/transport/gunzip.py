@@ -9,7 +9,7 @@ from __future__ import annotations
 import io
 import zlib
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 __all__ = ["Gunzip", "gunzip", "is_gzip"]
 
@@ -60,18 +60,19 @@ class Gunzip:
         return bytes(output)
 
 
-def gunzip(data: bytes) -> bytes:
-    """Decompress a whole body. Raises ValueError if it is invalid, truncated, or expands too much."""
-    limit = max(_MAX_BYTES, _MAX_RATIO * len(data))
-    stream = Gunzip()
-    stream.feed(data)
+def gunzip(pieces: Iterable[bytes]) -> bytes:
+    """Decompress a whole body, piece by piece. Raises ValueError if it is invalid, truncated, or expands too much."""
+    stream, received = Gunzip(), 0
     with io.BytesIO() as body:  # closed, so that a traceback does not keep the memory
-        while body.write(stream.read(1 << 20)):
-            if body.tell() > limit:
-                raise ValueError(
-                    f"{len(data)} bytes of gzip data expand to more than {limit}; "
-                    "request smaller pages, or set disable-compression in the kubeconfig"
-                )
+        for piece in pieces:
+            stream.feed(piece)
+            received += len(piece)
+            while body.write(stream.read(_PIECE)):
+                if body.tell() > (limit := max(_MAX_BYTES, _MAX_RATIO * received)):
+                    raise ValueError(
+                        f"{received} bytes of gzip data expand to more than {limit}; "
+                        "request smaller pages, or set disable-compression in the kubeconfig"
+                    )
         if stream.incomplete:
             raise ValueError("the gzip data is truncated")
         return body.getvalue()

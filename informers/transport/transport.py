@@ -66,6 +66,7 @@ _MIN_RETRY_WAIT = 0.1
 _LONGEST_RETRY_WAIT = 86_400.0  # one day; a header may ask for any time
 _CANCELLATION_POLL = 0.25
 _LONGEST_ERROR_PAGE = 65_536
+_GZIP_READ = 8 << 10  # bytes; about 25 pods
 
 
 @dataclass(frozen=True, slots=True)
@@ -315,10 +316,8 @@ class Transport:
                 kept = True
                 exchange.deadline = None
                 return HttpStream(exchange, response, response.headers)
-            body = self._read(exchange, response)
-            received = len(body)
-            if is_gzip(response.headers):
-                body = self._decompress(call, body)
+            body = self._read(exchange, call, response)
+            received = response.tell()
             if 200 <= status < 300 and not stream:
                 return body
             raise _refusal(endpoint, call, response, body, self.server)
@@ -360,9 +359,9 @@ class Transport:
                 decode_content=False,  # urllib3 would not limit the size
             )
 
-    def _read(self, exchange: Exchange, response: Any) -> bytes:
+    def _read(self, exchange: Exchange, call: Call, response: Any) -> bytes:
         try:
-            body: bytes = response.read()
+            body: bytes = self._read_gzip(call, response) if is_gzip(response.headers) else response.read()
         except BaseException:
             exchange.detach()
             response.close()
@@ -371,9 +370,10 @@ class Transport:
         response.release_conn()
         return body
 
-    def _decompress(self, call: Call, body: bytes) -> bytes:
+    def _read_gzip(self, call: Call, response: Any) -> bytes:
+        """Decompress the start of a list while the server is still encoding the rest."""
         try:
-            return gunzip(body)
+            return gunzip(iter(partial(response.read, _GZIP_READ), b""))
         except ValueError as error:
             raise MalformedResponseError(
                 f"{self.server}: {error}",
