@@ -26,7 +26,8 @@ class ReflectorConfig:
     """Settings for listing and watching; durations are in seconds.
 
     `page_size` 0 requests lists in one piece. `prefer_stale` accepts a first list of any age from the server's cache
-    (version "0"). `watch_list` False never streams the initial list.
+    (version "0"). `watch_list` streams lists through the watch if the server can (WatchList). That saves the
+    memory of a page, which matters if objects are very large, but doubles the CPU time of client and server.
 
     A watch requests a random timeout from the range `watch_timeout` and may take `watch_grace` longer. Once bookmarks
     were received, it may be silent for `min_silence`, or for three times the longest gap so far if that is more. A
@@ -40,7 +41,7 @@ class ReflectorConfig:
 
     page_size: int = 500
     prefer_stale: bool = False
-    watch_list: bool = True
+    watch_list: bool = False
     watch_timeout: tuple[float, float] = (300.0, 600.0)
     watch_grace: float = 30.0
     min_silence: float = 180.0

@@ -23,7 +23,8 @@ def no_stray_threads(living_threads: Callable[[], list[str]]) -> Iterator[None]:
     assert living_threads() == []
 
 
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, not_found_cap=0.01)
+# With a streamed list, the watch is open when an informer has synced, so a test can disturb it at once.
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0, not_found_cap=0.01, watch_list=True)
 
 
 @pytest.fixture

@@ -27,9 +27,9 @@ pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
 MAPS = ("v1", "ConfigMap")
 BACKOFF = BackoffConfig(base=0.05, cap=1.0)
-STREAMED = ReflectorConfig(backoff=BACKOFF)
-PAGED = ReflectorConfig(backoff=BACKOFF, watch_list=False, page_size=3)
-STALE = ReflectorConfig(backoff=BACKOFF, watch_list=False, prefer_stale=True)
+STREAMED = ReflectorConfig(backoff=BACKOFF, watch_list=True)
+PAGED = ReflectorConfig(backoff=BACKOFF, page_size=3)
+STALE = ReflectorConfig(backoff=BACKOFF, prefer_stale=True)
 PATIENCE = 60.0
 
 

@@ -298,7 +298,7 @@ def test_the_story_is_played_without_one_refusal_and_every_right_is_needed(
     assert [request for request, code in requests if code in (401, 403)] == []
     used = {request for request, _ in requests}
     assert used <= granted() | granted("edge.yaml")
-    idle = {right for right in granted() - used if right[0] != "list"}  # which a server without WatchList is asked for
+    idle = {right for right in granted() - used if right[0] != "list"}
     assert idle <= SELDOM
     listed = {(group, resource) for verb, group, resource in granted() if verb == "list"}
     assert {("watch", *resource) for resource in listed - {("", "events")}} <= used

@@ -1,4 +1,4 @@
-"""Informers stream their list if the server's etcd allows it, and otherwise fall back without a complaint."""
+"""With `watch_list`, informers stream their list if the server's etcd allows it, and otherwise fall back quietly."""
 
 import logging
 import re
@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from informers import SharedInformerFactory
+from informers import ReflectorConfig, SharedInformerFactory
 from pysedna.testing import ControlPlane, Settings
 from pysedna.testing.control_plane.binaries import find_binaries
 
@@ -25,7 +25,7 @@ def test_an_informer_syncs_without_a_failure_on_any_etcd(
     control_plane: ControlPlane, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "informers")
-    with SharedInformerFactory(control_plane.client) as factory:
+    with SharedInformerFactory(control_plane.client, reflector_config=ReflectorConfig(watch_list=True)) as factory:
         informer = factory.informer("v1", "Namespace")
         factory.start()
         factory.wait_for_sync(timeout=60)

@@ -14,7 +14,7 @@ from pathlib import Path
 from types import CodeType
 from typing import Any, cast
 
-from informers import Client, ObjectKey, ReflectorConfig, WatchEvent, WatchStream
+from informers import Client, ObjectKey, WatchEvent, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
@@ -83,10 +83,8 @@ class Process:
         self.connection = connection
         self.errors: dict[tuple[str, ObjectKey], Exception] = {}
         """By controller and key, what the last reconcile has raised."""
-        client, config = Client(cast(Backend, connection), compress=False), ReflectorConfig(watch_list=False)
-        self._manager = Manager(
-            scenario.accesses.observe(client), name="test", http=None, clock=clock, reflector_config=config
-        )
+        client = Client(cast(Backend, connection), compress=False)
+        self._manager = Manager(scenario.accesses.observe(client), name="test", http=None, clock=clock)
         scenario.setup(self._manager)
         self.controllers = self._manager.controllers()
         self._deliver()

@@ -13,7 +13,7 @@ from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster, ControlPlane
 
 PATIENCE = 30.0
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), not_found_cap=0.05)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), not_found_cap=0.05, watch_list=True)
 
 
 @pytest.fixture
@@ -144,8 +144,8 @@ def test_pages_and_streams_give_the_same(cluster, config_map, namespace):
         maps.create(config_map(f"page-{number}", test="pages"))
     source = maps.list_watch(namespace=namespace, label_selector="test=pages")
     found = []
-    paged, stale = ReflectorConfig(watch_list=False, page_size=2), ReflectorConfig(prefer_stale=True)
-    for reflector_config in (ReflectorConfig(), paged, stale):
+    paged, stale = ReflectorConfig(page_size=2), ReflectorConfig(prefer_stale=True)
+    for reflector_config in (ReflectorConfig(watch_list=True), paged, stale):
         informer = SharedInformer(source, reflector_config=reflector_config)
         informer.start()
         informer.wait_for_sync(PATIENCE)

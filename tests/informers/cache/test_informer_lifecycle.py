@@ -281,7 +281,7 @@ def test_stop_while_waiting_between_failures_is_immediate(informers):
     clock = FakeClock()
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ConnectionRefused("nobody"), times=100)
-    informer = informers(source, reflector_config=ReflectorConfig(), clock=clock)
+    informer = informers(source, reflector_config=ReflectorConfig(watch_list=True), clock=clock)
     informer.start()
     clock.wait_for_sleepers(1)
     assert informer.stop(10)

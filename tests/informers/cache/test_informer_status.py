@@ -14,7 +14,7 @@ from tests.informers.events import pod
 from tests.support.waiting import eventually
 from workqueue.testing import FakeClock
 
-QUIET = ReflectorConfig(watch_timeout=(600.0, 600.0))
+QUIET = ReflectorConfig(watch_timeout=(600.0, 600.0), watch_list=True)
 
 
 @pytest.fixture

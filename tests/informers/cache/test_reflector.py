@@ -17,7 +17,8 @@ from workqueue.testing import FakeClock
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, watch_list=True)
+STREAMED = ReflectorConfig(watch_list=True)
 PAGED = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, watch_list=False)
 
 
@@ -198,6 +199,7 @@ def test_unreadable_items_keep_what_was_known_and_are_counted(store, reflect):
     source = FakeListWatch([pod("a"), pod("b"), pod("c")])
     reflector = reflect(source, PAGED)
     store.wait_equal(source)
+    source.wait_for_requests("watch", 1)
     source.poison("ns/a")
     source.fail_next("watch", ExpiredError("old"))
     source.drop_watches()
@@ -215,7 +217,7 @@ def test_unreadable_items_keep_what_was_known_and_are_counted(store, reflect):
 def test_a_silent_stream_is_closed_and_opened_again(store):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
-    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
+    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
     store.wait_equal(source)
     source.stall()
@@ -265,7 +267,7 @@ def test_a_streamed_list_that_never_ends_falls_back_to_pages(store):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
     source.stall()
-    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
+    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
     source.wait_for_requests("watch", 1)
     clock.wait_for_sleepers(2)  # the stream's time-out and the keeper's
@@ -294,7 +296,7 @@ def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store):
     clock = FakeClock()
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", InternalError("etcd"), times=100)
-    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
+    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
     clock.wait_for_sleepers(1)
     assert reflector.status().state == "waiting"
@@ -310,7 +312,7 @@ def test_a_failure_that_goes_on_is_logged_once_a_minute(store, caplog):
     clock = FakeClock()
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ConnectionRefused("nobody at http://x"), times=100)
-    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
+    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
     for _ in range(9):  # 0.8 + 1.6 + 3.2 + 6.4 + 12.8 + 4 * 15 s
         clock.wait_for_sleepers(1)
@@ -327,7 +329,7 @@ def test_the_status_tells_how_long_requests_have_failed_and_in_which_way(store):
     clock = FakeClock()
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ForbiddenError("no"), times=3)
-    reflector = Reflector(source, store, clock=clock, random=lambda: 0.0)
+    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     assert (reflector.status().failure, reflector.status().failing_age) == ("", None)
     reflector.start()
     clock.wait_for_sleepers(1)
@@ -404,7 +406,7 @@ def test_a_failure_that_is_remembered_keeps_nothing_of_the_answer_alive(store):
     errors: list[weakref.ref[Refused]] = []
     source = Source([pod("a")])
     clock = FakeClock()
-    reflector = Reflector(source, store, reflector_config=ReflectorConfig(), clock=clock)
+    reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock)
     reflector.start()
     clock.wait_for_sleepers(1)
     gc.collect()

@@ -23,8 +23,9 @@ from informers.errors import (
 )
 
 
-def protocol(**options: object) -> ReflectorCore:
-    return ReflectorCore(ReflectorConfig(**options), random=lambda: 0.0)  # type: ignore[arg-type]
+def protocol(*, watch_list: bool = True, **options: object) -> ReflectorCore:
+    config = ReflectorConfig(watch_list=watch_list, **options)  # type: ignore[arg-type]
+    return ReflectorCore(config, random=lambda: 0.0)
 
 
 def listed(version: str = "10", now: float = 0.0, **options: object) -> ReflectorCore:
@@ -67,8 +68,8 @@ def test_the_initial_list_is_streamed_consistently_first():
     assert protocol().next(0) == RequestWatch("", 300, True, "NotOlderThan")
 
 
-def test_a_plain_list_is_consistent_and_paged():
-    assert protocol(watch_list=False).next(0) == RequestList("", None, 500, None)
+def test_by_default_a_list_is_consistent_and_paged():
+    assert ReflectorCore(ReflectorConfig(), random=lambda: 0.0).next(0) == RequestList("", None, 500, None)
 
 
 def test_a_list_that_accepts_stale_answers_is_unpaged_and_goes_on_from_the_last_version():
@@ -386,7 +387,7 @@ def test_synthetic_added_events_do_not_move_the_version(start):
 def test_a_watch_asks_for_a_random_time_between_five_and_ten_minutes():
     draws = iter([0.0, 0.5, 0.999])
     for expected in (300, 450, 599):
-        core = ReflectorCore(ReflectorConfig(), random=lambda: next(draws))
+        core = ReflectorCore(ReflectorConfig(watch_list=True), random=lambda: next(draws))
         assert core.next(0).timeout_seconds == expected
 
 

@@ -30,7 +30,7 @@ def next_request(core: ReflectorCore, now: float) -> tuple[object, float]:
 
 
 def test_a_kind_that_does_not_exist_yet_is_waited_for_at_a_bounded_pace():
-    core, now = ReflectorCore(ReflectorConfig(), random=lambda: 0.0), 0.0
+    core, now = ReflectorCore(ReflectorConfig(watch_list=True), random=lambda: 0.0), 0.0
     for _ in range(20):
         before = now
         _, now = next_request(core, now)
@@ -41,7 +41,7 @@ def test_a_kind_that_does_not_exist_yet_is_waited_for_at_a_bounded_pace():
 
 @pytest.mark.parametrize("error", [TlsError("unknown authority", address="server"), UnauthorizedError("Unauthorized")])
 def test_rotated_credentials_are_tried_within_seconds_however_long_the_old_ones_failed(error):
-    core, now = ReflectorCore(ReflectorConfig(), random=lambda: 1.0), 0.0
+    core, now = ReflectorCore(ReflectorConfig(watch_list=True), random=lambda: 1.0), 0.0
     for _ in range(20):
         before = now
         _, now = next_request(core, now)

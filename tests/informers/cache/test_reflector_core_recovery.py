@@ -135,7 +135,7 @@ def test_waits_start_anew_once_a_watch_has_lasted(error, lasted, anew):
 
 
 def test_a_stream_that_began_with_the_list_counts_from_the_end_of_the_list():
-    core, now = ReflectorCore(ReflectorConfig(), random=lambda: 0.999999), 0.0
+    core, now = ReflectorCore(ReflectorConfig(watch_list=True), random=lambda: 0.999999), 0.0
     for _ in range(8):
         assert isinstance(core.next(now), RequestWatch)
         core.on_error(now, TooManyRequestsError("busy"))

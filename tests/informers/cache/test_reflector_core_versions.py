@@ -63,7 +63,7 @@ def test_a_list_without_a_version_after_one_with_a_version_is_not_believed(consi
 
 
 def test_neither_is_a_streamed_one():
-    core = ReflectorCore(ReflectorConfig(), random=lambda: 0.0)
+    core = ReflectorCore(ReflectorConfig(watch_list=True), random=lambda: 0.0)
     core.next(0)
     core.on_open(0)
     assert core.on_event(0, "BOOKMARK", "10", initial_events_end=True) is Verdict.SNAPSHOT

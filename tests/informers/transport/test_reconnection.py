@@ -38,9 +38,7 @@ def pods_then(name: str, version: int):
     """Answer lists with the pod "first", and watches with the addition of one more pod."""
 
     def handle(connection, request):
-        if "sendInitialEvents" in request.path:
-            connection.answer({"kind": "Status", "code": 400, "reason": "BadRequest"}, 400)
-        elif "watch=" in request.path:
+        if "watch=" in request.path:
             connection.start_chunks()
             connection.chunk(json.dumps({"type": "ADDED", "object": pod(name, version)}).encode() + b"\n")
             connection.wait_for_end()
