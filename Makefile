@@ -58,8 +58,10 @@ test-kube: $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INST
 test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20)
 	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 tests/e2e $(PYTEST_ARGS)
 
-bench: $(INSTALLED)  ## compare with client-go, kopf and others, and write docs/internals/benchmarks.md; half an hour
-	@$(BIN)/python benchmarks/publish.py $(BENCH_ARGS)
+# The etcd of `make kube` is too old for streamed lists, so Debian's is used where it can be downloaded.
+bench: $(VENV)/.installed-bench  ## compare with controller-runtime, kopf and cloudcoil, and write docs/internals/benchmarks.md; ten minutes
+	@test -n "$$KUBEBUILDER_ASSETS" || $(BIN)/pysedna install-kube >/dev/null
+	@TEST_ASSET_ETCD=$${TEST_ASSET_ETCD:-$$(bash .ci/newer-etcd)} $(BIN)/python benchmarks/run.py $(BENCH_ARGS)
 
 coverage: $(VENV)/.installed-dev  ## show which lines and branches `make test` misses, in build/coverage
 	$(PYTEST) -m "not slow and not kube" --cov --cov-report term:skip-covered --cov-report html:build/coverage $(PYTEST_ARGS)

@@ -1,0 +1,66 @@
+"""Do the informers and the leader election keep up while a thread of the same process computes?"""
+
+from __future__ import annotations
+
+import statistics
+import time
+from functools import partial
+from itertools import pairwise
+
+from pods import create_pods
+from process import Process
+from programs import PEERS
+from report import Figures, Goal, Table
+from setting import Setting
+
+from informers import Event, EventType
+
+ALONE, BUSY = "alone", "beside a thread that computes"
+EVENTS, GAP = "events per second", "longest gap between renewals, s"
+LEASE = ("coordination.k8s.io/v1", "Lease")
+
+ABOUT = """
+A manager of `pysedna run`, on {build}, holds a Lease while an informer receives a backlog of {count:,} pod events
+again and again. The first row shows that the server can deliver them fast enough. In the second, another thread runs
+Python code without a pause. The leader renews its Lease every 2 s, and gives up after 10 s without a renewal.
+"""
+
+
+def compare(setting: Setting) -> Table:
+    """Measure with and without a thread that computes."""
+    count, namespace = setting.size(5000), setting.cluster.new_namespace()
+    table = Table("Beside a thread that computes", ABOUT.format(count=count, build=setting.programs.ours.build))
+    table.goals = [Goal(BUSY, EVENTS, 2000, at_least=True), Goal(BUSY, GAP, 10)]
+    version = create_pods(setting.cluster, namespace, count)
+    run = partial(measure, setting, count, NAMESPACE=namespace, VERSION=version)
+    rows = {
+        ALONE: partial(run, gaps=1, COMPUTE="False"),
+        BUSY: partial(run, gaps=1 if setting.quick else 3, COMPUTE="True"),
+    }
+    table.measure(rows, setting.rounds)
+    return table
+
+
+def measure(setting: Setting, count: int, *, gaps: int, **variables: str) -> Figures:
+    """Replay the backlog at least once, and until there are enough gaps between renewals."""
+    cluster = setting.cluster
+    namespace = cluster.new_namespace()
+    # A candidate that has to create the Lease waits for 15 s.
+    cluster.client.resource(*LEASE).create({"metadata": {"name": "replay", "namespace": namespace}, "spec": {}})
+    command = setting.programs.ours.command("-m", "pysedna", "run", "--lease-namespace", namespace, PEERS / "replay.py")
+    writes: list[float] = []
+
+    def observe(event: Event) -> None:
+        if event.type is EventType.UPDATE:
+            writes.append(time.monotonic())
+
+    with (
+        cluster.watching(LEASE, namespace, observe),
+        Process(command, cluster.kubeconfig, COUNT=str(count), **variables) as process,
+    ):
+        process.wait_until(lambda: process.lines and len(writes) > gaps, "the Lease was renewed")
+        moments = [*writes, time.monotonic()]
+    return {
+        EVENTS: count / statistics.median(map(float, process.lines)),
+        GAP: max(later - earlier for earlier, later in pairwise(moments)),
+    }

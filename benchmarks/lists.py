@@ -1,0 +1,102 @@
+"""An informer lists pods, in pysedna and in client-go: how long it takes, and how much memory the cache needs.
+
+The contender prints "ready", starts its informer when it receives a line, and prints "synced COUNT".
+"""
+
+from __future__ import annotations
+
+import time
+from functools import partial
+
+from cluster import Cluster
+from pods import create_pods
+from process import Process
+from programs import PEERS, Program, version
+from report import Figures, Goal, Table
+from setting import Setting
+
+from informers import ReflectorConfig
+
+GO, OURS = "client-go", "pysedna"
+TIME, CPU, SERVER_CPU, MEMORY = "synced, s", "CPU s", "server's CPU s", "peak MB"
+LISTER = str(PEERS / "lister.py")
+
+ABOUT = """
+An informer lists {count:,} running pods of about 7 KB as JSON. The first two rows use the defaults of each library:
+client-go reads protobuf and decodes every pod; pysedna reads JSON, drops managedFields, compresses the rest, and
+decodes a field when it is read. Times start after the imports.
+
+No LIST request means that the list was streamed by a watch (WatchList), which needs etcd 3.4.31, 3.5.13 or newer. The
+server's memory is all that kube-apiserver allocated meanwhile, and so the most that its heap can have grown.
+"""
+
+
+def compare(setting: Setting) -> Table:
+    """Measure both libraries with their defaults, and with the other way to list."""
+    count, programs, namespace = setting.size(5000), setting.programs, setting.cluster.new_namespace()
+    table = Table("Listing pods", ABOUT.format(count=count))
+    table.builds = {GO: f"{version(GO)}, {programs.go.build}", OURS: programs.ours.build}
+    limits = {TIME: 1.0, CPU: 1.0, SERVER_CPU: 1.3, MEMORY: 0.35}
+    table.goals = [Goal(OURS, column, limit, GO) for column, limit in limits.items()]
+    create_pods(setting.cluster, namespace, count)
+    run = partial(measure, setting.cluster, count)
+    go = partial(run, programs.go, "list", namespace)
+    ours = partial(run, programs.ours, LISTER, namespace)
+    other = not ReflectorConfig().watch_list
+    rows = {
+        GO: go,
+        OURS: ours,
+        f"{GO}, no WatchList": partial(go, KUBE_FEATURE_WatchListClient="false"),
+        f"{OURS}, watch_list={other}": partial(ours, f"watch_list={other}"),
+    }
+    table.measure(rows, setting.rounds)
+    return table
+
+
+def memory(setting: Setting) -> Table:
+    """Measure what a cache needs per pod."""
+    count, programs, namespace = setting.size(20_000), setting.programs, setting.cluster.new_namespace()
+    about = f"The peak of a process whose informer lists no pods, and {count:,} of the same pods as above."
+    table = Table("Memory of a cache", about)
+    create_pods(setting.cluster, namespace, count)
+
+    def growth(program: Program, first: str, *options: str) -> Figures:
+        empty = measure(setting.cluster, 0, program, first, "default", *options)[MEMORY]
+        full = measure(setting.cluster, count, program, first, namespace, *options)[MEMORY]
+        return {"MB without pods": empty, f"MB with {count:,} pods": full, "KB per pod": 1024 * (full - empty) / count}
+
+    rows = {
+        GO: partial(growth, programs.go, "list"),
+        OURS: partial(growth, programs.ours, LISTER),
+        f"{OURS}, compress=False": partial(growth, programs.ours, LISTER, "compress=False"),
+    }
+    table.measure(rows, rounds=1)
+    return table
+
+
+def measure(cluster: Cluster, count: int, program: Program, *arguments: str, **variables: str) -> Figures:
+    """Let a new process list `count` pods."""
+    with Process(program.command(*arguments), cluster.kubeconfig, **variables) as process:
+        process.wait_until(lambda: process.lines, "it was ready")
+        lists, allocated = _lists(cluster), _allocated(cluster)
+        cluster.wait_until_idle()
+        cpu, server_cpu, began = process.cpu(), cluster.cpu(), time.monotonic()
+        process.proceed()
+        process.wait_until(lambda: len(process.lines) == 2, "it had synced")
+        return {
+            TIME: process.lines[f"synced {count}"] - began,
+            CPU: process.cpu() - cpu,
+            SERVER_CPU: cluster.cpu() - server_cpu,
+            MEMORY: process.peak_mb(),
+            "server's memory, MB": (_allocated(cluster) - allocated) / 2**20,
+            "LIST requests": _lists(cluster) - lists,
+        }
+
+
+def _allocated(cluster: Cluster) -> float:
+    return cluster.metric("go_memstats_alloc_bytes_total")[0][1]
+
+
+def _lists(cluster: Cluster) -> float:
+    requests = cluster.metric("apiserver_request_total")
+    return sum(count for labels, count in requests if (labels["verb"], labels["resource"]) == ("LIST", "pods"))

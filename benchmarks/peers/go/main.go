@@ -1,0 +1,54 @@
+// The contenders in Go. See ../../operators.py and ../../lists.py for how they are measured.
+//
+//	peer operator NAMESPACE   the operator, with CreateOrUpdate
+//	peer apply NAMESPACE      the operator, with server-side apply
+//	peer list NAMESPACE       an informer of pods
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+
+	"github.com/go-logr/logr"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/clientcmd"
+	ctrl "sigs.k8s.io/controller-runtime"
+)
+
+func main() {
+	ctrl.SetLogger(logr.FromSlogHandler(slog.NewTextHandler(os.Stderr, nil)))
+	switch mode, namespace := os.Args[1], os.Args[2]; mode {
+	case "operator":
+		runOperator(namespace, createOrUpdateChildren)
+	case "apply":
+		runOperator(namespace, applyChildren)
+	case "list":
+		listPods(namespace)
+	default:
+		panic("expected operator, apply or list, got " + mode)
+	}
+}
+
+// listPods starts an informer when a line arrives, and prints the number of pods when it has synced.
+func listPods(namespace string) {
+	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
+	check(err)
+	clientset := kubernetes.NewForConfigOrDie(config) // asks for protobuf by default
+	factory := informers.NewSharedInformerFactoryWithOptions(clientset, 0, informers.WithNamespace(namespace))
+	informer := factory.Core().V1().Pods().Informer()
+	fmt.Println("ready")
+	fmt.Scanln()
+	factory.Start(context.Background().Done())
+	<-informer.HasSyncedChecker().Done() // WaitForCacheSync would poll, every 100 ms
+	fmt.Println("synced", len(informer.GetStore().ListKeys()))
+	fmt.Scanln()
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}

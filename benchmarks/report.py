@@ -1,0 +1,120 @@
+"""Tables of measurements: rows take turns for some rounds, goals compare them, and the result is Markdown."""
+
+from __future__ import annotations
+
+import math
+import statistics
+import sys
+import textwrap
+import time
+import traceback
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+Figures = dict[str, float]
+"""One round of one row, by column."""
+
+
+class NotAvailableError(Exception):
+    """A contender cannot be installed on this machine."""
+
+
+@dataclass(frozen=True, slots=True)
+class Goal:
+    """A limit for a figure of `row`, or for its ratio to the same figure of `base`."""
+
+    row: str
+    column: str
+    limit: float
+    base: str | None = None
+    at_least: bool = False
+
+
+@dataclass(slots=True)
+class Table:
+    """A section of the page. `about` says what is measured, in paragraphs."""
+
+    title: str
+    about: str
+    caption: str = ""
+    """One sentence for a chart."""
+    goals: list[Goal] = field(default_factory=list)
+    builds: dict[str, str] = field(default_factory=dict)
+    """The versions that each row ran with."""
+    rounds: dict[str, list[Figures]] = field(default_factory=dict)
+    missing: dict[str, str] = field(default_factory=dict)
+    """Why a row has no figures."""
+    failed: bool = False
+    stamp: str = ""
+
+    def measure(self, rows: Mapping[str, Callable[[], Figures]], rounds: int) -> None:
+        """Run the rows in turns, so that a change in the machine's speed affects all of them."""
+        self.rounds = {row: [] for row in rows}
+        for number in range(1, rounds + 1):
+            for row in [row for row in rows if row not in self.missing]:
+                print(f"{time.strftime('%T')} {self.title}, round {number}: {row}", file=sys.stderr)
+                try:
+                    self.rounds[row].append(rows[row]())
+                except NotAvailableError as error:
+                    self.missing[row] = str(error)
+                except Exception as error:  # noqa: BLE001 - the other rows are still worth measuring
+                    traceback.print_exc()
+                    self.missing[row], self.failed = f"failed with {type(error).__name__}", True
+        self.rounds = {row: figures for row, figures in self.rounds.items() if row not in self.missing}
+
+    def values(self, row: str, column: str, base: str | None = None) -> list[float]:
+        """Return a figure of each round, divided by that of `base` in the same round. Empty if a row is missing."""
+        values = [figures[column] for figures in self.rounds.get(row, [])]
+        if base is None:
+            return values
+        return [value / other for value, other in zip(values, self.values(base, column), strict=False)]
+
+    def markdown(self) -> str:
+        """Return the section: the description, the medians, the goals and the stamp."""
+        parts = [f"## {self.title}", *map(paragraph, self.about.strip().split("\n\n"))]
+        if self.rounds:
+            columns = [*next(iter(self.rounds.values()))[0]]
+            medians = [[row, *(number(statistics.median(self.values(row, c))) for c in columns)] for row in self.rounds]
+            parts.append(_grid(["", *columns], medians))
+        notes = [f"- {row}: {build}" for row, build in self.builds.items() if row in self.rounds]
+        notes += [f"- {row}: **not measured**, {reason}" for row, reason in self.missing.items()]
+        parts.append("\n".join(notes))
+        if self.goals:
+            parts.append(_grid(["goal", "limit", "measured", ""], [self._outcome(goal) for goal in self.goals]))
+        return "\n\n".join(part for part in (*parts, paragraph(self.stamp)) if part)
+
+    def _outcome(self, goal: Goal) -> list[str]:
+        name = f"{goal.row}: {goal.column}" + (f", relative to {goal.base}" if goal.base else "")
+        limit = f"{'at least' if goal.at_least else 'at most'} {goal.limit:,g}"
+        values = self.values(goal.row, goal.column, goal.base)
+        if not values:
+            return [name, limit, "", "not measured"]
+        median = statistics.median(values)
+        spread = f" ({number(min(values))} to {number(max(values))})" if len(values) > 1 else ""
+        reached = median >= goal.limit if goal.at_least else median <= goal.limit
+        return [name, limit, number(median) + spread, "reached" if reached else "**missed**"]
+
+
+def number(value: float) -> str:
+    """Format a figure with three significant digits, or as a whole number if it has more."""
+    if value == 0:
+        return "0"
+    return f"{value:,.{max(0, 2 - math.floor(math.log10(abs(value))))}f}"
+
+
+def paragraph(text: str) -> str:
+    """Wrap a paragraph, or each item of a list."""
+    items = textwrap.dedent(text).strip().replace("\n- ", "\0- ").split("\0")
+    return "\n".join(
+        textwrap.fill(
+            " ".join(item.split()), 120, subsequent_indent="  " * item.startswith("- "), break_on_hyphens=False
+        )
+        for item in items
+    )
+
+
+def _grid(header: list[str], rows: list[list[str]]) -> str:
+    widths = [max(3, *map(len, cells)) for cells in zip(header, *rows, strict=True)]
+    rule = ["-" * widths[0], *("-" * (width - 1) + ":" for width in widths[1:])]
+    lines = ([first.ljust(widths[0]), *map(str.rjust, others, widths[1:])] for first, *others in (header, rule, *rows))
+    return "\n".join(f"| {' | '.join(cells)} |" for cells in lines)

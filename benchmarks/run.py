@@ -1,0 +1,109 @@
+"""Measures pysedna and its peers on a real kube-apiserver, and writes the page of the benchmarks and its chart."""
+
+from __future__ import annotations
+
+import os
+import platform
+import re
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import busy
+import click
+import lists
+import operators
+import sedna
+from cluster import Cluster
+from programs import ROOT, Programs
+from report import Table, paragraph
+from setting import Setting
+
+from pysedna.testing import BinariesMissingError, ControlPlane
+
+TABLES: dict[str, Callable[[Setting], Table]] = {
+    "operators": operators.compare,
+    "scale": operators.scale,
+    "lists": lists.compare,
+    "memory": lists.memory,
+    "sedna": sedna.jobs,
+    "busy": busy.compare,
+}
+ROUNDS = 3
+PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
+
+INTRODUCTION = """
+`make bench` measures all of this in about ten minutes on two idle cores, and writes this page; do not edit it. The
+first time, it also installs the other libraries into `~/.cache/pysedna/benchmarks`. To measure one table, name it:
+`make bench BENCH_ARGS=lists`.
+
+Each table has a new kube-apiserver and etcd, on the same machine as the clients, over TLS. There is no network delay,
+and etcd does not wait for the disk. The rows take turns, and a figure is the median of its rounds. Times vary from run
+to run, so compare only within a table. A goal shows the median of the rounds' ratios, with the lowest and the highest.
+Goals were set before measuring, and missed ones stay on the page. MB means MiB.
+"""
+QUICK = "**This was a quick run, which only checks that everything works. Its figures mean nothing.**"
+
+
+@click.command(help=f"{__doc__}\n\nOnly a complete run writes into docs/. TABLES: {', '.join(TABLES)}.")
+@click.argument("names", nargs=-1, metavar="[TABLES]...", type=click.Choice([*TABLES]))
+@click.option("--rounds", type=click.IntRange(1), default=ROUNDS, show_default=True, help="Turns of each row.")
+@click.option("--quick", is_flag=True, help="Only check that everything works: one round, a fiftieth of the objects.")
+@click.option("--peers/--no-peers", default=True, help="Without peers, install nothing and measure only pysedna.")
+def main(names: tuple[str, ...], rounds: int, quick: bool, peers: bool) -> None:
+    """Measure and print the tables."""
+    programs = Programs.install() if peers else Programs()
+    tables = {}
+    for name in names or TABLES:
+        tables[name] = measure(name, programs, rounds=1 if quick else rounds, quick=quick)
+        click.echo(tables[name].markdown() + "\n")
+    if not names:
+        complete = peers and not quick and rounds >= ROUNDS
+        publish(tables, ROOT / ("docs" if complete else "build/benchmarks"), quick=quick)
+    if any(table.failed for table in tables.values()):
+        sys.exit("A contender failed; see above.")
+
+
+def measure(name: str, programs: Programs, *, rounds: int, quick: bool) -> Table:
+    """Measure a table on a new control plane, and stamp it with the date and the load."""
+    date, load = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime()), os.getloadavg()[0]
+    began = time.monotonic()
+    try:
+        with ControlPlane(controllers=()) as plane:
+            cluster = Cluster(plane)
+            table = TABLES[name](Setting(cluster, programs, rounds, quick))
+            servers = cluster.versions()
+    except BinariesMissingError as error:
+        raise click.ClickException(str(error)) from None
+    turns = max(map(len, table.rounds.values()), default=0)
+    table.stamp = (
+        f"`{name}`: {date}, {turns} round{'s' * (turns != 1)} in {time.monotonic() - began:.0f} s; {servers}. "
+        f"Load average {load:.1f} before and {os.getloadavg()[0]:.1f} after, the benchmark's own included."
+    )
+    return table
+
+
+def publish(tables: dict[str, Table], folder: Path, *, quick: bool) -> None:
+    """Write the page and the chart."""
+    import chart  # only this needs matplotlib
+
+    models = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text()) or [platform.machine()]
+    machine = f"{len(os.sched_getaffinity(0))} cores of {models[0]}"
+    parts = [
+        "# Benchmarks",
+        *[QUICK] * quick,
+        f"![The table of the operators as bar charts](../{CHART})",
+        *map(paragraph, INTRODUCTION.strip().split("\n\n")),
+        f"Measured on {machine}, Linux {platform.release().partition('-')[0]}.",
+        *(table.markdown() for table in tables.values()),
+    ]
+    for file in (PAGE, CHART):
+        (folder / file).parent.mkdir(parents=True, exist_ok=True)
+    (folder / PAGE).write_text("\n\n".join(parts) + "\n")
+    chart.draw(tables["operators"], folder / CHART)
+    click.echo(f"wrote {folder / PAGE} and {folder / CHART}")
+
+
+if __name__ == "__main__":
+    main()

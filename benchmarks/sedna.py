@@ -1,0 +1,99 @@
+"""What the Sedna manager needs to get federated jobs running, and to replace a deleted worker."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+
+import urllib3
+from cluster import samples
+from process import Process
+from report import Figures, Goal, Table
+from setting import Setting
+
+from informers import Event
+from pysedna.localcluster.controllers import setup_nodes
+from pysedna.sedna.api import crds
+from pysedna.testing import running_manager
+from pysedna.testing.control_plane.ports import free_ports
+
+SEDNA, NODE, WORKERS = "sedna.io/v1alpha1", "node-1", 5
+JOB = (SEDNA, "FederatedLearningJob")
+REQUESTS, RECONCILES = "requests per job", "reconciles per job"
+
+ABOUT = """
+`pysedna manager`, on {build}, runs FederatedLearningJobs with an aggregation worker and four training workers each, on
+a simulated node. Its own metrics count requests and reconciles until every job reports five active workers and the
+manager is idle. When jobs are created at once, more of their changes are merged. *Repair* is the time from deleting a
+worker's pod until a watch shows a new one.
+"""
+
+
+def jobs(setting: Setting) -> Table:
+    """Measure jobs that are created one by one, and at once."""
+    few, many = setting.size(5), setting.size(50)
+    rows = {
+        f"{few} jobs, one by one": partial(measure, setting, few, at_once=False),
+        f"{many} jobs at once": partial(measure, setting, many, at_once=True),
+    }
+    table = Table("Sedna", ABOUT.format(build=setting.programs.ours.build))
+    table.goals = [Goal(row, column, limit) for row in rows for column, limit in ((REQUESTS, 12), (RECONCILES, 9))]
+    setting.cluster.install_crds(crds())
+    with running_manager(partial(setup_nodes, nodes=[NODE]), setting.cluster.client, rbac=False):
+        table.measure(rows, setting.rounds)
+    return table
+
+
+def measure(setting: Setting, count: int, *, at_once: bool) -> Figures:
+    """Start a manager for a new namespace, and create the jobs."""
+    cluster, address = setting.cluster, f"127.0.0.1:{free_ports(1)[0]}"
+    namespace = cluster.new_namespace()
+    options = ("--controllers", JOB[1].lower(), "--namespace", namespace, "--http", address, "--no-leader-elect")
+    command = setting.programs.ours.command("-m", "pysedna", "manager", *options)
+    running: set[str] = set()
+
+    def create(kind: str, name: str, spec: dict[str, Any]) -> None:
+        cluster.client.resource(SEDNA, kind).create({"metadata": {"name": name, "namespace": namespace}, "spec": spec})
+
+    def observe(event: Event) -> None:
+        if event.object.get("status", {}).get("active") == WORKERS:
+            running.add(event.object.name)
+
+    create("Model", "model", {"url": "/models/model.pb", "format": "pb"})
+    create("Dataset", "data", {"url": "/data/data.csv", "format": "csv", "nodeName": NODE})
+    with cluster.watching(JOB, namespace, observe), Process(command, cluster.kubeconfig) as manager:
+        manager.wait_until(partial(_is_ready, address), "the manager was ready")
+        manager.wait_until_idle()
+        before, cpu = _counters(address), manager.cpu()
+        for number in range(count):
+            create(JOB[1], f"job-{number}", _spec())
+            if not at_once:
+                manager.wait_until(partial(running.__contains__, f"job-{number}"), "the job was running")
+        manager.wait_until(lambda: len(running) == count, "all jobs were running")
+        manager.wait_until_idle()
+        figures = {column: (total - before[column]) / count for column, total in _counters(address).items()}
+        figures["CPU ms per job"] = 1000 * (manager.cpu() - cpu) / count
+        pods = cluster.client.resource("v1", "Pod").iterate(namespace=namespace)
+        one_per_job = {pod.controller: pod for pod in pods if "train" in pod.name}
+        return figures | {"repair p50, ms": cluster.repair_ms([*one_per_job.values()][:10])}
+
+
+def _spec() -> dict[str, Any]:
+    template = {"spec": {"nodeName": NODE, "containers": [{"name": "worker", "image": "worker:1"}]}}
+    return {
+        "aggregationWorker": {"model": {"name": "model"}, "template": template},
+        "trainingWorkers": [{"dataset": {"name": "data"}, "template": template}] * (WORKERS - 1),
+    }
+
+
+def _is_ready(address: str) -> bool:
+    try:
+        return urllib3.request("GET", f"http://{address}/readyz", retries=False).status == 200
+    except urllib3.exceptions.HTTPError:
+        return False
+
+
+def _counters(address: str) -> Figures:
+    metrics = urllib3.request("GET", f"http://{address}/metrics").data
+    names = {REQUESTS: "rest_client_requests_total", RECONCILES: "controller_runtime_reconcile_total"}
+    return {column: sum(value for _, value in samples(metrics, name)) for column, name in names.items()}
