@@ -325,7 +325,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         return metadata
 
     def _of_metadata(self, name: str, expected: type[S] | tuple[type[S], ...], empty: S) -> S:
-        value = self.metadata.get(name)
+        value = self["metadata"].get(name)
         if value is None:
             return empty
         if not isinstance(value, expected):

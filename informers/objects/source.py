@@ -18,19 +18,21 @@ __all__ = ["FieldCache", "ObjectSource", "decode_fields"]
 decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
 _Entry = tuple[bytes, dict[str, Any], int]
+_MAX_OBJECTS = 256  # the decoded metadata of a small object takes several times as much memory as its JSON
 
 
 class FieldCache:
-    """Decoded fields of recently used objects, limited by the total size of the objects' JSON. Thread-safe.
+    """Decoded fields of recently used objects, limited by their number and the size of their JSON. Thread-safe.
 
     Entries are found by the identity of an object's data, JSON or compressed, and keep it alive, so that an identity
     cannot be reused while its entry exists. Objects larger than the limit are not cached.
     """
 
-    __slots__ = ("__weakref__", "_entries", "_lock")
+    __slots__ = ("__weakref__", "_entries", "_last", "_lock")
 
     def __init__(self, max_bytes: int = 4 << 20) -> None:
         self._entries: LRUCache[int, _Entry] = LRUCache(max_bytes, getsizeof=_entry_size)
+        self._last: _Entry | None = None  # most reads are of the same object as the one before, and need no lock
         self._lock = threading.Lock()
         after_fork(self, FieldCache._after_fork)
 
@@ -45,15 +47,19 @@ class FieldCache:
         `data` is its JSON, or what `codec` compressed it to. The dict is shared: the only change allowed is to replace
         a Raw with its decoded value.
         """
+        if (entry := self._last) is not None and entry[0] is data:
+            return entry[1]
         with self._lock:
             entry = self._entries.get(id(data))
         if entry is not None and entry[0] is data:
+            self._last = entry
             return entry[1]
         json = data if codec is None else codec.json(data)
         found: dict[str, Any] = decode_fields(json)
         with self._lock:
             if len(json) < self._entries.maxsize:
-                self._entries[id(data)] = (data, found, len(json))
+                size = max(len(json) + 1, int(self._entries.maxsize) // _MAX_OBJECTS)
+                self._last = self._entries[id(data)] = (data, found, size)
         return found
 
     def __len__(self) -> int:
@@ -61,7 +67,7 @@ class FieldCache:
 
 
 def _entry_size(entry: _Entry) -> int:
-    return entry[2] + 1
+    return entry[2]
 
 
 class ObjectSource:

@@ -11,12 +11,13 @@ from typing import Any, Protocol
 import msgspec
 
 from informers import GroupVersionKind, Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
+from informers.objects.source import FieldCache
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Command, CommandResult, Request
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.caches import CachedReader
 
-_decode = ObjectDecoder().object
+_decode = ObjectDecoder(cache=FieldCache(1 << 16)).object  # each response is read only at once
 
 
 class OnWrite(Protocol):

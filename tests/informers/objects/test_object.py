@@ -241,6 +241,13 @@ def test_decoded_members_are_kept_while_the_cache_has_room():
     assert obj["spec"] == POD["spec"]
 
 
+def test_the_cache_keeps_a_limited_number_of_small_objects():
+    source = ObjectSource()
+    for number in range(300):
+        assert Object.from_dict({"metadata": {"name": f"n{number}"}}, source=source).labels == {}
+    assert len(source.cache) == 256
+
+
 def test_an_object_larger_than_the_whole_cache_is_still_readable():
     source = ObjectSource(cache=FieldCache(100))
     obj = Object.from_dict(POD, source=source)
