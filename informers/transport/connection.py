@@ -36,6 +36,10 @@ _READ_BUFFER = 1 << 16
 _PIECE = 1 << 18
 _LONGEST_TRAILERS = 1 << 16
 _MAX_WARNING_BYTES = 1 << 18
+# Most headers of an API server are of no use here, and the `email` package takes long to parse each.
+_UNUSED_HEADERS = frozenset(
+    (b"audit-id", b"cache-control", b"date", b"x-kubernetes-pf-flowschema-uid", b"x-kubernetes-pf-prioritylevel-uid")
+)
 
 
 class Exchange:
@@ -159,6 +163,7 @@ class _Tracked:
     host: str
     port: int
     _connecting = False
+    _unsent: list[bytes] | None = None
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -217,7 +222,19 @@ class _Tracked:
         if (exchange := self.exchanges.current) is not None:
             exchange.attach(self.sock)
 
+    def request(self, *args: Any, **kwargs: Any) -> None:
+        """Send the headers and the body together, which saves a TLS record, a packet and a wake-up of the server."""
+        parts = self._unsent = []
+        try:
+            super().request(*args, **kwargs)  # type: ignore[misc]
+        finally:
+            self._unsent = None
+        self.send(b"".join(parts))
+
     def send(self, data: Any) -> None:
+        if self._unsent is not None:
+            self._unsent.append(data)
+            return
         exchange = self.exchanges.current
         if exchange is not None and not self._connecting:
             if self.sock is None:
@@ -284,7 +301,10 @@ class _Readable:
 
 
 class _Reader(io.BufferedReader):
-    """Diverts Warning headers: a server sends one per unknown field, and http.client refuses more than 100 headers."""
+    """Skips unused headers, and diverts Warning headers.
+
+    A server sends a warning per unknown field, and http.client refuses more than 100 headers.
+    """
 
     def __init__(self, raw: _TimedRaw, warnings: list[bytes]) -> None:
         super().__init__(raw, _READ_BUFFER)
@@ -295,10 +315,13 @@ class _Reader(io.BufferedReader):
         while True:
             line = super().readline(size)
             name, _, value = line.partition(b":")
-            if name.lower() != b"warning" or len(line) > self._budget or not line.endswith(b"\n"):
+            if len(line) > self._budget or not line.endswith(b"\n"):
+                return line
+            if (name := name.lower()) == b"warning":
+                self._warnings.append(value)
+            elif name not in _UNUSED_HEADERS:
                 return line
             self._budget -= len(line)
-            self._warnings.append(value)
 
 
 class _TimedRaw(io.RawIOBase):

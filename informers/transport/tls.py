@@ -103,9 +103,22 @@ def _refuse_password() -> str:
 
 
 class _TlsSocket(ssl.SSLSocket):
-    """Closes the plain socket if the peer resets the connection before the handshake, unlike `ssl.SSLSocket`."""
+    """The sockets of all TLS connections."""
+
+    def settimeout(self, value: float | None) -> None:
+        """Set the timeout, up to 0.2% (at most 50 ms) too long, so that the next call can usually be skipped.
+
+        Each is a system call that releases the GIL, and a request makes four with almost the same value.
+        """
+        if value:
+            current, slack = self.gettimeout(), min(value / 500, 0.05)
+            if current is not None and value <= current <= value + slack:
+                return
+            value += slack / 2
+        super().settimeout(value)
 
     def getpeername(self) -> Any:
+        """Close the plain socket if the peer has reset the connection before the handshake, unlike the base class."""
         try:
             return super().getpeername()
         except OSError as error:

@@ -9,6 +9,7 @@ import threading
 import pytest
 
 from informers import Client, ClientClosed, ConnectionRefused, RequestTimeout, TlsError, TransportError
+from informers.transport.tls import Certificates
 
 POD = {"metadata": {"name": "a", "namespace": "ns"}}
 STORED = {"apiVersion": "v1", "kind": "Pod", "metadata": {**POD["metadata"], "uid": "u", "resourceVersion": "1"}}
@@ -19,6 +20,19 @@ def test_tls_with_the_right_authority(serve, server_tls, certificates, kubeconfi
     path = kubeconfig(server.url, **{"certificate-authority": str(certificates / "ca.crt")})
     with Client.from_kubeconfig(path) as client:
         assert client.resource("v1", "Pod").get("ns/a").uid == "u"
+
+
+@pytest.mark.parametrize("seconds", [0.01, 30, 3600])
+def test_a_timeout_is_never_too_short_and_hardly_too_long(seconds):
+    context = Certificates().context(verify=False)
+    near, far = socket.socketpair()
+    with far, context.wrap_socket(near, do_handshake_on_connect=False) as sock:
+        for wanted in (seconds, seconds * 0.9999, seconds * 1.0015, seconds / 2, seconds):
+            sock.settimeout(wanted)
+            assert wanted <= sock.gettimeout() <= min(wanted * 1.002, wanted + 0.05)
+        for wanted in (0, None):
+            sock.settimeout(wanted)
+            assert sock.gettimeout() == wanted
 
 
 def test_tls_with_the_wrong_authority(serve, server_tls, certificates, kubeconfig):
