@@ -10,13 +10,14 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Awaitable
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.context import Context
 
 _CHECK_SECONDS = 0.25  # how often to check whether a coroutine may go on
+_CANCELLED_BY_OTHERS = "something other than the controller cancelled the reconcile"
 
 
 class EventLoop:
@@ -41,6 +42,8 @@ class EventLoop:
             return asyncio.run_coroutine_threadsafe(_supervise(awaitable, context), self._loop).result()
         except _Exit as error:
             raise error.reason from None
+        except CancelledError as error:  # the task was cancelled after its last `await`
+            raise RuntimeError(_CANCELLED_BY_OTHERS) from error
 
     def close(self) -> None:
         """Cancel the remaining tasks, wait for them and for calls in `asyncio.to_thread`, and join the thread."""
@@ -64,25 +67,32 @@ def _serve(started: Future[asyncio.AbstractEventLoop], pool: ThreadPoolExecutor)
 
 
 async def _supervise(awaitable: Awaitable[object], context: Context) -> object:
-    task = asyncio.ensure_future(_contain_exit(awaitable))
+    """Await `awaitable`, and cancel it once `context.check` raises. A second task would cost more turns of the loop."""
+    task = asyncio.current_task()
+    assert task is not None
     reason: Cancelled | NotLeading | None = None
-    while not task.done():
+    timer: asyncio.TimerHandle
+
+    def check_later() -> asyncio.TimerHandle:
         left = context.remaining()
-        await asyncio.wait({task}, timeout=_CHECK_SECONDS if left is None or reason else min(left, _CHECK_SECONDS))
-        if reason is None and not task.done():
-            try:
-                context.check()
-            except (Cancelled, NotLeading) as error:
-                reason = error
-                task.cancel()
-    try:
-        return task.result()
-    except asyncio.CancelledError as error:
-        raise reason or RuntimeError("something other than the controller cancelled the reconcile") from error
+        return task.get_loop().call_later(_CHECK_SECONDS if left is None else min(left, _CHECK_SECONDS), check)
 
+    def check() -> None:
+        nonlocal reason, timer
+        try:
+            context.check()
+        except (Cancelled, NotLeading) as error:
+            reason = error
+            task.cancel()
+        else:
+            timer = check_later()
 
-async def _contain_exit(awaitable: Awaitable[object]) -> object:
+    timer = check_later()
     try:
         return await awaitable
+    except asyncio.CancelledError as error:
+        raise reason or RuntimeError(_CANCELLED_BY_OTHERS) from error
     except (SystemExit, KeyboardInterrupt) as error:
         raise _Exit(error) from None
+    finally:
+        timer.cancel()
