@@ -9,7 +9,8 @@ from __future__ import annotations
 import threading
 import weakref
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
 from workqueue.fork import after_fork
@@ -50,6 +51,7 @@ class RequestMetrics:
 
         self.registry = CollectorRegistry() if registry is None else registry
         self._then = then
+        self._series = lru_cache(maxsize=256)(self._find_series)  # finding them takes longer than counting
         self._requests = Counter(
             "rest_client_requests_total",
             "Number of HTTP requests, partitioned by status code, method, and host.",
@@ -67,14 +69,19 @@ class RequestMetrics:
 
     def __call__(self, trace: RequestTrace) -> None:
         """Count one attempt. Called by the client."""
-        host = urlsplit(trace.url).netloc
-        code = "<error>" if trace.status is None else str(trace.status)
-        self._requests.labels(code, trace.method, host).inc()
-        self._seconds.labels(trace.method, host).observe(trace.seconds)
-        self._sent.labels(trace.method, host).observe(trace.sent_bytes)
-        self._received.labels(trace.method, host).observe(trace.received_bytes)
+        origin = "/".join(trace.url.split("/", 3)[:3])
+        requests, seconds, sent, received = self._series(trace.status, trace.method, origin)
+        requests.inc()
+        seconds.observe(trace.seconds)
+        sent.observe(trace.sent_bytes)
+        received.observe(trace.received_bytes)
         if self._then is not None:
             self._then(trace)
+
+    def _find_series(self, status: int | None, method: str, origin: str) -> tuple[Any, ...]:
+        host = urlsplit(origin).netloc
+        requests = self._requests.labels("<error>" if status is None else str(status), method, host)
+        return requests, *(histogram.labels(method, host) for histogram in (self._seconds, self._sent, self._received))
 
 
 class PrometheusMetricsProvider:

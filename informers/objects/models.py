@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
@@ -56,7 +57,7 @@ def kind_of(kind: Kind) -> GroupVersionKind:
         unless it has a class attribute ``kind``
     :raises TypeError: it is neither
     """
-    match _declared_kind(kind) if isinstance(kind, type) else kind:
+    match _declared_kind(cast(Any, kind)) if isinstance(kind, type) else kind:
         case str(api_version), str(name):
             return GroupVersionKind(api_version, name)
     raise TypeError(
@@ -71,6 +72,7 @@ def as_kind(api_version: Kind | str, kind: str | None = None) -> GroupVersionKin
     return kind_of(given)
 
 
+@lru_cache(maxsize=1024)
 def _declared_kind(cls: type[Any]) -> tuple[str, str] | None:
     if isinstance(api_version := getattr(cls, "api_version", None), str):
         kind = getattr(cls, "kind", None)
@@ -106,7 +108,7 @@ def to_json(model: object) -> dict[str, Any]:
     data = _to_builtins(model)
     if not isinstance(data, dict):
         raise TypeError(f"expected a model or a mapping, got {type(model).__name__}")
-    if (declared := _declared_kind(type(model))) is None:
+    if (declared := _declared_kind(cast(Any, type(model)))) is None:
         return data
     api_version, kind = declared
     for path in _MICRO_TIMES.get(kind, ()):
@@ -121,8 +123,10 @@ def to_json(model: object) -> dict[str, Any]:
 def _to_builtins(value: Any) -> Any:
     if isinstance(value, Object):
         return value.to_dict()
-    data = msgspec.json.decode(_encode(value))  # `msgspec.to_builtins` would keep tuples
-    _omit_none(value, data)
+    encoded = _encode(value)
+    data = msgspec.json.decode(encoded)  # `msgspec.to_builtins` would keep tuples
+    if b"null" in encoded:
+        _omit_none(value, data)
     return data
 
 
@@ -148,10 +152,10 @@ def _omit_none(value: Any, data: Any) -> None:
             _omit_none(item, data.get(key))
     elif isinstance(data, dict):
         for name, key in _field_names(value):
-            if data.get(key) is None:
+            if (encoded := data.get(key)) is None:
                 data.pop(key, None)
-            else:
-                _omit_none(getattr(value, name), data[key])
+            elif encoded and isinstance(encoded, (dict, list)):
+                _omit_none(getattr(value, name), encoded)
 
 
 def _field_names(value: Any) -> Iterable[tuple[str, str]]:

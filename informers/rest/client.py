@@ -371,9 +371,9 @@ class Client:
 
         :param wrapper: takes the backend of this client, and returns that of the new one
         """
-        client = Client(
-            wrapper(self._backend), timeout=self._timeout, managed_fields=self._managed_fields, compress=False
-        )
+        client = Client.__new__(Client)  # the constructor would create caches, and a subclass may take other arguments
+        client._backend = wrapper(self._backend)
+        client._timeout, client._managed_fields = self._timeout, self._managed_fields
         client._cache, client._compression = self._cache, self._compression
         return client
 

@@ -115,8 +115,7 @@ class Resource(Generic[ModelT]):
         self._compression = compression
         self._managed_fields = managed_fields
         self._info: ResourceInfo | None = None
-        self._decoder: ObjectDecoder | None = None
-        self._metadata_decoder: ObjectDecoder | None = None
+        self._decoders: dict[bool, ObjectDecoder] = {}  # by `metadata_only`; created when they are first needed
 
     def __repr__(self) -> str:
         return f"<Resource {self.description}>"
@@ -144,11 +143,7 @@ class Resource(Generic[ModelT]):
         info = self._info
         if info is None:
             info = self._backend.resolve(self.api_version, **self._wanted, timeout=self._time(timeout))
-            decoder = partial(
-                ObjectDecoder, info.api_version, info.kind, cache=self._cache, managed_fields=self._managed_fields
-            )
-            self._decoder, self._metadata_decoder = decoder(), decoder(partial=True)
-            self._info = info
+            self._decoders, self._info = {}, info
         return info
 
     # --- reads
@@ -201,7 +196,7 @@ class Resource(Generic[ModelT]):
         info = self.info(timeout=deadline.left())
         accept = _PARTIAL.format("List") if metadata_only else "application/json"
         request = Request("list", info, scope(info, namespace), query=query, accept=accept)
-        page: ObjectList[Any] = self._decoder_for(metadata_only).page(self._call(request, deadline.left()))
+        page: ObjectList[Any] = self._decoder_for(info, metadata_only).page(self._call(request, deadline.left()))
         if self._model is Object:
             return page
         return msgspec.structs.replace(page, items=[obj.decode(self._model) for obj in page])
@@ -289,7 +284,7 @@ class Resource(Generic[ModelT]):
         info = self.info(timeout=deadline.left())
         accept = _PARTIAL.format("") if metadata_only else "application/json"
         request = Request("watch", info, scope(info, namespace), query=query, accept=accept)
-        decoder = self._decoder_for(metadata_only)
+        decoder = self._decoder_for(info, metadata_only)
         try:
             return self._backend.watch(request, decoder, timeout=deadline.left(), seconds=seconds)
         except KindNotFoundError:
@@ -316,7 +311,7 @@ class Resource(Generic[ModelT]):
         resource = self._untyped()
         if managed_fields is not None and managed_fields != self._managed_fields:
             resource = copy.copy(resource)
-            resource._managed_fields, resource._info = managed_fields, None  # `info` creates the new decoder
+            resource._managed_fields, resource._info = managed_fields, None  # `info` drops the decoders
         labels, fields = selector_text(label_selector), selector_text(field_selector)
         selected: dict[str, Any] = {"namespace": namespace, "label_selector": labels, "field_selector": fields}
         return ResourceListWatch(
@@ -656,7 +651,7 @@ class Resource(Generic[ModelT]):
         # a subresource may return another kind, and so may a delete
         own = not request.subresource or request.subresource == "status"
         if own and request.verb != "delete":
-            return self._decoder_for(False).object(body)
+            return self._decoder_for(request.info, False).object(body)
         return ObjectDecoder(cache=self._cache, managed_fields=self._managed_fields).object(body)
 
     def _call(self, request: Request, timeout: float | None) -> bytes:
@@ -666,10 +661,12 @@ class Resource(Generic[ModelT]):
             self._info = None
             raise
 
-    def _decoder_for(self, metadata_only: bool) -> ObjectDecoder:
-        decoder = self._metadata_decoder if metadata_only else self._decoder
-        assert decoder is not None
-        return decoder
+    def _decoder_for(self, info: ResourceInfo, metadata_only: bool) -> ObjectDecoder:
+        decoders = self._decoders
+        if metadata_only not in decoders:
+            options: dict[str, Any] = {"cache": self._cache, "managed_fields": self._managed_fields}
+            decoders[metadata_only] = ObjectDecoder(info.api_version, info.kind, partial=metadata_only, **options)
+        return decoders[metadata_only]
 
 
 def _manifest(obj: object) -> Mapping[str, Any]:

@@ -7,7 +7,7 @@ to a change of another owner's object. For the same reason a cache may lack obje
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import groupby
@@ -18,7 +18,6 @@ from informers import (
     Client,
     ConflictError,
     InvalidError,
-    LabelSelector,
     NotFoundError,
     Object,
     ObjectKey,
@@ -161,7 +160,7 @@ class ChildSet:
     def prune(self) -> None:
         """Delete the children that were not named, if `apply` was called and has never failed."""
         if self._calls and all(self._calls):
-            self._delete(child for child in self._cached() if (_kind(child), child.key) not in self._named)
+            self._delete(self._cached(except_for=self._named))
             self._delete(self._unnamed_strays())
             self._strays.forget(self.owner, self._known_strays)
 
@@ -199,8 +198,8 @@ class ChildSet:
             manifest = manifests.with_shard_labels(manifest, self.owner, self._shard.keys)
         if not self._kinds[kind].cache.covers(key):
             raise ValueError(f"the namespace of {kind[1]} {key} is not watched: add it to Owns(..., namespaces=)")
-        selector = str(self._kinds[kind].cache.options.labels or "")
-        if not LabelSelector.parse(selector).matches(manifest["metadata"]["labels"]):
+        selector = self._kinds[kind].cache.label_selector
+        if not selector.matches(manifest["metadata"]["labels"]):
             raise ValueError(f"{kind[1]} {key} would not be watched: its labels must match {selector}")
         if (kind, key) in self._named:
             raise ValueError(f"{kind[1]} {key} is named twice: give each child of a kind its own metadata.name")
@@ -322,10 +321,10 @@ class ChildSet:
         owner = self._live_owner()
         return owner is not None and owner.deletion_timestamp is None
 
-    def _cached(self) -> Iterator[Object]:
-        for owned in self._kinds.values():
+    def _cached(self, except_for: Container[tuple[Kind, ObjectKey]] = ()) -> Iterator[Object]:
+        for kind, owned in self._kinds.items():
             for child in self._indexed(owned.cache):
-                if not manifests.is_copy(child, self._controller):
+                if (kind, child.key) not in except_for and not manifests.is_copy(child, self._controller):
                     yield child
 
     def _unnamed_strays(self) -> Iterator[Object]:

@@ -91,7 +91,8 @@ def owner_keys(child: Object) -> list[ObjectKey]:
 
 def owner_uids(child: Object) -> list[str]:
     """Return the uid of the owner of `child`, if any. A controller reference overrides the annotation."""
-    uid = child.controller.uid if child.controller is not None else child.annotations.get(OWNER_UID)
+    controller = child.controller
+    uid = controller.uid if controller is not None else child.annotations.get(OWNER_UID)
     return [uid] if uid else []
 
 
@@ -108,7 +109,11 @@ def is_copy(child: Object, controller: str) -> bool:
 
 def applied_fields(child: Object, controller: str) -> Mapping[str, Any] | None:
     """Return the fields that `controller` has applied and still manages, as FieldsV1; None if there are none."""
-    for entry in child.metadata.get("managedFields") or ():
+    return _applied_fields(child.metadata, controller)
+
+
+def _applied_fields(metadata: Mapping[str, Any], controller: str) -> Mapping[str, Any] | None:
+    for entry in metadata.get("managedFields") or ():
         if _is_apply_of(entry, controller):
             return entry.get("fieldsV1") or None
     return None
@@ -116,24 +121,24 @@ def applied_fields(child: Object, controller: str) -> Mapping[str, Any] | None:
 
 def is_up_to_date(child: Object, manifest: Json, controller: str) -> bool:
     """Whether applying `manifest` would leave `child` as it is. False if that is not certain."""
-    if not _was_applied(child, manifest, controller):
-        return False
     stored = child.to_dict() | {"apiVersion": manifest["apiVersion"], "kind": manifest["kind"]}
+    if not _was_applied(stored, manifest, controller):
+        return False
     if _is_secret(manifest) and not manifest["data"].items() <= (stored.get("data") or {}).items():
         return False
-    return _is_intact(manifest, applied_fields(child, controller), stored)
+    return _is_intact(manifest, _applied_fields(stored["metadata"], controller), stored)
 
 
 def missing_marks(child: Object, manifest: Json) -> Json:
     """Return a merge patch for the metadata of `child` that restores its labels and owner; empty if it has them."""
-    wanted = manifest["metadata"]
+    wanted, stored = manifest["metadata"], child.metadata
     patch: Json = {}
     for field, name in _MARKS:
-        if (child.metadata.get(field) or {}).get(name) != wanted[field][name]:
+        if (stored.get(field) or {}).get(name) != wanted[field][name]:
             patch.setdefault(field, {})[name] = wanted[field][name]
     if child.controller is None and "ownerReferences" in wanted:
         ours = wanted["ownerReferences"][-1]
-        others = [other for other in child.metadata.get("ownerReferences") or () if other["uid"] != ours["uid"]]
+        others = [other for other in stored.get("ownerReferences") or () if other["uid"] != ours["uid"]]
         patch["ownerReferences"] = [*others, ours]
     return patch
 
@@ -144,9 +149,9 @@ def claim_replacements(child: Object, manifest: Json, controller: str) -> list[J
     To the server, an edit of a port's number removes our port and adds another. An apply would keep both, which may be
     invalid, as are ``value`` and ``valueFrom`` together. But it removes what we manage and do not name.
     """
-    if not _was_applied(child, manifest, controller):
-        return None
     stored = child.to_dict()
+    if not _was_applied(stored, manifest, controller):
+        return None
     entries: list[Json] = copy.deepcopy(stored["metadata"]["managedFields"])
     ours = next(entry for entry in entries if _is_apply_of(entry, controller))
     content = {name: value for name, value in manifest.items() if name not in ("apiVersion", "kind", "metadata")}
@@ -178,9 +183,9 @@ def _is_apply_of(entry: Mapping[str, Any], controller: str) -> bool:
     return (entry.get("manager"), entry.get("operation")) == (controller, "Apply") and not entry.get("subresource")
 
 
-def _was_applied(child: Object, manifest: Json, controller: str) -> bool:
-    digest = manifest["metadata"]["annotations"][DIGEST]
-    return child.annotations.get(DIGEST) == digest and applied_fields(child, controller) is not None
+def _was_applied(stored: Json, manifest: Json, controller: str) -> bool:
+    digest, metadata = manifest["metadata"]["annotations"][DIGEST], stored["metadata"]
+    return (metadata.get("annotations") or {}).get(DIGEST) == digest and bool(_applied_fields(metadata, controller))
 
 
 def _without_nulls(value: Any) -> Any:

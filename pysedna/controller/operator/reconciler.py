@@ -288,7 +288,7 @@ class ObjectReconciler:
         def write(current: Object | None) -> None:
             if current is None or current.uid != obj.uid or not self._is_in_shard(current):
                 return
-            if _status(current) != stored:  # another client has written it: decide again
+            if current is not obj and _status(current) != stored:  # another client has written it: decide again
                 self._controller.enqueue(obj.key, after=_STALE_SECONDS)
                 return
             body, written = current.to_dict() | {"status": wanted}, current

@@ -60,13 +60,14 @@ class Cache:
 
     def selects(self, obj: Object) -> bool:
         """Whether `obj` matches the selectors of the cache."""
-        return (self._labels.empty or self._labels.matches(obj.labels)) and self._fields.matches(obj)
+        labels = self.label_selector
+        return (labels.empty or labels.matches(obj.labels)) and self._fields.matches(obj)
 
     def has_all(self, namespace: str | None, selector: LabelSelector | None = None) -> bool:
         """Whether the cache has every object of `namespace` that matches `selector`. None means any, for both."""
         informer = self.informer
         covered = informer.has_synced(namespace) and (namespace is not None or not informer.namespaces)
-        implied = set(self._labels.requirements).issubset(selector.requirements if selector else ())
+        implied = set(self.label_selector.requirements).issubset(selector.requirements if selector else ())
         return covered and implied and self._fields.empty and not informer.status().unreadable
 
     def by_index(self, index: str, value: str) -> list[Object]:
@@ -78,7 +79,8 @@ class Cache:
         return [obj for name in synced for obj in informer.lister.by_index(index, value, namespace=name)]
 
     @cached_property
-    def _labels(self) -> LabelSelector:
+    def label_selector(self) -> LabelSelector:
+        """The parsed `options.labels`."""
         return LabelSelector.parse(str(self.options.labels or ""))
 
     @cached_property

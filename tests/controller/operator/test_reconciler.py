@@ -152,6 +152,18 @@ def test_two_children_and_a_status_take_three_requests_and_none_after_a_restart(
         assert len(world.requests()) == expected, world.requests()
 
 
+def test_a_new_object_is_reconciled_once_more_for_its_child_but_not_for_its_status(world: World) -> None:
+    world.start(applying(lambda size: [child(MAP)]), MAP)
+    world.status()
+    eventually(lambda: world.controller.status().runs >= 2)
+    world.create(APP, "b", spec={})  # its event follows that of the status of `a`
+    world.status("b")
+    eventually(lambda: world.controller.status().runs >= 4)
+    world.stop()
+    assert world.controller.status().runs == 4
+    assert len(world.requests()) == 4, world.requests()
+
+
 def test_edited_fields_are_repaired_and_those_of_others_are_kept(world: World) -> None:
     service = child(SERVICE, spec={"clusterIP": "None", "selector": {"app": "a"}})
     world.start(applying(lambda size: [workload(), service]), DEPLOYMENT, SERVICE)
