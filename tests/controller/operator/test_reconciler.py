@@ -152,6 +152,7 @@ def test_two_children_and_a_status_take_three_requests_and_none_after_a_restart(
         assert len(world.requests()) == expected, world.requests()
 
 
+@pytest.mark.parametrize("cluster", ["embedded"], indirect=True)  # a real server may force a relist of a new CRD
 def test_a_new_object_is_reconciled_once_more_for_its_child_but_not_for_its_status(world: World) -> None:
     world.start(applying(lambda size: [child(MAP)]), MAP)
     world.status()
