@@ -21,7 +21,7 @@ LEASE = ("coordination.k8s.io/v1", "Lease")
 
 ABOUT = """
 A manager of `pysedna run`, on {build}, holds a Lease while an informer receives a backlog of {count:,} pod events
-again and again. The first row shows that the server can deliver them fast enough. In the second, another thread runs
+again and again. The first row shows how fast the server can deliver them. In the second, another thread runs
 Python code without a pause. The leader renews its Lease every 2 s, and gives up after 10 s without a renewal.
 """
 
