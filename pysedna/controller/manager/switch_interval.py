@@ -19,7 +19,7 @@ from typing import Self
 _log = logging.getLogger(__name__)
 _DEFAULT, _SHORT = 0.005, 0.00005
 _LONG_WAIT = _DEFAULT / 2
-_PROBES = 3  # one long wait may be a garbage collection
+_PROBES = 12  # among busy workers every second wait may be long, but beside a thread that computes they all are
 _HOLD = 2.0  # seconds until the next probe, which needs the default interval
 
 

@@ -25,7 +25,9 @@ def default_interval(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 @pytest.mark.parametrize(
-    ("waits", "expected"), [([0.005] * 3, SHORT), ([0.0003], DEFAULT), ([0.1, 0.1, 0.0003], DEFAULT)]
+    ("waits", "expected"),
+    [([0.005] * 12, SHORT), ([0.0003], DEFAULT), ([0.1, 0.1, 0.0003], DEFAULT), ([0.008] * 7 + [0.001], DEFAULT)],
+    ids=["a thread computes", "idle", "garbage collections", "busy workers"],
 )
 def test_only_repeated_long_waits_shorten_the_interval(waits: list[float], expected: object) -> None:
     with SwitchInterval(Mock(side_effect=waits)) as interval:
@@ -35,7 +37,7 @@ def test_only_repeated_long_waits_shorten_the_interval(waits: list[float], expec
 
 
 def test_the_default_returns_when_the_computation_has_ended() -> None:
-    interval = SwitchInterval(Mock(side_effect=[0.005] * 6 + [0.0003]))
+    interval = SwitchInterval(Mock(side_effect=[0.005] * 24 + [0.0003]))
     for now, expected in [(0.0, SHORT), (1.9, SHORT), (2.0, SHORT), (3.9, SHORT), (4.0, DEFAULT)]:
         interval.adjust(now)
         assert sys.getswitchinterval() == expected
