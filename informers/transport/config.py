@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 import urllib3
 
 from informers.errors import ConfigError, InformersError, TlsError
-from informers.transport.connection import Exchanges, track
+from informers.transport.connection import Pool
 from informers.transport.impersonation import Impersonation
 from informers.transport.proxy import Proxy, environment_proxy
 from informers.transport.tls import Certificates
@@ -73,8 +73,7 @@ class Endpoint:
     """A server, its connection pool, and the headers that authorize requests. Created by a `Source`."""
 
     server: str
-    pool: urllib3.PoolManager = field(repr=False)
-    exchanges: Exchanges = field(repr=False)
+    pool: Pool = field(repr=False)
     headers: Callable[[], Mapping[str, str]] = field(repr=False)
     expires: float | None = None
     """When to load the configuration again, on time.monotonic. None: the configuration cannot change."""
@@ -158,8 +157,8 @@ def make_endpoint(
     outdated = server.certificates.authority is None and isinstance(failure, TlsError)
     if previous is not None and previous.settings == server and not outdated:
         return replace(previous, headers=lambda: headers, expires=expires)
-    pool = (create_pool or open_pool)(server)
-    return Endpoint(server.url, pool, track(pool), lambda: headers, expires, server)
+    pool = Pool(server.url, (create_pool or open_pool)(server))
+    return Endpoint(server.url, pool, lambda: headers, expires, server)
 
 
 def open_pool(server: Server) -> urllib3.PoolManager:
@@ -180,13 +179,7 @@ def open_pool(server: Server) -> urllib3.PoolManager:
     if scheme == "https":  # as in Go, the TLS settings for the server apply to the proxy too
         options["proxy_ssl_context"] = server.certificates.context(verify=server.verify)
         options["proxy_assert_hostname"] = server.tls_server_name
-    return _ProxyManager(proxy.url, proxy_headers=proxy.headers, **options)
-
-
-class _ProxyManager(urllib3.ProxyManager):
-    """Keeps repeated headers apart. For a server without TLS, the base class would join impersonated groups."""
-
-    urlopen = urllib3.PoolManager.urlopen
+    return urllib3.ProxyManager(proxy.url, proxy_headers=proxy.headers, **options)
 
 
 def read_file(path: str | os.PathLike[str]) -> bytes:

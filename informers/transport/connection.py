@@ -15,9 +15,10 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any
+from urllib.parse import urlsplit
 
 import urllib3
 from urllib3.exceptions import ConnectTimeoutError, NameResolutionError, NewConnectionError
@@ -28,10 +29,10 @@ from workqueue.fork import after_fork, disown_socket
 __all__ = [
     "Cancellation",
     "Exchange",
-    "Exchanges",
-    "track",
+    "Pool",
 ]
 
+_NO_RETRIES = urllib3.Retry(False, redirect=False)
 _READ_BUFFER = 1 << 16
 _PIECE = 1 << 18
 _LONGEST_TRAILERS = 1 << 16
@@ -122,41 +123,67 @@ class Exchange:
             before.close()
 
 
-class Exchanges(threading.local):
+class _Exchanges(threading.local):
     """The current exchange of each thread, for the connection classes of one pool."""
 
     current: Exchange | None = None
 
-    @contextmanager
-    def activate(self, exchange: Exchange) -> Iterator[None]:
-        """Make `exchange` the current one of this thread while the block runs."""
-        self.current = exchange
+
+class Pool:
+    """The connections to the server at `url`, as configured by `manager`, which must not have any yet. Thread-safe."""
+
+    def __init__(self, url: str, manager: urllib3.PoolManager) -> None:
+        self._url = url
+        self._manager = manager
+        self._exchanges = _Exchanges()
+        parts = urlsplit(url)
+        # Without TLS there is no tunnel, and the proxy needs the whole URL.
+        self._prefix = url if manager.proxy and parts.scheme == "http" else parts.path
+        classes: dict[str, Any] = dict(manager.pool_classes_by_scheme)
+        for scheme, pools in classes.items():
+            connections = type("TrackedConnection", (_Tracked, pools.ConnectionCls), {"exchanges": self._exchanges})
+            classes[scheme] = type(pools.__name__, (pools,), {"ConnectionCls": connections})
+        manager.pool_classes_by_scheme = classes
+        self.reset()
+        after_fork(self, Pool.reset)
+
+    def reset(self) -> None:
+        """Use new connections from now on. The old ones are closed when no request refers to them any more."""
+        self._manager.pools = type(self._manager.pools)()  # `clear` would need a lock, which a fork may have left held
+        # Looked up once: `PoolManager.urlopen` would spend a sixth of a request's CPU time on it.
+        self._connections = self._manager.connection_from_url(self._url)
+
+    def send(
+        self, exchange: Exchange, method: str, target: str, headers: Mapping[str, str], body: bytes | None
+    ) -> urllib3.BaseHTTPResponse:
+        """Send a request for a path with its query, and read the response headers. No retries, no redirects."""
+        left = exchange.remaining()
+        self._exchanges.current = exchange
         try:
-            yield
+            return self._connections.urlopen(
+                method,
+                self._prefix + target,
+                body,
+                headers,
+                retries=_NO_RETRIES,
+                redirect=False,
+                assert_same_host=False,
+                timeout=urllib3.Timeout(connect=left, read=left),
+                preload_content=False,
+                decode_content=False,  # urllib3 would not limit the size
+            )
         finally:
-            self.current = None
+            self._exchanges.current = None
 
-
-def track(pool: urllib3.PoolManager) -> Exchanges:
-    """Extend the connection classes of a pool manager, which must not have connections yet."""
-    exchanges = Exchanges()
-    classes: dict[str, Any] = dict(pool.pool_classes_by_scheme)
-    for scheme, pools in classes.items():
-        connections = type("TrackedConnection", (_Tracked, pools.ConnectionCls), {"exchanges": exchanges})
-        classes[scheme] = type(pools.__name__, (pools,), {"ConnectionCls": connections})
-    pool.pool_classes_by_scheme = classes
-    after_fork(pool, _forget_connections)
-    return exchanges
-
-
-def _forget_connections(pool: urllib3.PoolManager) -> None:
-    pool.pools = type(pool.pools)()  # `clear` would need a lock that another thread may have held
+    def close(self) -> None:
+        """Close the idle connections now, and the others when their requests end. No request can be sent afterwards."""
+        self._connections.close()
 
 
 class _Tracked:
     """Mixin for urllib3's connection classes, including those for SOCKS."""
 
-    exchanges: Exchanges
+    exchanges: _Exchanges
     response_class: Callable[..., http.client.HTTPResponse]
     sock: Any
     timeout: Any

@@ -113,7 +113,7 @@ class Credentials:
                 self._not_before[type(failure)] = again
         if endpoint.pool is not before.pool:
             _log.info("the client configuration has changed; new connections use the new address and certificates")
-            before.pool.clear()  # closes idle connections; those in use are closed when their request ends
+            before.pool.reset()  # not closed: another thread may be about to send a request
         loading.done.set()
 
     def _log(self, error: ConfigError | None) -> None:
@@ -124,9 +124,5 @@ class Credentials:
         self._logged = message
 
     def close(self) -> None:
-        """Close idle connections. `clear` alone leaves that to the garbage collector."""
-        pools = self._endpoint.pool.pools
-        for key in pools.keys():  # noqa: SIM118 - it cannot be iterated
-            if (pool := pools.get(key)) is not None:
-                pool.close()
-        pools.clear()
+        """Close the connections."""
+        self._endpoint.pool.close()

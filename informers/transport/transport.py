@@ -299,7 +299,7 @@ class Transport:
         cancellation = self._cancellation()
         if cancellation is not None:
             cancellation.add(exchange)
-        url = endpoint.server + call.path + (f"?{urlencode(call.query, doseq=True)}" if call.query else "")
+        target = call.path + (f"?{urlencode(call.query, doseq=True)}" if call.query else "")
         if span := start_request_span(call.method, endpoint.server, call.path, attempt):
             call = replace(call, headers={**span.headers, **(call.headers or {})})
         started = time.monotonic()
@@ -308,7 +308,7 @@ class Transport:
         error: Exception | None = None
         kept = False
         try:
-            response = self._send(endpoint, exchange, call, url)
+            response = self._send(endpoint, exchange, call, target)
             exchange.answered = True
             status = response.status
             self._report_warnings(endpoint, call, exchange.warnings)
@@ -336,28 +336,16 @@ class Transport:
                     self._in_flight.discard(exchange)
             if span:
                 span.end(status, error)  # for a watch, when its headers have arrived
-            self._trace(call, url, attempt, time.monotonic() - started, status, error, received)
+            self._trace(call, endpoint.server + target, attempt, time.monotonic() - started, status, error, received)
             error = None  # its traceback refers to this frame, and so to the response and its connection
 
-    def _send(self, endpoint: Endpoint, exchange: Exchange, call: Call, url: str) -> Any:
+    def _send(self, endpoint: Endpoint, exchange: Exchange, call: Call, target: str) -> Any:
         encoding = "identity" if endpoint.settings and endpoint.settings.disable_compression else "gzip"
         headers: Any = {**self._headers, **endpoint.headers(), "Accept-Encoding": encoding, **(call.headers or {})}
         if impersonation := self._impersonation or endpoint.impersonation:
             headers = urllib3.HTTPHeaderDict(headers)  # names repeat, which a dict cannot represent
             headers.extend(impersonation.headers())
-        left = exchange.remaining()
-        with endpoint.exchanges.activate(exchange):
-            return endpoint.pool.urlopen(
-                call.method,
-                url,
-                body=call.body,
-                headers=headers,
-                retries=False,
-                redirect=False,
-                timeout=urllib3.Timeout(connect=left, read=left),
-                preload_content=False,
-                decode_content=False,  # urllib3 would not limit the size
-            )
+        return endpoint.pool.send(exchange, call.method, target, headers, call.body)
 
     def _read(self, exchange: Exchange, call: Call, response: Any) -> bytes:
         try:

@@ -10,7 +10,7 @@ import urllib3
 
 from informers.errors import ConfigError, ConnectionRefused, TlsError, UnauthorizedError
 from informers.transport.config import Endpoint
-from informers.transport.connection import track
+from informers.transport.connection import Pool
 from informers.transport.credentials import Credentials
 
 REFUSED = UnauthorizedError("who are you", status=401)
@@ -31,8 +31,7 @@ class Tokens:
         self.tokens = [*tokens]
         self.loads = 0
         self._expires_after = expires_after
-        self._pool = urllib3.PoolManager()
-        self._exchanges = track(self._pool)
+        self._pool = Pool("http://server", urllib3.PoolManager())
 
     def load(self, previous=None, failure=None) -> Endpoint:
         self.loads += 1
@@ -40,7 +39,7 @@ class Tokens:
         if isinstance(token, Exception):
             raise token
         expires = time.monotonic() + self._expires_after
-        return Endpoint("http://server", self._pool, self._exchanges, {"Authorization": token}.copy, expires)
+        return Endpoint("http://server", self._pool, {"Authorization": token}.copy, expires)
 
 
 def token(credentials: Credentials) -> str:
