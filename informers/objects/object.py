@@ -2,7 +2,7 @@
 
 Most objects in a cache are never read, so an object consists of its JSON and what identifies it (key, uid,
 resourceVersion). Everything else is decoded when it is first accessed. Decoded fields are kept in a `FieldCache`,
-a bounded LRU cache shared by many objects, not in the object. Instances are msgspec structs that the garbage collector
+a bounded cache shared by many objects, not in the object. Instances are msgspec structs that the garbage collector
 does not track, because they cannot be part of a reference cycle. Informers compress the JSON of the objects in their
 caches, which does not change what an object returns.
 
@@ -37,7 +37,6 @@ S = TypeVar("S")
 BROKEN = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 
 _OVERHEAD = 500  # bytes that an object takes besides its JSON
-_EMPTY: MappingView[str] = MappingView({})
 _decode_any = msgspec.json.Decoder().decode
 _encode = msgspec.json.Encoder(enc_hook=plain).encode
 
@@ -60,6 +59,8 @@ class OwnerReference(msgspec.Struct, frozen=True, gc=False):
 
 class _ObjectMeta(msgspec.StructMeta, ABCMeta):
     """Allows a struct to be a `Mapping`."""
+
+    __instancecheck__ = type.__instancecheck__  # that of ABCMeta is slow, and there are no virtual subclasses
 
 
 class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=True, gc=False, eq=False):
@@ -324,49 +325,47 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         metadata: MappingView[Any] = self["metadata"]
         return metadata
 
-    def _of_metadata(self, name: str, expected: type[S] | tuple[type[S], ...], empty: S) -> S:
-        value = self["metadata"].get(name)
-        if value is None:
-            return empty
-        if not isinstance(value, expected):
-            raise MalformedObjectError(f"{self!r}: metadata.{name} has the wrong type: {brief_repr(value)}")
-        return value
+    def _of_metadata(self, name: str, expected: type[S]) -> S | None:
+        """Return a field as plain data, which is shared with other readers."""
+        value = self["metadata"]._data.get(name)
+        if value is None or isinstance(value, expected):
+            return value
+        raise MalformedObjectError(f"{self!r}: metadata.{name} has the wrong type: {brief_repr(value)}")
 
     @property
     def generation(self) -> int:
         """metadata.generation; 0 if the server does not set it for this kind."""
-        return self._of_metadata("generation", int, 0)
+        return self._of_metadata("generation", int) or 0
 
     @property
     def labels(self) -> MappingView[str]:
         """The labels, as a read-only view; empty if there are none."""
-        return self._of_metadata("labels", MappingView, _EMPTY)
+        return MappingView(self._of_metadata("labels", dict) or {})
 
     @property
     def annotations(self) -> MappingView[str]:
         """The annotations, as a read-only view; empty if there are none."""
-        return self._of_metadata("annotations", MappingView, _EMPTY)
+        return MappingView(self._of_metadata("annotations", dict) or {})
 
     @property
     def finalizers(self) -> Sequence[str]:
         """The finalizers, in order."""
-        return tuple(self._of_metadata("finalizers", Sequence, ()))
+        return tuple(map(view, self._of_metadata("finalizers", list) or ()))
 
     @property
     def creation_timestamp(self) -> str | None:
         """metadata.creationTimestamp as RFC 3339 text; None if the object has not been created yet."""
-        return self._of_metadata("creationTimestamp", str, "") or None
+        return self._of_metadata("creationTimestamp", str) or None
 
     @property
     def deletion_timestamp(self) -> str | None:
         """metadata.deletionTimestamp as RFC 3339 text; None if the object is not being deleted."""
-        return self._of_metadata("deletionTimestamp", str, "") or None
+        return self._of_metadata("deletionTimestamp", str) or None
 
     @property
     def owner_references(self) -> tuple[OwnerReference, ...]:
         """The owners, in order."""
-        found = self._of_metadata("ownerReferences", Sequence, ())
-        return tuple(map(self._owner, found))
+        return tuple(map(self._owner, self._of_metadata("ownerReferences", list) or ()))
 
     def _owner(self, reference: Any) -> OwnerReference:
         try:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import threading
+from collections import OrderedDict
 from collections.abc import Sequence
 from typing import Any
 
 import msgspec
-from cachetools import LRUCache
 
 from informers.objects.codec import Codec
 from informers.objects.field import PartField
@@ -17,28 +17,27 @@ __all__ = ["FieldCache", "ObjectSource", "decode_fields"]
 
 decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
-_Entry = tuple[bytes, dict[str, Any], int]
 _MAX_OBJECTS = 256  # the decoded metadata of a small object takes several times as much memory as its JSON
 
 
 class FieldCache:
-    """Decoded fields of recently used objects, limited by their number and the size of their JSON. Thread-safe.
+    """Decoded fields of the latest objects, limited by their number and the size of their JSON. Thread-safe.
 
     Entries are found by the identity of an object's data, JSON or compressed, and keep it alive, so that an identity
-    cannot be reused while its entry exists. Objects larger than the limit are not cached.
+    cannot be reused while its entry exists. Objects larger than the limit are not cached. The oldest entry is dropped
+    first, not the least recently used one, so a read changes nothing and needs no lock.
     """
 
-    __slots__ = ("__weakref__", "_entries", "_last", "_lock")
+    __slots__ = ("__weakref__", "_bytes", "_entries", "_lock", "_max_bytes")
 
     def __init__(self, max_bytes: int = 4 << 20) -> None:
-        self._entries: LRUCache[int, _Entry] = LRUCache(max_bytes, getsizeof=_entry_size)
-        self._last: _Entry | None = None  # most reads are of the same object as the one before, and need no lock
-        self._lock = threading.Lock()
-        after_fork(self, FieldCache._after_fork)
+        self._max_bytes = max_bytes
+        self._reset()
+        after_fork(self, FieldCache._reset)
 
-    def _after_fork(self) -> None:
-        if self._lock.locked():  # the entries may be half updated
-            self._entries = LRUCache(self._entries.maxsize, getsizeof=_entry_size)
+    def _reset(self) -> None:
+        self._entries: OrderedDict[int, tuple[dict[str, Any], bytes, int]] = OrderedDict()
+        self._bytes = 0
         self._lock = threading.Lock()
 
     def fields(self, data: bytes, codec: Codec | None = None) -> dict[str, Any]:
@@ -47,27 +46,21 @@ class FieldCache:
         `data` is its JSON, or what `codec` compressed it to. The dict is shared: the only change allowed is to replace
         a Raw with its decoded value.
         """
-        if (entry := self._last) is not None and entry[0] is data:
-            return entry[1]
-        with self._lock:
-            entry = self._entries.get(id(data))
-        if entry is not None and entry[0] is data:
-            self._last = entry
-            return entry[1]
+        if (entry := self._entries.get(id(data))) is not None:
+            return entry[0]
         json = data if codec is None else codec.json(data)
         found: dict[str, Any] = decode_fields(json)
         with self._lock:
-            if len(json) < self._entries.maxsize:
-                size = max(len(json) + 1, int(self._entries.maxsize) // _MAX_OBJECTS)
-                self._last = self._entries[id(data)] = (data, found, size)
+            if len(json) <= self._max_bytes and id(data) not in self._entries:
+                self._entries[id(data)] = (found, data, len(json))
+                self._bytes += len(json)
+                while self._bytes > self._max_bytes or len(self._entries) > _MAX_OBJECTS:
+                    _, (_, _, size) = self._entries.popitem(last=False)
+                    self._bytes -= size
         return found
 
     def __len__(self) -> int:
         return len(self._entries)
-
-
-def _entry_size(entry: _Entry) -> int:
-    return entry[2]
 
 
 class ObjectSource:

@@ -74,7 +74,7 @@ class MappingView(Mapping[str, V]):
         :param key: the name of the field
         :param default: returned if the field is missing
         """
-        return view(self._data[key]) if key in self._data else default
+        return self[key] if key in self._data else default
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._data)
