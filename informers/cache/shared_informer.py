@@ -422,7 +422,8 @@ class SharedInformer:
             passed = sink.version
             return has_reached(passed, version) and not len(self._fifo)
 
-        self._wait(seen, timeout, f"{key} at version {version}")
+        if not seen():
+            self._wait(seen, timeout, f"{key} at version {version}")
 
     def wait_for_deletion(self, key: ObjectKey | str, uid: str, timeout: float | None = None) -> None:
         """Wait until the object with this uid is not in the cache. Another object with the same key does not count.

@@ -20,6 +20,7 @@ from pysedna.controller.reconcile.caches import Cache
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
+RECENT = 16  # how many keys `record` leaves alone, because their events are probably still on the way
 Kind = tuple[str, str]
 Wait = Callable[[float], None]
 
@@ -54,7 +55,7 @@ class OwnWrites:
         if not waits:
             return
         with self._lock:
-            oldest = list(islice(self._waits, 2)) if key not in self._waits else []
+            oldest = list(islice(self._waits, 2)) if key not in self._waits and len(self._waits) >= RECENT else []
             self._waits.setdefault(key, []).extend(waits)
         for other in oldest:
             with suppress(Timeout, InformerStopped):
@@ -99,14 +100,10 @@ def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) 
         return _until_listed(informer, target, partial(informer.wait_for_deletion, target, gone)) if gone else None
     if not is_number(stored.resource_version):
         return None  # such versions cannot be compared, so the wait might never end
-    try:
-        informer.wait_for(stored, 0.0)
-    except Timeout:
-        wait = informer.wait_for if cache.selects(stored) else partial(_wait_if_cached, informer)
-        return _until_listed(informer, target, partial(wait, stored))
-    except (ValueError, InformerStopped):
-        return None  # the cache does not have the namespace of the object
-    return None
+    if informer.namespaces and target.namespace not in informer.namespaces:
+        return None
+    wait = informer.wait_for if cache.selects(stored) else partial(_wait_if_cached, informer)
+    return _until_listed(informer, target, partial(wait, stored))
 
 
 def _wait_if_cached(informer: SharedInformer, stored: Object, timeout: float) -> None:

@@ -10,7 +10,7 @@ import pytest
 from informers import GroupVersionKind, Indexer, InformerStopped, Object, ObjectKey, Timeout
 from pysedna.controller import CacheOptions, Cancelled, Context, Manager, Result, owner_reference
 from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.own_writes import OwnWrites
+from pysedna.controller.reconcile.own_writes import RECENT, OwnWrites
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
 from tests.support.managers import RunManager
@@ -20,6 +20,8 @@ KEY, POD, WAIT = ObjectKey("ns", "owner"), ("v1", "Pod"), 20.0
 
 class FakeInformer:
     """Like an informer, but shows what the test puts into it."""
+
+    namespaces = ("ns",)
 
     def __init__(self) -> None:
         self.indexer = self.lister = Indexer()
@@ -146,11 +148,11 @@ def test_what_the_cache_will_never_show_is_not_waited_for(kind: Any, change: Any
 
 def test_writes_for_keys_that_never_run_again_are_forgotten() -> None:
     world = World()
-    for number in range(10):
+    for number in range(100):
         obj = make_object(f"pod-{number}", rv="5")
         world.writes.record(ObjectKey("ns", f"owner-{number}"), POD, obj.key, obj)
         world.cache.indexer.replace([*world.cache.indexer.list(), obj])
-    assert len(world.writes) <= 2
+    assert len(world.writes) <= RECENT
 
 
 def test_a_run_sees_what_the_last_one_wrote(run: RunManager) -> None:
