@@ -277,7 +277,8 @@ class ChildSet:
 
     def _send(self, resource: Resource, manifest: Json, **preconditions: str) -> Object:
         body = {**manifest, "metadata": manifest["metadata"] | preconditions}
-        stored = resource.apply(body, field_manager=self._controller, force=True)
+        # An apply refuses unknown fields in any case. Validation would parse it again only to find duplicate keys.
+        stored = resource.apply(body, field_manager=self._controller, force=True, field_validation="Ignore")
         if stored.resource_version != preconditions["resourceVersion"]:
             self.changed = stored
         return stored

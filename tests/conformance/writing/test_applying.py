@@ -166,6 +166,7 @@ def test_a_scale_takes_the_replicas_from_their_owner(api: Api, apps: str) -> Non
         ({}, {"metadata": {"name": "a", "managedFields": []}}, 400, "metadata.managedFields must be nil"),
         ({}, {"metadata": {"name": "b"}}, 400, "does not match the name on the URL"),
         ({}, {"typo": 1}, 500, ".typo: field not declared in schema"),
+        ({"fieldValidation": "Ignore"}, {"typo": 1}, 500, ".typo: field not declared in schema"),
         ({}, {"data": [1]}, 500, "failed to create typed patch object"),
         ({"fieldManager": ""}, {}, 422, "fieldManager: Required value: is required for apply patch"),
         ({"fieldManager": "m" * 129}, {}, 422, "fieldManager: Too long"),
