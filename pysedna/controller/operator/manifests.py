@@ -26,10 +26,7 @@ CONTROLLER = "pysedna.io/controller"  # the label that the caches select, and an
 OWNER = "pysedna.io/owner"  # an annotation, because a key does not fit into a label
 OWNER_UID = "pysedna.io/owner-uid"  # an annotation, and a label by which a shard finds the children of an object
 DIGEST = "pysedna.io/digest"
-_MARKS = (
-    *(("labels", name) for name in (CONTROLLER, OWNER_UID)),
-    *(("annotations", name) for name in (CONTROLLER, OWNER, OWNER_UID)),
-)
+_MARKS = {"labels": (CONTROLLER, OWNER_UID), "annotations": (CONTROLLER, OWNER, OWNER_UID)}
 
 
 def manifest_of(child: Json, owner: Object, controller: str, *, namespaced: bool) -> Json:
@@ -133,9 +130,10 @@ def missing_marks(child: Object, manifest: Json) -> Json:
     """Return a merge patch for the metadata of `child` that restores its labels and owner; empty if it has them."""
     wanted, stored = manifest["metadata"], child.metadata
     patch: Json = {}
-    for field, name in _MARKS:
-        if (stored.get(field) or {}).get(name) != wanted[field][name]:
-            patch.setdefault(field, {})[name] = wanted[field][name]
+    for field, names in _MARKS.items():
+        present = stored.get(field) or {}
+        if missing := {name: wanted[field][name] for name in names if present.get(name) != wanted[field][name]}:
+            patch[field] = missing
     if child.controller is None and "ownerReferences" in wanted:
         ours = wanted["ownerReferences"][-1]
         others = [other for other in stored.get("ownerReferences") or () if other["uid"] != ours["uid"]]
@@ -210,8 +208,10 @@ def _is_secret(manifest: Json) -> bool:
 
 def _is_intact(applied: Any, fields: Mapping[str, Any] | None, stored: Any) -> bool:
     """Whether each part of `applied` is still among our `fields`, or else has the `stored` value."""
+    if applied == stored:
+        return True
     if fields is None:
-        return bool(applied == stored or (applied == [] and not stored))  # nobody manages an empty list
+        return bool(applied == [] and not stored)  # nobody manages an empty list
     if isinstance(applied, dict):
         present = stored if isinstance(stored, dict) else {}
         return all(_is_intact(value, fields.get(f"f:{name}"), present.get(name)) for name, value in applied.items())

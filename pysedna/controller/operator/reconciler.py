@@ -327,6 +327,8 @@ def _has_status(kind: Kind) -> bool:
 
 
 def _status(model: object) -> Json:
+    if isinstance(model, CustomResource) and (part := getattr(model, "status", None)) is not None:
+        return to_json(part)  # saves converting the spec, which may be large
     return to_json(model).get("status") or {}
 
 
