@@ -60,6 +60,10 @@ class Cluster:
 
         wait_until(idle, "the servers were idle")
 
+    def collect_garbage(self) -> None:
+        """Let kube-apiserver run its garbage collector, and wait for it."""
+        self.client.raw("GET", "/debug/pprof/heap", query={"gc": "1"})
+
     def metric(self, name: str) -> list[tuple[dict[str, str], float]]:
         """Return the labels and values of a metric of kube-apiserver."""
         return samples(self.client.raw("GET", "/metrics"), name)

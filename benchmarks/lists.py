@@ -27,7 +27,8 @@ client-go reads protobuf and decodes every pod; pysedna reads JSON, drops manage
 decodes a field when it is read. Times start after the imports.
 
 No LIST request means that the list was streamed by a watch (WatchList), which needs etcd 3.4.31, 3.5.13 or newer. The
-server's memory is all that kube-apiserver allocated meanwhile, and so the most that its heap can have grown.
+server's memory is all that kube-apiserver allocated meanwhile, and so the most that its heap can have grown. It
+collects its garbage before each list, so that no row pays for the one before.
 """
 
 
@@ -78,6 +79,7 @@ def measure(cluster: Cluster, count: int, program: Program, *arguments: str, **v
     """Let a new process list `count` pods."""
     with Process(program.command(*arguments), cluster.kubeconfig, **variables) as process:
         process.wait_until(lambda: process.lines, "it was ready")
+        cluster.collect_garbage()
         lists, allocated = _lists(cluster), _allocated(cluster)
         cluster.wait_until_idle()
         cpu, server_cpu, began = process.cpu(), cluster.cpu(), time.monotonic()
