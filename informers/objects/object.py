@@ -414,6 +414,11 @@ class _Identity(msgspec.Struct, gc=False):
 decode_identity = msgspec.json.Decoder(_Identity).decode
 
 
+def encode_compactly(value: Any) -> bytes:
+    """Return JSON for keeping. What msgspec returns may take half as much memory again as its length."""
+    return memoryview(_encode(value)).tobytes()
+
+
 def build(
     fields: dict[str, msgspec.Raw], source: ObjectSource, *, managed_fields: bool = False, drop_kind: bool = False
 ) -> Object:
@@ -432,7 +437,7 @@ def build(
         fields.pop("kind", None)
         fields.pop("apiVersion", None)
     return Object(
-        _encode(fields),
+        encode_compactly(fields),
         ObjectKey(own.namespace or "", own.name or ""),
         own.uid or "",
         own.resourceVersion or "",

@@ -18,7 +18,7 @@ import msgspec
 from informers.key import ObjectKey
 from informers.objects.field import attribute
 from informers.objects.interned import StringInterner
-from informers.objects.object import Object
+from informers.objects.object import Object, encode_compactly
 from informers.objects.source import ObjectSource
 
 __all__ = ["ABSENT", "COMMON", "Item", "ListMeta", "PageOf", "Shape", "maker"]
@@ -125,8 +125,6 @@ def _struct(name: str, fields: list[Any], **options: Any) -> type[Any]:
 
 COMMON = Shape(("spec", "status"))
 
-_encode = msgspec.json.Encoder().encode
-
 
 def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Callable[[Sequence[Item]], list[Object]]:
     """Return a function that makes objects from split items. The items must not be used afterwards.
@@ -148,7 +146,8 @@ def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Cal
                 item.kind = item.apiVersion = ABSENT
             key = new(ObjectKey, (shared[meta.namespace or ""], meta.name or ""))
             remembered = None if field is None else field.values(item)
-            objects.append(Object(_encode(item), key, meta.uid or "", meta.resourceVersion or "", source, remembered))
+            data = encode_compactly(item)
+            objects.append(Object(data, key, meta.uid or "", meta.resourceVersion or "", source, remembered))
         return objects
 
     return make

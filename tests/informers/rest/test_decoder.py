@@ -1,6 +1,7 @@
 """Decoding answers: one bad item spoils nothing but itself; managedFields never arrive; lists say what they are."""
 
 import json
+import tracemalloc
 
 import pytest
 
@@ -145,3 +146,15 @@ def test_bytes_that_are_no_utf8_do_not_get_past_the_first_look_into_them():
     for obj in found:
         with pytest.raises(ValueError):
             obj["data"]
+
+
+@pytest.mark.parametrize("field", ["spec", "unusual"])
+def test_an_object_takes_little_more_memory_than_its_json(field):
+    body = page(item() | {field: "x" * 1_000_000})
+    tracemalloc.start()
+    try:
+        [obj] = ObjectDecoder("v1", "Pod").page(body).items
+        used, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert len(obj.raw) < used < 1.2 * len(obj.raw)
