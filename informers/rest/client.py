@@ -18,6 +18,7 @@ from informers.objects.compression import Compression
 from informers.objects.models import Kind, ModelT, as_kind
 from informers.objects.object import Object
 from informers.objects.source import FieldCache
+from informers.redaction import redact_url
 from informers.rest.http_backend import HttpBackend
 from informers.rest.request import Backend, Command, CommandResult, Request, ResourceInfo, check_scope, query_of
 from informers.rest.resource import Resource
@@ -354,7 +355,10 @@ class Client:
         :param headers: added to those of the client
         :param timeout: the total time in seconds; by default the client's
         :raises ApiError: with status 404, and not a NotFoundError, for a path that is not served
+        :raises ValueError: `path` does not begin with a slash
         """
+        if not path.startswith("/"):  # a whole URL would send the credentials to a proxy instead of through it
+            raise ValueError(f"path: expected a slash at the start, as in '/version', got {redact_url(path)!r}")
         return self._backend.raw(
             method,
             path,

@@ -18,7 +18,6 @@ import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
-from urllib.parse import urlsplit
 
 import urllib3
 from urllib3.exceptions import ConnectTimeoutError, NameResolutionError, NewConnectionError
@@ -136,9 +135,9 @@ class Pool:
         self._url = url
         self._manager = manager
         self._exchanges = _Exchanges()
-        parts = urlsplit(url)
+        parts = urllib3.util.parse_url(url)
         # Without TLS there is no tunnel, and the proxy needs the whole URL.
-        self._prefix = url if manager.proxy and parts.scheme == "http" else parts.path
+        self._prefix = parts.url if manager.proxy and parts.scheme == "http" else parts.path or ""
         classes: dict[str, Any] = dict(manager.pool_classes_by_scheme)
         for scheme, pools in classes.items():
             connections = type("TrackedConnection", (_Tracked, pools.ConnectionCls), {"exchanges": self._exchanges})
