@@ -35,7 +35,7 @@ class OwnWrites:
         self._caches = {cache.informer: cache for cache in caches}.values()
         self._lock = threading.Lock()
         self._waits: dict[ObjectKey, list[Wait]] = {}  # those of the oldest key come first
-        self._late = False
+        self._late: set[ObjectKey] = set()  # the keys whose waits have timed out since a cache last caught up
         after_fork(self, OwnWrites._after_fork)
 
     def _after_fork(self) -> None:
@@ -74,7 +74,7 @@ class OwnWrites:
                 _log.warning(
                     "%s is not reconciled before the cache shows what its last reconcile wrote: %s", key, error
                 )
-            self._late = True
+            self._late.add(key)
             raise
 
     def _wait_for_caches(self, key: ObjectKey, timeout: float) -> None:
@@ -84,7 +84,8 @@ class OwnWrites:
             return
         for wait in waits:
             wait(timeout)
-        self._late = False
+        if key in self._late:
+            self._late.clear()
         with self._lock:
             left = [wait for wait in self._waits.pop(key, ()) if wait not in waits]
             if left:

@@ -112,6 +112,18 @@ def test_workers_are_blocked_once_by_a_cache_that_does_not_catch_up(caplog: pyte
     assert world.cache.timeouts[-1] == 1.0
 
 
+def test_a_write_that_changed_nothing_does_not_show_that_the_cache_has_caught_up() -> None:
+    world, unchanged, other = World(), make_object("b", rv="4"), ObjectKey("ns", "other")
+    world.cache.indexer.replace([unchanged])
+    world.writes.record(KEY, POD, ObjectKey("ns", "a"), make_object("a", rv="5"))
+    assert not world.is_shown()
+    world.writes.record(other, POD, unchanged.key, unchanged)
+    assert world.is_shown(other)
+    with pytest.raises(Timeout):
+        world.writes.wait(KEY, 1.0)
+    assert world.cache.timeouts[-1] == 0.0
+
+
 def test_a_key_waits_until_a_deleted_object_has_left_the_cache() -> None:
     world = World()
     world.cache.indexer.replace([make_object("a"), make_object("b")])
