@@ -15,7 +15,7 @@ from informers.objects.models import Kind, from_object, kind_of, to_json
 from informers.objects.timestamps import rfc3339
 from informers.redaction import redact
 from pysedna.controller.arguments import expect
-from pysedna.controller.custom_resource import CustomResource
+from pysedna.controller.custom_resource import CustomResource, Status
 from pysedna.controller.errors import ControllerError, TerminalError
 from pysedna.controller.operator import manifests, status
 from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind, write_checked
@@ -327,7 +327,7 @@ def _has_status(kind: Kind) -> bool:
 
 
 def _status(model: object) -> Json:
-    if isinstance(model, CustomResource) and (part := getattr(model, "status", None)) is not None:
+    if isinstance(model, CustomResource) and isinstance(part := getattr(model, "status", None), Status):
         return to_json(part)  # saves converting the spec, which may be large
     return to_json(model).get("status") or {}
 
