@@ -21,13 +21,18 @@ if TYPE_CHECKING:
 _EXIT_OVERLAP = 3
 _LONGEST = 3600
 _FILE = click.Path(dir_okay=False, path_type=Path)
-_PARTITION = {"cut": [("c1", 6)], "heal": [("c1", 32)]}
-_PRESETS: dict[str, dict[str, Any]] = {
-    "safe": _PARTITION,
-    "unsafe": {**_PARTITION, "renew": 20},
-    "pause": {"pause": [("c1", 7, 40)]},
-    "drift": {**_PARTITION, "rate": [("c2", Fraction(2))]},
-}
+
+
+def _presets(lease: int = 15) -> dict[str, dict[str, Any]]:
+    """Return the options of each preset. Its fault outlasts the lease, or nobody would take over."""
+    longer = 2 * max(0, lease - 15)
+    partition = {"cut": [("c1", 6)], "heal": [("c1", 32 + longer)]}
+    return {
+        "safe": partition,
+        "unsafe": {**partition, "renew": 20 + longer},
+        "pause": {"pause": [("c1", 7, 40 + longer)]},
+        "drift": {**partition, "rate": [("c2", Fraction(2))]},
+    }
 
 
 def _moment(text: str) -> tuple[str, int]:
@@ -59,7 +64,7 @@ def _match(pattern: str, text: str, expected: str) -> Sequence[str]:
 
 
 @click.command("simulate")
-@click.argument("preset", type=click.Choice(list(_PRESETS)), required=False)
+@click.argument("preset", type=click.Choice(list(_presets())), required=False)
 @click.option("--lease", default=15, metavar="SECONDS", help="Lease duration.")
 @click.option("--renew", default=10, metavar="SECONDS", help="Renew deadline.")
 @click.option("--retry", default=2, metavar="SECONDS", help="Retry period.")
@@ -83,15 +88,15 @@ def command(
     drift   the same with --rate c2=2: c2 takes over too early
     pause   --pause c1@7-40: c1 is suspended and cannot stop
 
-    Options replace those of the preset. The default is safe, unless there are options for faults. The exit code is 3 if
-    two leaders overlapped.
+    Options replace those of the preset, whose fault lasts longer with a longer lease. The default is safe, unless there
+    are options for faults. Times are whole seconds. The exit code is 3 if two leaders overlapped.
     """
     import tempfile
     import webbrowser
 
     context = click.get_current_context()
     if preset or not any(options[fault] for fault in ("cut", "heal", "pause", "rate")):
-        for name, value in _PRESETS[preset or "safe"].items():
+        for name, value in _presets(options["lease"])[preset or "safe"].items():
             if context.get_parameter_source(name) is ParameterSource.DEFAULT:
                 options[name] = value
     try:
