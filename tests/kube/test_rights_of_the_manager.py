@@ -65,6 +65,7 @@ POLICY = {
 }
 # What only a race, or an admission plugin instead of a request, makes use of.
 SELDOM = {
+    ("list", "", "events"),  # only while the status page shows a pod that does not start
     ("get", "", "pods"),
     ("get", "", "services"),
     ("get", "apps", "deployments"),
@@ -298,8 +299,7 @@ def test_the_story_is_played_without_one_refusal_and_every_right_is_needed(
     assert [request for request, code in requests if code in (401, 403)] == []
     used = {request for request, _ in requests}
     assert used <= granted() | granted("edge.yaml")
-    idle = {right for right in granted() - used if right[0] != "list"}
-    assert idle <= SELDOM
+    assert granted() - used <= SELDOM
     listed = {(group, resource) for verb, group, resource in granted() if verb == "list"}
     assert {("watch", *resource) for resource in listed - {("", "events")}} <= used
 
@@ -388,9 +388,9 @@ def test_an_operator_runs_under_its_derived_rights_and_needs_each_of_them(
             widgets.wait_until("shop/w", lambda found: found is None, WAIT)
     assert [request for request, code in audit.requests(OPERATOR) if code in (401, 403)] == []
 
-    # The server checks these two during an apply, so they are not in the audit log. A list may be sent as a watch.
+    # The server checks these two during an apply, so they are not in the audit log.
     implied = {("create", "", "configmaps"), ("update", "rights.example.com", "widgets/finalizers")}
-    rights = {(each.verb, each.api_group, each.resource) for each in permissions if each.verb != "list"}
+    rights = {(each.verb, each.api_group, each.resource) for each in permissions}
     eventually(lambda: rights - used() <= implied, "all other rights were used")
     widgets.create({"metadata": {"name": "v", "namespace": "shop"}, "spec": {"parts": ["c"]}})
     for verb, group, resource in implied:

@@ -16,9 +16,9 @@ PATIENCE = 30.0
 FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), not_found_cap=0.05, watch_list=True)
 
 
-@pytest.fixture
-def factory(cluster):
-    with SharedInformerFactory(cluster.client, reflector_config=FAST) as running:
+@pytest.fixture(params=[False, True], ids=["pages", "streamed"])
+def factory(cluster, request):
+    with SharedInformerFactory(cluster.client, reflector_config=replace(FAST, watch_list=request.param)) as running:
         yield running
 
 

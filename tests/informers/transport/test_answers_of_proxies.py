@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import socket
 import threading
+from dataclasses import replace
+from queue import SimpleQueue
 from typing import Any
 
 import pytest
@@ -12,7 +14,7 @@ import pytest
 from informers import BackoffConfig, ReflectorConfig, SharedInformer
 
 # A kind that is missing is taken for deleted at the second answer that says so.
-QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), not_found_cap=0.01, watch_list=True)
+QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), not_found_cap=0.01)
 PODS = "/api/v1/pods"
 RESOURCES = {
     "kind": "APIResourceList",
@@ -56,7 +58,7 @@ class ApiServer:
         self.under = "/"
         self.instead: tuple[int, object] | None = None
         self.answered_instead = threading.Semaphore(0)
-        self._watches: list[Any] = []
+        self._watches: SimpleQueue[Any] = SimpleQueue()
 
     def __call__(self, connection, request):
         path = request.path.partition("?")[0]
@@ -79,12 +81,14 @@ class ApiServer:
         if initial:
             end = {"resourceVersion": "5", "annotations": {"k8s.io/initial-events-end": "true"}}
             connection.chunk(event("BOOKMARK", {"metadata": end}))
-        self._watches.append(connection)
+        self._watches.put(connection)
         connection.wait_for_end()
 
-    def drop_watches(self) -> None:
-        while self._watches:
-            self._watches.pop().sock.shutdown(socket.SHUT_RDWR)
+    def fail(self, under: str, answer: tuple[int, object]) -> None:
+        """Wait for the watch, and drop it."""
+        watch = self._watches.get(timeout=20)
+        self.under, self.instead = under, answer
+        watch.sock.shutdown(socket.SHUT_RDWR)
 
 
 def pod(name: str, version: int) -> dict[str, Any]:
@@ -100,15 +104,17 @@ def event(type_: str, obj: object) -> bytes:
     [("/", answer) for answer in EVERYTHING.values()] + [(PODS, answer) for answer in OBJECTS_ONLY.values()],
     ids=[*EVERYTHING, *(f"{name}, of the objects alone" for name in OBJECTS_ONLY)],
 )
-def test_only_an_api_server_can_say_that_objects_are_gone(serve, connect, recorder, under, answer):
+@pytest.mark.parametrize("watch_list", [False, True], ids=["pages", "streamed"])
+def test_only_an_api_server_can_say_that_objects_are_gone(serve, connect, recorder, under, answer, watch_list):
     server = ApiServer()
     client = connect(serve(server, discovery=False))
-    informer = SharedInformer(client.resource("v1", "Pod").list_watch(), reflector_config=QUICK)
+    informer = SharedInformer(
+        client.resource("v1", "Pod").list_watch(), reflector_config=replace(QUICK, watch_list=watch_list)
+    )
     informer.add_event_handler(on_event=recorder)
     informer.start()
     recorder.wait(1)
-    server.under, server.instead = under, answer
-    server.drop_watches()
+    server.fail(under, answer)
     for _ in range(8):
         assert server.answered_instead.acquire(timeout=20)
     server.pods.append(pod("b", 6))
