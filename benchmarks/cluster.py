@@ -73,7 +73,7 @@ class Cluster:
         return self.client.resource("v1", "Namespace").create({"metadata": {"generateName": "run-"}}).name
 
     def multiply(
-        self, original: Object, prefix: str, count: int, vary: Callable[[int], Mapping[str, str]] = lambda _: {}
+        self, original: Object, prefix: str, count: int, vary: Callable[[int], Mapping[bytes, bytes]] = lambda _: {}
     ) -> str:
         """Replace an object by numbered copies, and return the resource version just before them.
 
@@ -90,8 +90,9 @@ class Cluster:
 
         def put(number: int) -> dict[str, Any]:
             value = stored
-            for old, new in {original.name: names[number], original.uid: str(uuid.uuid4()), **vary(number)}.items():
-                value = value.replace(old.encode(), new.encode())
+            identity = {original.name: names[number], original.uid: str(uuid.uuid4())}
+            for old, new in ({old.encode(): new.encode() for old, new in identity.items()} | {**vary(number)}).items():
+                value = value.replace(old, new)
             return {"requestPut": {"key": f"{folder}{names[number]}".encode(), "value": value}}
 
         for start in range(0, count, _PER_TRANSACTION):

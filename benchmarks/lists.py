@@ -30,6 +30,10 @@ No LIST request means that the list was streamed by a watch (WatchList), which n
 server's memory is all that kube-apiserver allocated meanwhile, and so the most that its heap can have grown. It
 collects its garbage before each list, so that no row pays for the one before.
 """
+ABOUT_MEMORY = """
+The peak of a process whose informer lists no pods, and {count:,} of the same pods as above. Half of their JSON is
+managedFields, which pysedna drops by default. In client-go that takes a transform.
+"""
 
 
 def compare(setting: Setting) -> Table:
@@ -57,8 +61,7 @@ def compare(setting: Setting) -> Table:
 def memory(setting: Setting) -> Table:
     """Measure what a cache needs per pod."""
     count, programs, namespace = setting.size(20_000), setting.programs, setting.cluster.new_namespace()
-    about = f"The peak of a process whose informer lists no pods, and {count:,} of the same pods as above."
-    table = Table("Memory of a cache", about)
+    table = Table("Memory of a cache", ABOUT_MEMORY.format(count=count))
     create_pods(setting.cluster, namespace, count)
 
     def growth(program: Program, first: str, *options: str) -> Figures:
@@ -68,6 +71,7 @@ def memory(setting: Setting) -> Table:
 
     rows = {
         GO: partial(growth, programs.go, "list"),
+        f"{GO}, no managedFields": partial(growth, programs.go, "strip"),
         OURS: partial(growth, programs.ours, LISTER),
         f"{OURS}, compress=False": partial(growth, programs.ours, LISTER, "compress=False"),
     }

@@ -39,11 +39,11 @@ leader election, Events nor a rate limit. The programs are in `benchmarks/peers`
 - *Restart* is the time from starting a new process until it has checked every Page, imports and lists included.
 - *Repair* is the time from deleting a ConfigMap until a watch shows the new one.
 - controller-runtime uses `CreateOrUpdate`. The row "apply" uses server-side apply, as pysedna does, which costs the
-  server more. It skips children that are up to date.
+  server more. It skips children that are up to date. Only pysedna turns off the server's search for duplicate keys.
 - pysedna's operator is that of the README with a second child, started with `pysedna run`.
 - kopf writes with the official client, whose imports are part of its memory and its restart. It needs a second handler
-  to replace deleted children, and does not repair edited ones until it restarts.
-- cloudcoil uses `ctx.ensure`, which reads each child from the server.
+  to replace deleted children, and does not repair edited ones until it restarts. It runs without uvloop.
+- cloudcoil uses `ctx.ensure`, as its documentation does, which reads each child from the server.
 """
 
 

@@ -3,6 +3,7 @@
 //	peer operator NAMESPACE   the operator, with CreateOrUpdate
 //	peer apply NAMESPACE      the operator, with server-side apply
 //	peer list NAMESPACE       an informer of pods
+//	peer strip NAMESPACE      the same without managedFields
 package main
 
 import (
@@ -14,8 +15,10 @@ import (
 	"github.com/go-logr/logr"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	toolscache "k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 )
 
 func main() {
@@ -26,18 +29,21 @@ func main() {
 	case "apply":
 		runOperator(namespace, applyChildren)
 	case "list":
-		listPods(namespace)
+		listPods(namespace, nil)
+	case "strip":
+		listPods(namespace, cache.TransformStripManagedFields())
 	default:
-		panic("expected operator, apply or list, got " + mode)
+		panic("expected operator, apply, list or strip, got " + mode)
 	}
 }
 
 // listPods starts an informer when a line arrives, and prints the number of pods when it has synced.
-func listPods(namespace string) {
+func listPods(namespace string, transform toolscache.TransformFunc) {
 	config, err := clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG"))
 	check(err)
 	clientset := kubernetes.NewForConfigOrDie(config) // asks for protobuf by default
-	factory := informers.NewSharedInformerFactoryWithOptions(clientset, 0, informers.WithNamespace(namespace))
+	factory := informers.NewSharedInformerFactoryWithOptions(
+		clientset, 0, informers.WithNamespace(namespace), informers.WithTransform(transform))
 	informer := factory.Core().V1().Pods().Informer()
 	fmt.Println("ready")
 	fmt.Scanln()
