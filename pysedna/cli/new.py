@@ -25,7 +25,7 @@ def command(name: str) -> None:
     directory = Path(name)
     if directory.exists():
         raise Failure(f"{name} already exists")
-    with needs_extra("localcluster", "a new project"):
+    with needs_extra("models", "a new project"):
         import lightkube  # noqa: F401 - the controller imports it, and is loaded below
     directory.mkdir()
     for source in (*TEMPLATE.glob("[!_.]*.*"), TEMPLATE / "Dockerfile"):
