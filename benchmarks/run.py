@@ -34,7 +34,7 @@ ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 
 INTRODUCTION = """
-`make bench` measures all of this in about twelve minutes on two idle cores, and writes this page; do not edit it. The
+`make bench` measures all of this in about 13 minutes on two idle cores, and writes this page; do not edit it. The
 first time, it also installs the other libraries into `~/.cache/pysedna/benchmarks`. To measure one table, name it:
 `make bench BENCH_ARGS=lists`.
 
