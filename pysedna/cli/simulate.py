@@ -24,7 +24,7 @@ _FILE = click.Path(dir_okay=False, path_type=Path)
 
 
 def _presets(lease: int = 15) -> dict[str, dict[str, Any]]:
-    """Return the options of each preset. Its fault outlasts the lease, or nobody would take over."""
+    """Return the options of each preset. Its fault outlasts the lease, so that another candidate takes over."""
     longer = 2 * max(0, lease - 15)
     partition = {"cut": [("c1", 6)], "heal": [("c1", 32 + longer)]}
     return {
