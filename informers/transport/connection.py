@@ -136,7 +136,7 @@ class Pool:
         self._manager = manager
         self._exchanges = _Exchanges()
         parts = urllib3.util.parse_url(url)
-        # Without TLS there is no tunnel, and the proxy needs the whole URL.
+        # A proxy forwards plain HTTP instead of tunnelling it, so it needs the whole URL.
         self._prefix = parts.url if manager.proxy and parts.scheme == "http" else parts.path or ""
         classes: dict[str, Any] = dict(manager.pool_classes_by_scheme)
         for scheme, pools in classes.items():
