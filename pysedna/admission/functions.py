@@ -61,17 +61,18 @@ def _review(webhook: Webhook, review: Request) -> Response:
 
 
 def _only_releases(review: Request) -> bool:
-    """Whether an update does nothing but remove finalizers from an object that is being deleted.
+    """Whether an update does nothing but remove finalizers.
 
-    Otherwise an object from before a stricter rule could never be deleted. Any other change is reviewed, because a
+    Otherwise an object from before a stricter rule could never be deleted, and a Job could not complete: its controller
+    removes a finalizer from each pod that has ended. Any other change is reviewed, even during a deletion, because a
     finalizer can keep an object in use for any length of time.
     """
     if review.operation != "UPDATE":
         return False
     new, old = review.object["metadata"], review.old_object["metadata"]
+    kept, before = set(new.get("finalizers") or ()), set(old.get("finalizers") or ())
     return bool(
-        old.get("deletionTimestamp")
-        and set(new.get("finalizers") or ()) <= set(old.get("finalizers") or ())
+        (kept <= before if old.get("deletionTimestamp") else kept < before)
         and new | _CHANGE_WITH_FINALIZERS == old | _CHANGE_WITH_FINALIZERS
         and review.object | {"metadata": None} == review.old_object | {"metadata": None}
     )

@@ -187,10 +187,11 @@ DELETING: Json = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
         pytest.param(pod(**DELETING, finalizers=["a"]), pod(**DELETING, image="x"), False, id="also the spec"),
         pytest.param(pod(**DELETING, finalizers=["a"]), pod(**DELETING, labels={"a": "b"}), False, id="also a label"),
         pytest.param(pod(finalizers=["a"]), pod(**DELETING), False, id="a forged timestamp"),
-        pytest.param(pod(finalizers=["a"]), pod(), False, id="not being deleted"),
+        pytest.param(pod(finalizers=["a"]), pod(), True, id="not being deleted"),
+        pytest.param(pod(finalizers=["a"]), pod(image="x"), False, id="not being deleted, also the spec"),
+        pytest.param(pod(finalizers=["a"]), pod(finalizers=["b"]), False, id="replaced"),
+        pytest.param(pod(finalizers=["a"]), pod(finalizers=["a"]), False, id="no change"),
     ],
 )
-def test_an_object_that_is_being_deleted_can_always_lose_its_finalizers(
-    old: Json, new: Json, allowed: bool, mutating: bool
-) -> None:
+def test_an_object_can_always_lose_its_finalizers(old: Json, new: Json, allowed: bool, mutating: bool) -> None:
     assert ask(Webhook(Pod, deny, mutating), new, old)["allowed"] is allowed
