@@ -6,6 +6,7 @@ store in memory. This module also builds the URL paths of the API and checks the
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -29,6 +30,7 @@ __all__ = [
     "CommandResult",
     "Request",
     "ResourceInfo",
+    "apply_body_of",
     "body_of",
     "check_scope",
     "delete_options",
@@ -50,6 +52,8 @@ _METHODS = {
     "delete": "DELETE",
     "deletecollection": "DELETE",
 }
+# JSON allows these in a string, but YAML reads them as line breaks or refuses them (YAML 1.1, sections 5.1 and 5.4).
+_SPECIAL_IN_YAML = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
 
 @dataclass(frozen=True, slots=True)
@@ -317,6 +321,12 @@ def body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str | None)
     if isinstance(obj, Object) and all(obj.get(name) for name in own):
         return obj.to_json()
     return _encode({**obj, **own})
+
+
+def apply_body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str | None) -> bytes:
+    """Like `body_of`, but return JSON that means the same in YAML, which is how the server reads an apply request."""
+    text = body_of(dict(obj), info, subresource).decode()  # an Object's own JSON may have escapes that YAML lacks
+    return _SPECIAL_IN_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", text).encode()
 
 
 def without_version(obj: Mapping[str, Any]) -> dict[str, Any]:

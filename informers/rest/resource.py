@@ -29,6 +29,7 @@ from informers.rest.request import (
     Backend,
     Request,
     ResourceInfo,
+    apply_body_of,
     body_of,
     check_scope,
     delete_options,
@@ -517,7 +518,7 @@ class Resource(Generic[ModelT]):
             query["force"] = "true"
         if not isinstance(obj, Mapping) and metadata_of(manifest).get("creationTimestamp"):  # it was read, not built
             manifest = self._complete(manifest, type(obj), key, subresource, deadline)
-        body = body_of(manifest, info, subresource)
+        body = apply_body_of(manifest, info, subresource)
         return self._send(
             Request("apply", info, key.namespace, key.name, subresource or "", query, body, _PATCH_TYPES["apply"]),
             deadline,

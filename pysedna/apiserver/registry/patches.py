@@ -3,6 +3,7 @@
 Server-side apply is in `pysedna.apiserver.apply`; here is only what reads its body.
 """
 
+import re
 from copy import deepcopy
 from typing import Any
 
@@ -24,6 +25,8 @@ APPLY = "application/apply-patch+yaml"
 _MAX_OPERATIONS = 10_000
 _MAX_COPIED = 3 << 20
 """Bytes that the copy operations of one patch may add, as in Kubernetes. A few dozen can fill any memory."""
+_MAY_DIFFER_IN_YAML = re.compile(rb"[\x7f-\xff]|\\u[dD]")
+"""Kubernetes reads the body of an apply request as YAML. Without these, the faster JSON parser has the same result."""
 
 
 def check(media_type: str, *, custom: bool) -> None:
@@ -56,13 +59,15 @@ def apply(media_type: str, patch: Any, target: Json, schema: Schema) -> Json:
 
 def read(media_type: str, body: bytes) -> Any:
     """Decode a patch. Raises 400 if it is malformed."""
+    if media_type != APPLY or not _MAY_DIFFER_IN_YAML.search(body):
+        try:
+            return documents.read(body)
+        except ValueError as error:
+            if media_type != APPLY:
+                raise BadRequestError(f"error decoding patch: {error}") from error
     try:
-        return documents.read(body)
-    except ValueError as error:
-        if media_type != APPLY:
-            raise BadRequestError(f"error decoding patch: {error}") from error
-    try:
-        return documents.normalize(yaml.load(body))
+        # The marker keeps `load` from falling back to JSON, which kubectl does and the server does not.
+        return documents.normalize(yaml.load(b"--- " + body if body.startswith(b"{") else body))
     except ValueError as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error
 
