@@ -6,7 +6,7 @@ import logging
 import threading
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from qrm.bpf import Kill
 from qrm.oom.order import Container
@@ -19,7 +19,7 @@ _log = logging.getLogger(__name__)
 
 _REMEMBERED = 100
 
-Record = Callable[[Mapping[str, Any], str, str, str], None]
+Record = Callable[[Mapping[str, Any], Literal["Warning"], str, str], None]
 """Records an Event: `record(pod, "Warning", "Reason", "message")`. Must not block."""
 
 

@@ -45,6 +45,7 @@ def reconcile(app: App, context: Context) -> Result | None:
     app.status.set("Ready", True, reason="Running")
     app.status.set("Ready", "true", reason="Running")  # mistake: the API spells it "True"
     app.status.set("Ready", True)  # mistake: a condition needs a reason
+    context.recorder.event(app, "Error", "Failed", "no image")  # mistake: the type is Normal or Warning
 
     deployment = assert_type(context.apply_children(children(app))[apps.Deployment], apps.Deployment)
     print(deployment.status.readyReplicas)  # mistake: a new child has no status

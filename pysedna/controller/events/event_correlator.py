@@ -12,7 +12,7 @@ import hashlib
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Literal
 
 from cachetools import LRUCache
 
@@ -27,6 +27,8 @@ MESSAGE_LIMIT = 1024  # the API server refuses longer ones
 COMBINED = "(combined from similar events): "
 _SUBDOMAIN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 
+EventType = Literal["Normal", "Warning"]
+
 
 @dataclass(frozen=True, slots=True)
 class EventRecord:
@@ -34,7 +36,7 @@ class EventRecord:
 
     component: str
     involved: tuple[tuple[str, str], ...]  # the fields of involvedObject, sorted
-    type: str
+    type: EventType
     reason: str
     message: str
 

@@ -15,7 +15,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, get_args
 
 from informers import ObjectKey
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
@@ -23,7 +23,14 @@ from informers.objects.models import to_json
 from informers.objects.timestamps import rfc3339
 from informers.redaction import redact
 from pysedna.controller.arguments import expect, is_kind
-from pysedna.controller.events.event_correlator import MESSAGE_LIMIT, Correlator, EventRecord, Write, involved_object
+from pysedna.controller.events.event_correlator import (
+    MESSAGE_LIMIT,
+    Correlator,
+    EventRecord,
+    EventType,
+    Write,
+    involved_object,
+)
 from pysedna.controller.events.metrics import EventMetrics
 from workqueue.fork import after_fork
 
@@ -35,7 +42,7 @@ QUEUE_SIZE = 1000
 TRIES = 12
 RETRY_SECONDS = 10.0
 RECENT = 200
-TYPES = ("Normal", "Warning")
+TYPES = get_args(EventType)
 
 
 class EventRecorder:
@@ -49,7 +56,7 @@ class EventRecorder:
         self.component = component
         self._submit = submit
 
-    def event(self, obj: object, type: str, reason: str, message: str) -> None:
+    def event(self, obj: object, type: EventType, reason: str, message: str) -> None:
         """Record an event about an object. Never blocks.
 
         :param obj: an `informers.Object`, a model, or a dict with apiVersion, kind and metadata

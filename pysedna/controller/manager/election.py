@@ -22,6 +22,7 @@ from leaderelection import NotLeading
 from leaderelection.metrics import MetricsProvider
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import LeadershipLost
+from pysedna.controller.events.event_correlator import EventType
 from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.manager.runnables import RunnableGroup
 
@@ -176,7 +177,7 @@ class Campaign:
             self._record(leadership, "Warning", f"lost the lease: {leadership.lost}")
         self._on_failure(LeadershipLost(f"{self.identity} lost the {self._lease}: {leadership.lost}; {now}"))
 
-    def _record(self, leadership: leaderelection.Leadership, type_: str, what: str) -> None:
+    def _record(self, leadership: leaderelection.Leadership, type_: EventType, what: str) -> None:
         key, uid = self._lease.key, leadership.token.lease_uid
         metadata = {"namespace": key.namespace, "name": key.name, "uid": uid}
         lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata}
