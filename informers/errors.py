@@ -31,6 +31,7 @@ InformersError
 ├── YAMLError                        (also ValueError) the text is not YAML that kubectl would read
 ├── SelectorError                    (also ValueError) invalid label or field selector
 ├── ScopeError                       (also ValueError) a cluster-scoped kind was requested in a namespace
+├── InvalidNameError                 (also ValueError) a name or namespace cannot be part of a URL
 ├── CommandError                     a command in a container failed
 ├── ClientClosed                     the client was closed
 ├── SyncError                        a cache did not sync; the message says why
@@ -73,6 +74,7 @@ __all__ = [
     "InformersError",
     "InternalError",
     "InvalidError",
+    "InvalidNameError",
     "KindNotFoundError",
     "MalformedObjectError",
     "MalformedResponseError",
@@ -468,6 +470,14 @@ class SelectorError(InformersError, ValueError):
 
 class ScopeError(InformersError, ValueError):
     """A cluster-scoped kind was requested in a namespace; the message names both."""
+
+
+class InvalidNameError(InformersError, ValueError):
+    """No object can have this name or namespace, so no request was sent.
+
+    As in client-go, it must not be empty, "." or "..", or contain "/" or "%". Otherwise a name from a user's spec could
+    address a subresource or a whole collection.
+    """
 
 
 class CommandError(InformersError):

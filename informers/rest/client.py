@@ -20,7 +20,7 @@ from informers.objects.object import Object
 from informers.objects.source import FieldCache
 from informers.redaction import redact_url
 from informers.rest.http_backend import HttpBackend
-from informers.rest.request import Backend, Command, CommandResult, Request, ResourceInfo, check_scope, query_of
+from informers.rest.request import Backend, Command, CommandResult, Request, ResourceInfo, check_key, query_of
 from informers.rest.resource import Resource
 from informers.transport.config import InClusterSource, Source, UrlSource
 from informers.transport.impersonation import Impersonation
@@ -399,7 +399,7 @@ class Client:
 
 def _pod_request(verb: str, pod: ObjectKey | str, subresource: str, query: Mapping[str, str]) -> Request:
     key = as_key(pod)
-    check_scope(_PODS, key)
+    check_key(_PODS, key)
     return Request(verb, _PODS, key.namespace, key.name, subresource, query, accept="application/json, */*")
 
 

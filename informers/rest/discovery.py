@@ -7,6 +7,7 @@ because a CRD may be installed at any moment. Thread-safe; two threads may send 
 from __future__ import annotations
 
 import logging
+import re
 import threading
 from collections.abc import Callable, Iterator
 from itertools import chain
@@ -22,6 +23,7 @@ from workqueue.fork import after_fork
 __all__ = ["Discovery"]
 
 _log = logging.getLogger(__name__)
+_API_VERSION = re.compile(r"(?:[\w-][\w.-]*/)?[\w-][\w.-]*", re.ASCII)
 
 Fetch = Callable[[str, float | None], bytes]
 
@@ -131,6 +133,8 @@ class Discovery:
             yield from dict.fromkeys(version.groupVersion for version in [*preferred, *(group.versions or ())])
 
     def _group_version(self, api_version: str, timeout: float | None) -> list[ResourceInfo]:
+        if not _API_VERSION.fullmatch(api_version):  # it may come from an owner reference, and becomes part of a path
+            return []
         deadline = Deadline(timeout)
         try:
             listed = self._decode(group_path(api_version), _ApiResourceList, deadline.left()).resources or []

@@ -190,7 +190,7 @@ def _names_object(error: ApiError) -> bool:
 
 
 def _serves(info: ResourceInfo, subresource: str) -> bool:
-    return not subresource or subresource.partition("/")[0] in info.subresources
+    return not subresource or subresource in info.subresources
 
 
 def _call(request: Request) -> Call:

@@ -15,12 +15,13 @@ from urllib.parse import quote
 
 import msgspec
 
-from informers.errors import ScopeError
+from informers.errors import InvalidNameError, ScopeError
 from informers.key import ObjectKey
 from informers.list_watch import Outage, WatchListSupport, WatchStream
 from informers.objects.object import Object
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.objects.views import plain
+from informers.redaction import brief_repr
 from informers.rest.decoder import ObjectDecoder
 from informers.transport.connection import Cancellation
 
@@ -32,7 +33,8 @@ __all__ = [
     "ResourceInfo",
     "apply_body_of",
     "body_of",
-    "check_scope",
+    "check_key",
+    "check_name",
     "delete_options",
     "query_of",
     "key_of",
@@ -98,7 +100,7 @@ def group_path(api_version: str) -> str:
 @dataclass(frozen=True, slots=True)
 class Request:
     """One request. `verb` is the Kubernetes verb. An empty namespace means all namespaces, or a cluster-scoped
-    resource.
+    resource. Raises InvalidNameError if a part would change the meaning of the path.
     """
 
     verb: str
@@ -112,6 +114,11 @@ class Request:
     accept: str = "application/json"
     about: ObjectKey | None = None
     """The key of the object to create, whose name is only in the body."""
+
+    def __post_init__(self) -> None:
+        for what, value in (("namespace", self.namespace), ("name", self.name), ("subresource", self.subresource)):
+            if value:
+                check_name(f"{self.info.kind} {what}", value)
 
     @property
     def method(self) -> str:
@@ -284,11 +291,25 @@ def key_of(obj: Mapping[str, Any], info: ResourceInfo) -> ObjectKey:
     """Return the key of an object that is to be written; its name may be empty. Raises ValueError for a wrong scope."""
     metadata = metadata_of(obj)
     key = ObjectKey(metadata.get("namespace") or "", metadata.get("name") or "")
-    check_scope(info, key)
+    _check_scope(info, key)
     return key
 
 
-def check_scope(info: ResourceInfo, key: ObjectKey) -> None:
+def check_name(what: str, name: str) -> None:
+    """Raise InvalidNameError unless `name` is one segment of a path, like client-go's ``IsValidPathSegmentName``."""
+    if name in ("", ".", "..") or "/" in name or "%" in name:
+        raise InvalidNameError(f"{what} {brief_repr(name)}: must not be empty, '.' or '..', or contain '/' or '%'")
+
+
+def check_key(info: ResourceInfo, key: ObjectKey) -> None:
+    """Raise ValueError unless an object of the resource could have this key."""
+    _check_scope(info, key)
+    check_name(f"{info.kind} name", key.name)
+    if key.namespace:
+        check_name(f"{info.kind} namespace", key.namespace)
+
+
+def _check_scope(info: ResourceInfo, key: ObjectKey) -> None:
     """Raise ValueError if a namespace is missing, or given for a cluster-scoped kind."""
     if info.namespaced and not key.namespace:
         raise ValueError(f"{info.kind} {key.name!r} needs a namespace, in its metadata or in a key 'namespace/name'")

@@ -20,7 +20,7 @@ from informers.list_watch import ObjectList, WatchStream
 from informers.objects.compression import Compression
 from informers.objects.models import ModelT, from_object, to_json
 from informers.objects.object import Object
-from informers.objects.selectors import FieldSelector, LabelSelector
+from informers.objects.selectors import FieldRequirement, FieldSelector, LabelSelector
 from informers.objects.source import FieldCache
 from informers.objects.unknown_fields import keep_unknown_fields
 from informers.objects.views import plain
@@ -31,7 +31,8 @@ from informers.rest.request import (
     ResourceInfo,
     apply_body_of,
     body_of,
-    check_scope,
+    check_key,
+    check_name,
     delete_options,
     key_of,
     metadata_of,
@@ -69,10 +70,10 @@ class Resource(Generic[ModelT]):
     """One resource of an API server. Created by `Client.resource`; does no I/O until the first call. Thread-safe.
 
     Keys are `ObjectKey`s or strings: ``namespace/name``, or ``name`` for cluster-scoped kinds. Invalid arguments
-    raise ValueError before anything is sent. Every call raises a subclass of `ApiError` if the server returns an error
-    (`KindNotFoundError` while it does not serve the kind), a subclass of `TransportError` if no response arrives, and
-    `MalformedResponseError` if the response is invalid. For writes, `maybe_applied` of the error says whether the write
-    may have taken effect.
+    raise ValueError (for a name, `InvalidNameError`) before anything is sent. Every call raises a subclass of
+    `ApiError` if the server returns an error (`KindNotFoundError` while it does not serve the kind), a subclass of
+    `TransportError` if no response arrives, and `MalformedResponseError` if the response is invalid. For writes,
+    `maybe_applied` of the error says whether the write may have taken effect.
 
     The resource of a model class returns models, except in `watch` and `list_watch`. It raises `MalformedObjectError`
     if an object does not match the class, even if that is the result of a successful write.
@@ -341,7 +342,9 @@ class Resource(Generic[ModelT]):
         :raises Timeout: the predicate did not hold in time; the message has the last failure, if any
         """
         key = as_key(key)
-        selected: dict[str, Any] = {"namespace": key.namespace or None, "field_selector": f"metadata.name={key.name}"}
+        check_name(f"{self._name} name", key.name)
+        by_name = str(FieldRequirement("metadata.name", key.name))
+        selected: dict[str, Any] = {"namespace": key.namespace or None, "field_selector": by_name}
         read, open_watch = partial(self._untyped().list, **selected), partial(self.watch, **selected)
 
         def decode(obj: Object | None) -> ModelT | None:
@@ -639,7 +642,7 @@ class Resource(Generic[ModelT]):
     ) -> Request:
         key = as_key(key)
         info = self.info(timeout=deadline.left())
-        check_scope(info, key)
+        check_key(info, key)
         return Request(verb, info, key.namespace, key.name, subresource or "", query or {}, body, content_type)
 
     def _send(self, request: Request, deadline: Deadline) -> ModelT:

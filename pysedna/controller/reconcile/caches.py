@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from informers import FieldSelector, GroupVersionKind, LabelSelector, NotFoundError, Object, ObjectKey, SharedInformer
 from informers.cache.failure import FailureKind
-from informers.rest.request import check_scope
+from informers.rest.request import check_key
 from pysedna.controller.reconcile.seen_secrets import SeenSecrets
 from pysedna.controller.reconcile.watches import CacheOptions
 
@@ -113,7 +113,7 @@ class CachedReader:
                         self.seen_secrets.add(kind, obj)
                         return obj
                     if cache.has_all(key.namespace):
-                        check_scope(self._client.resource(kind).info(), key)  # discovery is cached
+                        check_key(self._client.resource(kind).info(), key)  # discovery is cached
                         return None
         raise CacheMiss
 

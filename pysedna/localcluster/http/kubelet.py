@@ -11,7 +11,7 @@ from pathlib import Path
 
 from aiohttp import web
 
-from informers import ApiError, Client, NotFoundError, ObjectKey, Resource
+from informers import ApiError, Client, InvalidNameError, NotFoundError, ObjectKey, Resource
 from informers.kinds import POD
 from informers.objects.views import Json
 from pysedna.localcluster.errors import StartError
@@ -73,3 +73,5 @@ async def _handle(access: PodAccess, pods: Resource, request: web.BaseRequest, b
         return await access.handle(request.clone(rel_url=url), subresource, read)
     except ApiError as error:
         return web.Response(status=error.status, text=error.to_status()["message"])
+    except InvalidNameError as error:
+        return web.Response(status=404, text=str(error))

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from informers import ObjectKey
-from informers.errors import NotFoundError
+from informers.errors import InvalidNameError, NotFoundError
 from informers.objects.quantity import parse_quantity
 from informers.objects.views import JsonView
 from pysedna.localcluster.errors import CreateContainerError
@@ -83,7 +83,7 @@ class Launcher:
         def read(kind: str, name: str) -> dict[str, bytes] | None:
             try:
                 obj = self._client.resource("v1", kind).get(ObjectKey(pod["metadata"]["namespace"], name))
-            except NotFoundError:
+            except (NotFoundError, InvalidNameError):
                 return None
             plain, encoded = obj.get("data") or {}, obj.get("binaryData") or {}
             if kind == "Secret":

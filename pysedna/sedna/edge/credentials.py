@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Callable, Iterable, Mapping
 
-from informers import Client, ForbiddenError, NotFoundError, Object, ObjectKey
+from informers import Client, ForbiddenError, InvalidNameError, NotFoundError, Object, ObjectKey
 from pysedna.controller import EventRecorder
 from pysedna.sedna.edge.claims import EdgeSink
 from pysedna.sedna.edge.errors import InsecureConnection, InvalidCredential
@@ -18,7 +18,7 @@ _SENT = (*_NEEDED, "s3-usehttps")
 def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
     """Return the S3 settings in the Secret that an object names; None if it names none.
 
-    Raises NotFoundError, and InvalidCredential for a Secret that would make a local controller crash.
+    Raises NotFoundError, InvalidNameError, and InvalidCredential for a Secret that would make a local controller crash.
     """
     name = obj["spec"].get("credentialName")
     if not name:
@@ -42,9 +42,9 @@ def claim_with_credentials(
     owner = Key.of(obj)
     try:
         sink.claim(owner, wanted())
-    except (NotFoundError, InvalidCredential, InsecureConnection) as error:
+    except (NotFoundError, InvalidNameError, InvalidCredential, InsecureConnection) as error:
         sink.claim(owner, {})
-        reason = "SecretNotFound" if isinstance(error, NotFoundError) else type(error).__name__
+        reason = "SecretNotFound" if isinstance(error, NotFoundError | InvalidNameError) else type(error).__name__
         message = f"the node does not get this {owner.kind}: {error}"
         recorder.event(obj, "Warning", reason, message)
         return message

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeAlias
 
-from informers import Client, KindNotFoundError, NotFoundError, ObjectKey
+from informers import Client, InvalidNameError, KindNotFoundError, NotFoundError, ObjectKey
 from informers.errors import ApiError, ConflictError
 from informers.kinds import POD
 from pysedna.controller import Context, Controller, Manager, TerminalError, rfc3339
@@ -97,7 +97,7 @@ class ReportWriter:
                 resource.patch(name, {"metadata": version, "status": fields}, subresource="status")
             if kind == "FederatedLearningJob":
                 _write_model_metrics(context.client, obj, reports, now)
-        except NotFoundError:
+        except (NotFoundError, InvalidNameError):
             pass
         except ApiError as error:
             if error.retriable or isinstance(error, ConflictError | KindNotFoundError) or error.status in (401, 403):
@@ -138,7 +138,7 @@ class _LiveObjects:
     def spec(self, kind: str, name: str) -> Mapping[str, Any]:
         try:
             return dict(self.client.resource(API_VERSION, kind).get(ObjectKey(self.namespace, name))["spec"])
-        except NotFoundError:
+        except (NotFoundError, InvalidNameError):
             return {}
 
     def nodes(self, labels: Mapping[str, str]) -> Iterable[str]:

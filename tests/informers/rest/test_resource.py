@@ -13,6 +13,7 @@ from informers import (
     ExpiredError,
     FieldSelector,
     ForbiddenError,
+    InvalidNameError,
     KindNotFoundError,
     LabelSelector,
     NotFoundError,
@@ -23,6 +24,7 @@ from informers import (
     retry_on_conflict,
 )
 from informers.errors import ConnectionReset, ScopeError
+from informers.rest.discovery import Discovery
 from pysedna.testing import FakeClient
 
 
@@ -345,3 +347,55 @@ def test_all_writes_take_the_same_options():
         assert {"dry_run", "field_manager", "field_validation", "timeout"} <= set(inspect.signature(verb).parameters)
     for verb in (Resource.get, Resource.list, Resource.iterate, Resource.watch, Resource.delete, Resource.wait_until):
         assert "timeout" in inspect.signature(verb).parameters
+
+
+CALLS_WITH_A_KEY = {
+    "get": lambda client, pods, key: pods.get(key),
+    "patch": lambda client, pods, key: pods.patch(key, {}),
+    "delete": lambda client, pods, key: pods.delete(key),
+    "replace": lambda client, pods, key: pods.replace({"metadata": key._asdict()}, unconditional=True),
+    "apply": lambda client, pods, key: pods.apply({"metadata": key._asdict()}, field_manager="test"),
+    "evict": lambda client, pods, key: pods.create({"metadata": key._asdict()}, subresource="eviction"),
+    "wait": lambda client, pods, key: pods.wait_until(key, lambda pod: True),
+    "logs": lambda client, pods, key: client.logs(key),
+    "exec": lambda client, pods, key: client.exec(key, ["true"]),
+}
+
+
+@pytest.mark.parametrize("call", CALLS_WITH_A_KEY)
+def test_a_key_that_could_address_something_else_is_refused(client, call):
+    pods = client.resource("v1", "Pod")
+    for name in ("a/status", "/", ".", "..", "a%2Fstatus"):
+        for key in (ObjectKey("ns", name), ObjectKey(name, "a")):
+            with pytest.raises(InvalidNameError, match=f"Pod name(space)? '{name}': must not"):
+                CALLS_WITH_A_KEY[call](client, pods, key)
+    with pytest.raises(ValueError, match="name"):  # it would address the collection
+        CALLS_WITH_A_KEY[call](client, pods, ObjectKey("ns", ""))
+    assert not client.actions
+
+
+def test_a_namespace_or_subresource_that_could_address_something_else_is_refused(client, maps):
+    for call in (
+        maps.list,
+        maps.watch,
+        maps.delete_collection,
+        lambda namespace: maps.create(config_map("a", namespace)),
+    ):
+        with pytest.raises(InvalidNameError, match="namespace"):
+            call(namespace="ns/secrets")
+    with pytest.raises(InvalidNameError, match="subresource"):
+        maps.get("ns/a", subresource="../b")
+    assert not client.actions
+
+
+@pytest.mark.parametrize("name", ["system:a b?#", "...", "a,metadata.name!=b"])
+def test_any_other_name_addresses_its_object(cluster, namespace, name):
+    roles = cluster.client.resource("rbac.authorization.k8s.io/v1", "Role")
+    role = roles.create({"metadata": {"name": name, "namespace": namespace}})
+    assert roles.get(role.key).uid == roles.wait_until(role.key, lambda role: True).uid == role.uid
+
+
+@pytest.mark.parametrize("api_version", ["v1/../../api/v1", "../api/v1", "v1?a", "v1#a", "v%31", "v1/", "..", ""])
+def test_an_api_version_that_could_address_something_else_is_not_requested(api_version):
+    with pytest.raises(KindNotFoundError):
+        Discovery(lambda path, timeout: pytest.fail(path)).resolve(api_version, kind="Pod", timeout=None)

@@ -59,8 +59,8 @@ def test_a_request_and_its_answer(serve, connect, traces):
 
 def test_names_are_quoted_in_paths(serve, connect):
     server = serve(lambda connection, request: connection.answer(STORED))
-    connect(server).resource("v1", "Node").get(ObjectKey("", "a b/../c?d"))
-    assert server.asked[-1].path == "/api/v1/nodes/a%20b%2F..%2Fc%3Fd"
+    connect(server).resource("v1", "Node").get(ObjectKey("", "a b#c?d"))
+    assert server.asked[-1].path == "/api/v1/nodes/a%20b%23c%3Fd"
 
 
 def test_nothing_listens(connect):

@@ -6,8 +6,8 @@ import pytest
 
 from informers import ForbiddenError, Object
 from pysedna.sedna.edge import Claims, EdgeObject
-from pysedna.sedna.edge.credentials import claim_with_credentials
-from pysedna.testing import FakeRecorder
+from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
+from pysedna.testing import FakeClient, FakeRecorder
 
 
 def test_an_event_says_that_the_manager_may_not_read_secrets() -> None:
@@ -23,3 +23,18 @@ def test_an_event_says_that_the_manager_may_not_read_secrets() -> None:
     (event,) = recorder.events
     assert (event.type, event.reason) == ("Warning", "SecretForbidden")
     assert "cannot get resource secrets" in event.message
+
+
+def test_an_event_says_that_no_secret_can_have_the_name() -> None:
+    metadata, spec = {"name": "d", "namespace": "ns", "uid": "u"}, {"credentialName": "other/s3"}
+    data = Object.from_dict({"apiVersion": "sedna.io/v1alpha1", "kind": "Dataset", "metadata": metadata, "spec": spec})
+    recorder = FakeRecorder()
+
+    def wanted() -> dict[str, list[EdgeObject]]:
+        credential_of(data, FakeClient())
+        return {}
+
+    claim_with_credentials(Claims(), data, wanted, recorder)
+    (event,) = recorder.events
+    assert event.reason == "SecretNotFound"
+    assert "Secret name 'other/s3': must not" in event.message
