@@ -16,6 +16,8 @@ import traceback
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from informers.escapes import find_escaped
+
 __all__ = [
     "REDACTED",
     "brief_repr",
@@ -110,17 +112,25 @@ def redact(text: str, secrets: Iterable[str] = ()) -> str:
     """Return a text without credentials in URLs, bearer tokens, private keys and the data of printed Secrets.
 
     :param text: the whole text. Shorten it afterwards: a URL that is cut off in its password cannot be recognized.
-    :param secrets: further values to remove, such as the token of a request; ignored if shorter than 6 characters
+    :param secrets: further values to remove, such as the token of a request; ignored if shorter than 6 characters.
+        They are also found if they are escaped for JSON, Go, Python, a URL or HTML.
     """
-    for secret in sorted(secrets, key=len, reverse=True):
-        if len(secret) >= _SHORTEST_SECRET:
-            text = text.replace(secret, REDACTED)
+    text = _redact_values(text, [secret for secret in secrets if len(secret) >= _SHORTEST_SECRET])
     if _SECRET_KIND.search(text):
         text = _SECRET_DATA.sub(rf"\1{REDACTED}", text)
     text = _URL.sub(_redact_url_in_text, text)
     for pattern in _TOKENS:
         text = pattern.sub(rf"\1{REDACTED}", text)
     return text
+
+
+def _redact_values(text: str, values: list[str]) -> str:
+    kept, position = [], 0
+    for start, end in sorted(find_escaped(text, values)):
+        if start >= position:
+            kept.append(text[position:start])
+        position = max(position, end)
+    return REDACTED.join([*kept, text[position:]])
 
 
 def _redact_url_in_text(match: re.Match[str]) -> str:

@@ -1,10 +1,14 @@
 """The rules of `informers.redaction`."""
 
+import html
 import json
 import pprint
 from functools import partial
+from urllib.parse import quote, quote_plus
 
 import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
 
 from informers import yaml
 from informers.redaction import brief_repr, redact, redact_secret_message, redact_url
@@ -81,3 +85,38 @@ def test_a_secret_that_is_printed_on_several_lines_is_redacted(render, field):
     text = redact(f"cannot use\n{render(secret)}\nnext message")
     assert "MARKER" not in text
     assert text.endswith("\nnext message")
+
+
+ENCODERS = {
+    "JSON": lambda text: json.dumps(text)[1:-1],
+    "JSON of Go": lambda text: json.dumps(text, ensure_ascii=False)[1:-1].translate(
+        {ord(character): f"\\u{ord(character):04x}" for character in "&<>\u2028"}
+    ),
+    "repr": lambda text: repr(text)[1:-1],
+    "repr of bytes": lambda text: repr(text.encode())[2:-1],
+    "path": partial(quote, safe="/+&"),
+    "query": quote_plus,
+    "HTML": html.escape,
+}
+
+
+@given(
+    middle=st.text(st.sampled_from("\0\a\n \"%&'+/<\\\x7f\x85é\u2028😀\U000e0001nux41") | st.characters(codec="utf-8")),
+    layers=st.lists(st.sampled_from(list(ENCODERS)), max_size=4),
+)
+@example(middle="%41\\n&amp;", layers=["query", "JSON of Go", "repr"])
+def test_a_known_secret_is_removed_however_it_is_escaped(middle, layers):
+    secret = f"<pass{middle}word\\"
+    spelling = secret
+    for layer in layers:
+        spelling = ENCODERS[layer](spelling)
+    text = f"a\\n%20&lt; ({spelling}) b\\u0026 ({spelling})"
+    assert redact(text, [secret]) == "a\\n%20&lt; ([redacted]) b\\u0026 ([redacted])"
+
+
+def test_a_known_secret_is_removed_when_go_quotes_it():
+    assert redact(r'got "\a\v\x00\x7f\u0085é\U000e0001\""', ['\a\v\0\x7f\x85é\U000e0001"']) == 'got "[redacted]"'
+
+
+def test_secrets_that_overlap_are_both_removed():
+    assert redact("(abcdefghi)", ["abcdef", "defghi"]) == "([redacted])"

@@ -26,7 +26,7 @@ class SeenSecrets:
             self._seen.extend(objects)
 
     def values(self) -> set[str]:
-        """Return each value in the forms that a message may have: as text, as its repr, and in base64."""
+        """Return each value as text, as the repr of its bytes, and in base64. `redact` knows how these get escaped."""
         found: set[str] = set()
         for seen in list(self._seen):
             with suppress(ValueError, TypeError, AttributeError):  # a malformed one must not hide the failure
@@ -40,4 +40,4 @@ def _spellings(secret: Mapping[str, Any]) -> Iterator[str]:
     values = [text.encode() for text in (secret.get("stringData") or {}).values()]
     for value in (*values, *map(base64.b64decode, (secret.get("data") or {}).values())):
         text = value.decode(errors="replace").strip()
-        yield from (text, repr(text)[1:-1], repr(value)[2:-1], base64.b64encode(value).decode())
+        yield from (text, repr(value)[2:-1], base64.b64encode(value).decode())
