@@ -72,10 +72,10 @@ _HARMLESS_PHRASES = (
     r"Precondition failed: \w{1,20} in precondition: [\w-]{0,36}, \w{1,20} in object meta: [\w-]{0,36}",
     rf"User {_TEXT} cannot \w{{1,20}} resource {_TEXT} in API group {_TEXT}",
     rf'in the namespace "{_NAME}"|at the cluster scope',
-    rf"unable to create new content in namespace {_NAME} because it is being terminated",
-    r"exceeded quota: [\w.-]+(?:, (?:requested|used|limited): [\w/]+=\d+)*",
+    rf"(?:unable to create new content in )?namespace {_NAME} (?:because it )?is being terminated",
     rf'admission webhook "{_NAME}" denied the request|failed calling webhook "{_NAME}"',
-    rf"ValidatingAdmissionPolicy '{_NAME}' with binding '{_NAME}'(?: denied request)?",
+    rf"""\b(?:ValidatingAdmissionP|p)olicy ['"]{_NAME}['"](?: with binding '{_NAME}')? denied request""",
+    rf"ValidatingAdmissionPolicy '{_NAME}' with binding '{_NAME}'",
     r"connection refused|context deadline exceeded|request timed out|certificate signed by unknown authority",
     rf"(?:\b{_FIELD}: )?(?:(?:Invalid|Required|Unsupported|Duplicate) value|Forbidden|Too long)",
     r"field is immutable(?: when `immutable` is set)?|may not be more than \d+ (?:bytes|characters)",
@@ -90,6 +90,9 @@ _HARMLESS_PHRASES = (
     r"^Expected `[\w |]+`(?:, got `\w+`)?|^Object missing required field `[\w.-]+`|at `\$[\w.\[\]-]*`$",
 )
 _HARMLESS = re.compile(f"({'|'.join(_HARMLESS_PHRASES)})")
+# A 403 of an authorizer, which never sees the object, or of a built-in admission plugin, which never quotes its data.
+# The message of a webhook begins differently, and that of an admission policy has "denied request".
+_FORBIDDEN_BY_SERVER = re.compile(rf'[a-z0-9.]{{1,253}}(?: "{_NAME}")? is forbidden: (?!.*denied request)', re.DOTALL)
 _SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")
 
 
@@ -149,8 +152,12 @@ def is_secret_path(path: str) -> bool:
 def redact_secret_message(message: str) -> str:
     """Return an error or warning about a Secret with only the API server's own phrases: which field, and which rule.
 
+    The reason for a 403 is kept whole, unless it comes from a webhook or an admission policy.
+
     :param message: the server's text, which may quote a value
     """
+    if _FORBIDDEN_BY_SERVER.match(message):
+        return message
     parts = _HARMLESS.split(message)
     for index in range(0, len(parts), 2):  # the text between the phrases
         if not _SEPARATORS.fullmatch(parts[index]):

@@ -67,11 +67,23 @@ def test_a_url_need_not_be_valid(url: str) -> None:
         'Apply failed with 1 conflict: conflict with "other": .data.password',
         ' "" is invalid: patch: Invalid value: *: illegal base64 data at input byte 4',
         'admission webhook "w.example.com" denied the request: *',
+        'secrets is forbidden: User "u" cannot create resource "secrets": RBAC: role "missing" not found',
+        'secrets "a" is forbidden: cannot set an ownerRef on a resource you can\'t delete: , <nil>',
+        'secrets "a" is forbidden: exceeded quota: q, requested: count/secrets=1,secrets=1, limited: secrets=1k',
+        "secrets \"a\" is forbidden: ValidatingAdmissionPolicy 'p' with binding 'b' denied request: *",
+        "secrets \"a\" is forbidden: ValidatingAdmissionPolicy 'p' denied request: *",
+        "secrets \"a\" is forbidden: policy 'p' with binding 'b' denied request: *",
+        'secrets "a" is forbidden: policy "p" denied request: *',
         "*",
     ],
 )
 def test_a_message_about_a_secret_keeps_the_field_and_the_rule(message: str) -> None:
     assert redact_secret_message(message.replace("*", "hunter2 is weak")) == message.replace("*", "[redacted]")
+
+
+def test_a_webhook_that_answers_like_the_server_is_still_redacted() -> None:
+    denied = 'admission webhook "w" denied the request: '
+    assert redact_secret_message(f'{denied}secrets "a" is forbidden: hunter2 is weak') == f"{denied}[redacted]"
 
 
 def test_a_wrong_argument_is_shown_without_the_values_of_mappings() -> None:
