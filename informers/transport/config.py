@@ -157,7 +157,9 @@ def make_endpoint(
     outdated = server.certificates.authority is None and isinstance(failure, TlsError)
     if previous is not None and previous.settings == server and not outdated:
         return replace(previous, headers=lambda: headers, expires=expires)
-    pool = Pool(server.url, (create_pool or open_pool)(server))
+    verifies = server.verify and urlsplit(server.url).scheme == "https"
+    fallbacks = server.certificates.fallback_contexts() if verifies else []
+    pool = Pool(server.url, (create_pool or open_pool)(server), fallbacks)
     return Endpoint(server.url, pool, lambda: headers, expires, server)
 
 

@@ -15,7 +15,7 @@ import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -36,6 +36,7 @@ _READ_BUFFER = 1 << 16
 _PIECE = 1 << 18
 _LONGEST_TRAILERS = 1 << 16
 _MAX_WARNING_BYTES = 1 << 18
+_SIGNATURE_FAILURE = 7  # OpenSSL's X509_V_ERR_CERT_SIGNATURE_FAILURE
 # Most headers of an API server are of no use here, and the `email` package takes long to parse each.
 _UNUSED_HEADERS = frozenset(
     (b"audit-id", b"cache-control", b"date", b"x-kubernetes-pf-flowschema-uid", b"x-kubernetes-pf-prioritylevel-uid")
@@ -129,9 +130,12 @@ class _Exchanges(threading.local):
 
 
 class Pool:
-    """The connections to the server at `url`, as configured by `manager`, which must not have any yet. Thread-safe."""
+    """The connections to the server at `url`, as configured by `manager`, which must not have any yet. Thread-safe.
 
-    def __init__(self, url: str, manager: urllib3.PoolManager) -> None:
+    If the server's certificate cannot be verified, the handshake is repeated with each of the `fallbacks`.
+    """
+
+    def __init__(self, url: str, manager: urllib3.PoolManager, fallbacks: Sequence[ssl.SSLContext] = ()) -> None:
         self._url = url
         self._manager = manager
         self._exchanges = _Exchanges()
@@ -139,8 +143,9 @@ class Pool:
         # A proxy forwards plain HTTP instead of tunnelling it, so it needs the whole URL.
         self._prefix = parts.url if manager.proxy and parts.scheme == "http" else parts.path or ""
         classes: dict[str, Any] = dict(manager.pool_classes_by_scheme)
+        shared = {"exchanges": self._exchanges, "fallbacks": fallbacks}
         for scheme, pools in classes.items():
-            connections = type("TrackedConnection", (_Tracked, pools.ConnectionCls), {"exchanges": self._exchanges})
+            connections = type("TrackedConnection", (_Tracked, pools.ConnectionCls), shared)
             classes[scheme] = type(pools.__name__, (pools,), {"ConnectionCls": connections})
         manager.pool_classes_by_scheme = classes
         self.reset()
@@ -183,6 +188,9 @@ class _Tracked:
     """Mixin for urllib3's connection classes, including those for SOCKS."""
 
     exchanges: _Exchanges
+    fallbacks: Sequence[ssl.SSLContext]
+    ssl_context: ssl.SSLContext | None
+    ca_cert_data: str | bytes | None
     response_class: Callable[..., http.client.HTTPResponse]
     sock: Any
     timeout: Any
@@ -242,11 +250,29 @@ class _Tracked:
         self._connecting = True
         try:
             super().connect()  # type: ignore[misc]
+        except ssl.SSLCertVerificationError as error:
+            self._connect_with_fallbacks(error)
         finally:
             self._connecting = False
         after_fork(getattr(self.sock, "socket", self.sock), disown_socket)
         if (exchange := self.exchanges.current) is not None:
             exchange.attach(self.sock)
+
+    def _connect_with_fallbacks(self, error: ssl.SSLCertVerificationError) -> None:
+        """Connect with the first fallback that verifies the server. Otherwise raise the most helpful error."""
+        usual = self.ssl_context, self.ca_cert_data
+        for context in self.fallbacks:
+            self.sock.close()  # `close` would also forget the tunnel through a proxy
+            self.ssl_context, self.ca_cert_data = context, None  # urllib3 would add the whole bundle to the context
+            try:
+                super().connect()  # type: ignore[misc]
+                return
+            except ssl.SSLCertVerificationError as other:
+                if error.verify_code == _SIGNATURE_FAILURE:  # which only says that it was the wrong authority
+                    error = other
+            finally:
+                self.ssl_context, self.ca_cert_data = usual
+        raise error
 
     def request(self, *args: Any, **kwargs: Any) -> None:
         """Send the headers and the body together, which saves a TLS record, a packet and a wake-up of the server."""

@@ -11,9 +11,10 @@ import os
 import re
 import ssl
 import tempfile
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Self
 
 from urllib3.util.ssl_ import create_urllib3_context
@@ -60,6 +61,23 @@ class Certificates:
         if self.client is not None:
             self._load_client(context, self.client)
         return context
+
+    def fallback_contexts(self) -> list[ssl.SSLContext]:
+        """Create a context for each authority that shares its name with another one, as happens during a rotation.
+
+        Without key identifiers, OpenSSL checks the signature only against the first of them. Go tries them all.
+        """
+        if self.authority is None:
+            return []
+        bundle = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        _load_authority(bundle, self.authority)
+        names = [str(authority["subject"]) for authority in bundle.get_ca_certs()]
+        counts = Counter(names)
+        return [
+            replace(self, authority=authority).context(verify=True)
+            for name, authority in zip(names, bundle.get_ca_certs(binary_form=True), strict=True)
+            if counts[name] > 1
+        ]
 
     def _load_client(self, context: ssl.SSLContext, client: bytes) -> None:
         with _as_file(client) as certificate, _as_file(self.key or client) as key:

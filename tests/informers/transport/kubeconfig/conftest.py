@@ -33,7 +33,7 @@ def pki(tmp_path_factory):
 
     def issue(name, issuer, *extensions, key=None, days=1, chain=()):
         key = keys[name] = key or ec.generate_private_key(ec.SECP256R1())
-        names = [x509.Name.from_rfc4514_string(f"CN={common_name}") for common_name in (issuer, name)]
+        names = [x509.Name.from_rfc4514_string(f"CN={each.removesuffix('-2')}") for each in (issuer, name)]
         validity = [datetime.now(UTC) + timedelta(days=offset) for offset in (-2, days)]
         builder = x509.CertificateBuilder(*names, key.public_key(), len(keys), *validity)
         for extension in extensions:
@@ -43,6 +43,7 @@ def pki(tmp_path_factory):
         (folder / f"{name}.key").write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
 
     issue("root", "root", CA, SIGNS_CERTIFICATES)
+    issue("root-2", "root-2", CA, SIGNS_CERTIFICATES)  # the same name, and another key
     issue("intermediate", "root", CA, SIGNS_CERTIFICATES)
     issue("no-usage", "no-usage", CA)
     issue("wrong-usage", "wrong-usage", CA, SIGNS_DATA)
@@ -56,6 +57,7 @@ def pki(tmp_path_factory):
     issue("untidy-chain", "intermediate", NAMES, chain=["root", "expired-root", "intermediate"])
     issue("forged-chain", "alice", NAMES, chain=["alice"])
     issue("self-signed", "self-signed", NAMES, SIGNS_DATA)
+    issue("self-signed-2", "self-signed-2", NAMES, SIGNS_DATA)
     issue("self-signed-ca", "self-signed-ca", NAMES, CA)
     issue("ed25519", "root", NAMES, key=ed25519.Ed25519PrivateKey.generate())
     issue("expired", "root", NAMES, days=-1)

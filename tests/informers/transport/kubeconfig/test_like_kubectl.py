@@ -154,6 +154,7 @@ def chain(expected, certificate, bundle="<pem:root.crt>", **options):
 
 
 BROKEN_PEM = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+NAMESAKES = "<pem:root.crt><pem:root-2.crt>"
 CHAINS = {
     "authority without key usage": chain(OK, "under-no-usage", "<pem:no-usage.crt>"),
     "authority that may not sign": chain(TlsError, "under-wrong-usage", "<pem:wrong-usage.crt>"),
@@ -163,6 +164,18 @@ CHAINS = {
     "authority replaces the system's": chain(
         TlsError, "under-no-usage", env={"SSL_CERT_FILE": ".kube/pki/no-usage.crt"}
     ),
+    "first of two authorities of one name": chain(OK, "under-root", NAMESAKES),
+    "second of two authorities of one name": chain(OK, "under-root-2", NAMESAKES),
+    "neither of two authorities of one name": chain(TlsError, "under-no-usage", NAMESAKES),
+    "two authorities of one name, and a chain": chain(OK, "untidy-chain", "<pem:root-2.crt><pem:root.crt>"),
+    "two authorities of one name, and a proxy": chain(
+        PROXIED, "under-root-2", NAMESAKES, server=REMOTE, env={"HTTPS_PROXY": f"http://{PEER}"}
+    ),
+    "two authorities of one name, and another host": chain(
+        TlsError, "under-root-2", NAMESAKES, server="https://other.invalid", env={"HTTPS_PROXY": f"http://{PEER}"}
+    ),
+    "first of two self-signed of one name": chain(OK, "self-signed", "<pem:self-signed.crt><pem:self-signed-2.crt>"),
+    "second of two self-signed of one name": chain(OK, "self-signed-2", "<pem:self-signed.crt><pem:self-signed-2.crt>"),
     "intermediate is sent": chain(OK, "chain"),
     "intermediate is missing": chain(TlsError, "under-intermediate"),
     "intermediate is trusted": chain(OK, "under-intermediate", "<pem:intermediate.crt>"),
