@@ -31,6 +31,7 @@ from informers.errors import (
 )
 from informers.key import ObjectKey
 from informers.objects.timestamps import format_micro_time, parse_micro_time
+from informers.transport.urgency import urgent
 from leaderelection.core import Record, Version
 from leaderelection.errors import FailureReason, LockConflict, LockError
 
@@ -119,7 +120,8 @@ class LeaseLock(WatchableLock):
     """A lock in a `coordination.k8s.io/v1` Lease, in the format of client-go. Thread-safe.
 
     It writes only the fields of the election and keeps labels, annotations and all other fields of the Lease. If a
-    request fails, it raises a `LockError`, whose cause is the client's error.
+    request fails, it raises a `LockError`, whose cause is the client's error. Its requests never wait behind the client's
+    other requests: they bypass ``qps`` and use their own connections.
 
     :param client: its requests may be repeated within the timeout if the API server asks for that
     :param key: namespace and name of the Lease
@@ -136,7 +138,7 @@ class LeaseLock(WatchableLock):
         return f"lease {self.key}"
 
     def get(self, timeout: float) -> Record | None:
-        with self._errors():
+        with self._errors(), urgent():
             try:
                 return _record(self._leases.get(self.key, timeout=timeout))
             except NotFoundError:
@@ -149,7 +151,7 @@ class LeaseLock(WatchableLock):
             "metadata": {"namespace": self.key.namespace, "name": self.key.name},
             "spec": _spec(record),
         }
-        with self._errors():
+        with self._errors(), urgent():
             try:
                 return _record(self._leases.create(lease, timeout=timeout))
             except AlreadyExistsError as error:
@@ -164,7 +166,7 @@ class LeaseLock(WatchableLock):
         # Both are preconditions: the uid detects that the Lease was deleted and created again.
         metadata.update(uid=version.uid, resourceVersion=version.resource_version)
         lease["spec"] = {**(lease.get("spec") or {}), **_spec(record)}
-        with self._errors():
+        with self._errors(), urgent():
             try:
                 return _record(self._leases.replace(lease, timeout=timeout))
             except (ConflictError, NotFoundError) as error:
@@ -202,12 +204,13 @@ class _LeaseChanges:
 
     def __iter__(self) -> Iterator[Record]:
         with self._errors():
-            stream = self._source.watch(
-                resource_version=self._version.resource_version,
-                timeout_seconds=_WATCH_SECONDS,
-                allow_bookmarks=False,
-                timeout=_CONNECT_SECONDS,
-            )
+            with urgent():
+                stream = self._source.watch(
+                    resource_version=self._version.resource_version,
+                    timeout_seconds=_WATCH_SECONDS,
+                    allow_bookmarks=False,
+                    timeout=_CONNECT_SECONDS,
+                )
             with stream:
                 self._stream = stream
                 if self._closed:  # while it connected, so `close` has not seen the stream

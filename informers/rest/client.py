@@ -96,7 +96,8 @@ class Client:
         :param options: the following keywords, which the other constructors take too
         :param user_agent: by default the name of the program
         :param timeout: the default total time of a call, in seconds (30); None means no limit
-        :param qps: limits the requests per second, with bursts of `burst` (by default twice `qps`); None: no limit
+        :param qps: limits the requests per second, with bursts of `burst` (by default twice `qps`); None: no limit.
+            Leader election is exempt
         :param impersonate: a user name, or an `Impersonation`; replaces all ``as`` fields of the kubeconfig
         :param managed_fields: keep metadata.managedFields, which are removed from all objects by default
         :param compress: let informers compress the objects in their caches, which saves most of the memory

@@ -23,6 +23,7 @@ import urllib3
 from urllib3.exceptions import ConnectTimeoutError, NameResolutionError, NewConnectionError
 
 from informers.transport.chunked import Dechunker
+from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork, disown_socket
 
 __all__ = [
@@ -153,9 +154,14 @@ class Pool:
 
     def reset(self) -> None:
         """Use new connections from now on. The old ones are closed when no request refers to them any more."""
-        self._manager.pools = type(self._manager.pools)()  # `clear` would need a lock, which a fork may have left held
         # Looked up once: `PoolManager.urlopen` would spend a sixth of a request's CPU time on it.
-        self._connections = self._manager.connection_from_url(self._url)
+        self._connections = self._new_connections()
+        # Other requests leave idle connections, which a load balancer may drop silently. Each costs a whole timeout.
+        self._urgent_connections = self._new_connections()
+
+    def _new_connections(self) -> urllib3.HTTPConnectionPool:
+        self._manager.pools = type(self._manager.pools)()  # `clear` would need a lock, which a fork may have left held
+        return self._manager.connection_from_url(self._url)
 
     def send(
         self, exchange: Exchange, method: str, target: str, headers: Mapping[str, str], body: bytes | None
@@ -164,7 +170,7 @@ class Pool:
         left = exchange.remaining()
         self._exchanges.current = exchange
         try:
-            return self._connections.urlopen(
+            return (self._urgent_connections if is_urgent() else self._connections).urlopen(
                 method,
                 self._prefix + target,
                 body,
@@ -182,6 +188,7 @@ class Pool:
     def close(self) -> None:
         """Close the idle connections now, and the others when their requests end. No request can be sent afterwards."""
         self._connections.close()
+        self._urgent_connections.close()
 
 
 class _Tracked:

@@ -14,6 +14,7 @@ from dataclasses import replace
 
 from informers.errors import ConfigError, InformersError
 from informers.transport.config import Endpoint, Source
+from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork
 
 __all__ = ["Credentials"]
@@ -57,12 +58,14 @@ class Credentials:
     def current(self, timeout: float | None) -> Endpoint:
         """Return the endpoint, reloaded if it is due. Blocks for at most `timeout` seconds, and at most 1 s.
 
-        If loading fails or takes longer, the old endpoint is returned, which may still work.
+        If loading fails or takes longer, the old endpoint is returned, which may still work. An urgent request does not
+        wait at all.
         """
         expires = self._endpoint.expires
         if expires is not None and time.monotonic() >= expires:
+            patience = 0.0 if is_urgent() else _PATIENCE
             with suppress(ConfigError, TimeoutError):
-                self._load(None, _PATIENCE if timeout is None else min(timeout, _PATIENCE))
+                self._load(None, patience if timeout is None else min(timeout, patience))
         return self._endpoint
 
     def renew(self, failed: Endpoint, failure: InformersError, timeout: float | None) -> bool:

@@ -16,6 +16,7 @@ from informers.transport.config import SOCKET_OPTIONS, Endpoint, Server, header,
 from informers.transport.proxy import Proxy
 from informers.transport.tls import Certificates
 from informers.transport.urls import split_url
+from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ class ApiClientSource:
         if self._configuration.socket_options is None:
             self._configuration.socket_options = SOCKET_OPTIONS
         self._lock = threading.Lock()
+        self._last_headers: Mapping[str, str] | None = None
         after_fork(self, ApiClientSource._after_fork)
 
     def _after_fork(self) -> None:
@@ -68,10 +70,17 @@ class ApiClientSource:
         return pool
 
     def _authorization(self) -> Mapping[str, str]:
-        with self._lock:  # the hook changes the configuration in place
+        # The hook changes the configuration in place, and may take long to refresh the token.
+        last = self._last_headers
+        if not self._lock.acquire(blocking=last is None or not is_urgent()):
+            return last or {}
+        try:
             settings: Any = self._configuration.auth_settings()
+        finally:
+            self._lock.release()
         found = [setting for setting in settings.values() if setting["in"] == "header" and setting["value"]]
-        return {**self._headers, **{setting["key"]: header(setting["value"]) for setting in found}}
+        self._last_headers = {**self._headers, **{setting["key"]: header(setting["value"]) for setting in found}}
+        return self._last_headers
 
 
 def _certificates(configuration: Any) -> Certificates:

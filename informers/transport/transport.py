@@ -49,6 +49,7 @@ from informers.transport.error_mapping import translate, unexpected_response
 from informers.transport.gunzip import gunzip, is_gzip
 from informers.transport.impersonation import Impersonation
 from informers.transport.server_warnings import parse_warnings, warning_logger
+from informers.transport.urgency import is_urgent
 from workqueue.clock import Clock, MonotonicClock
 from workqueue.fork import after_fork
 from workqueue.rate_limiters import BucketRateLimiter
@@ -255,7 +256,7 @@ class Transport:
             return False
 
     def _throttle(self, call: Call, deadline: float | None) -> None:
-        if self._bucket is None:
+        if self._bucket is None or is_urgent():
             return
         wait = self._bucket.reserve(_left(deadline))
         if wait == math.inf:

@@ -52,7 +52,8 @@ _OPTIONS = (
         type=click.FloatRange(0, min_open=True),
         metavar="NUMBER",
         show_default="no limit",
-        help="Requests per second to the API server. API Priority and Fairness usually makes this limit unnecessary.",
+        help="Requests per second to the API server, apart from leader election. "
+        "API Priority and Fairness usually makes this limit unnecessary.",
     ),
     click.option(
         "--burst",
