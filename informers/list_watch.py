@@ -19,7 +19,10 @@ from informers.objects.compression import Compress
 from informers.objects.models import ModelT
 from informers.objects.object import Object
 
-__all__ = ["ListWatch", "ObjectList", "Outage", "WatchListSupport", "WatchEvent", "WatchStream"]
+__all__ = ["ListWatch", "ObjectList", "Outage", "Versions", "WatchListSupport", "WatchEvent", "WatchStream"]
+
+Versions = dict[ObjectKey, tuple[str, str]]
+"""The uid and the resourceVersion of each object."""
 
 
 class WatchEvent(msgspec.Struct, frozen=True, gc=False):
@@ -198,6 +201,16 @@ class ListWatch(Protocol):
         :raises RequestError: as `list` does
         """
         return ""
+
+    def versions(self, *, timeout: float | None = None) -> tuple[Versions, str] | None:
+        """Return the current versions of all objects, and that of the list; None (the default) if a list is as cheap.
+
+        A reflector calls it to confirm that a cache is up to date.
+
+        :param timeout: seconds that each request may take
+        :raises RequestError: as `list` does
+        """
+        return None
 
     def for_one_reader(self) -> ListWatch:
         """Return a source of the same scope that can be interrupted without affecting other readers."""

@@ -120,8 +120,8 @@ class LeaseLock(WatchableLock):
     """A lock in a `coordination.k8s.io/v1` Lease, in the format of client-go. Thread-safe.
 
     It writes only the fields of the election and keeps labels, annotations and all other fields of the Lease. If a
-    request fails, it raises a `LockError`, whose cause is the client's error. Its requests never wait behind the client's
-    other requests: they bypass ``qps`` and use their own connections.
+    request fails, it raises a `LockError`, whose cause is the client's error. Its requests never wait behind the
+    client's other requests: they bypass ``qps`` and use their own connections.
 
     :param client: its requests may be repeated within the timeout if the API server asks for that
     :param key: namespace and name of the Lease

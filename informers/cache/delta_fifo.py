@@ -265,6 +265,19 @@ class DeltaFIFO:
         with self._condition:
             return not self._unlisted and not self._initial
 
+    def outcome(self, namespace: str | None = None) -> list[Object]:
+        """Return the objects that the store will have when the queue is empty.
+
+        :param namespace: only those of this namespace
+        """
+        with self._condition:
+            known = self._known
+            objects = {} if known is None else {key: known.get(key) for key in known.keys()}  # noqa: SIM118 - a store
+            for key, queued in self._items.items():
+                last = queued[-1] if isinstance(queued, list) else queued
+                objects[key] = last.object if last.type is not _DELETED and isinstance(last.object, Object) else None
+        return [obj for key, obj in objects.items() if obj is not None and namespace in (None, key.namespace)]
+
     def __len__(self) -> int:
         with self._condition:
             return len(self._items)

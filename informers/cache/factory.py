@@ -114,7 +114,7 @@ class SharedInformerFactory:
         self._clock = clock
         self._lock = threading.Lock()
         self._informers: dict[_Key, SharedInformer] = {}
-        self._started = False
+        self._started = self._must_be_current = False
         self._stopped = False
         after_fork(self, SharedInformerFactory._after_fork)
 
@@ -173,6 +173,8 @@ class SharedInformerFactory:
                 raise InformerStopped(f"cannot create an informer for {kind}: the factory was stopped")
             informer = self._make(key, transform, indexers)
             self._informers[key] = informer
+            if self._must_be_current:  # its first list must not be a stale one
+                informer.catch_up()
             if self._started:
                 informer.start()
         return informer
@@ -201,6 +203,13 @@ class SharedInformerFactory:
             self._started = True
             for informer in self._informers.values():
                 informer.start()
+
+    def catch_up(self) -> None:
+        """Call `SharedInformer.catch_up` for all informers, including those that are created later. Does not block."""
+        with self._lock:
+            self._must_be_current = True
+            for informer in self._informers.values():
+                informer.catch_up()
 
     def wait_for_sync(self, timeout: float | None = None) -> None:
         """Wait until all informers created so far have synced.

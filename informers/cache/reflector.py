@@ -16,12 +16,21 @@ from collections.abc import Callable, Iterable, Sequence
 
 from informers.cache.delta_fifo import Delta, DeltaType
 from informers.cache.failure import Failure
-from informers.cache.reflector_core import ReflectorConfig, ReflectorCore, RequestList, RequestWatch, Verdict, Wait
+from informers.cache.reflector_core import (
+    Phase,
+    ReflectorConfig,
+    ReflectorCore,
+    RequestList,
+    RequestWatch,
+    Verdict,
+    Wait,
+)
 from informers.cache.sink import EVENT_TYPES, Sink, runs
 from informers.cache.status import ReflectorCounters, ReflectorStatus
 from informers.key import ObjectKey
-from informers.list_watch import ListWatch, WatchEvent, WatchListSupport, WatchStream
+from informers.list_watch import ListWatch, Versions, WatchEvent, WatchListSupport, WatchStream
 from informers.objects.object import Object
+from informers.objects.resource_version import has_reached, is_number, is_older
 from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline, MonotonicClock
 
@@ -31,6 +40,7 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
+_REPLAY_SECONDS = 0.25  # how long a watch may take to deliver the changes that `catch_up` finds missing
 
 
 class Reflector:
@@ -69,7 +79,8 @@ class Reflector:
             raise ValueError(f"resync must not be negative: {resync}")
         config = reflector_config or ReflectorConfig()
         self._random = random or random_module.Random().random
-        self._source = source.for_one_reader()
+        self._shared_source, self._source = source, source.for_one_reader()
+        self._page_size = config.page_size
         self._watch_list_support = source.watch_list_support or WatchListSupport()
         self._sink = sink
         self._resync = resync
@@ -89,6 +100,7 @@ class Reflector:
         self._stopped = False
         self._stream: WatchStream | None = None
         self._overdue = False
+        self._catch_up_due = self._replaying = False
         self._waiting = False
         self._counters = ReflectorCounters(self.name, _log)
 
@@ -137,6 +149,22 @@ class Reflector:
                     self._open(watch)
         self._read(self._stream)
 
+    def catch_up(self) -> None:
+        """Drop the watch or request in progress, which may be silent, and bring the sink up to date. Does not block.
+
+        `listed_as_of` shows when that is done. It has no effect on `step`.
+        """
+        with self._condition:
+            if self._stopped:
+                return
+            self._catch_up_due = True
+            stream, source, self._source = self._stream, self._source, self._shared_source.for_one_reader()
+            self._condition.notify_all()
+        if stream is not None:
+            stream.close()
+        if source is not self._shared_source:
+            source.interrupt()
+
     def stop(self, timeout: float | None = None) -> bool:
         """Stop the threads and wait for them. Return False if one is still in a request.
 
@@ -175,13 +203,13 @@ class Reflector:
 
     @property
     def failure(self) -> Failure | None:
-        """The failure of the last request; None if it succeeded."""
-        return self._core.failure
+        """The failure of the last request; None if it succeeded, or was sent before `catch_up`."""
+        return None if self._catch_up_due else self._core.failure
 
     @property
     def last_error(self) -> str:
         """The failure of the last request, and how long requests have been failing; "" if the last one succeeded."""
-        failure, since = self._core.failure, self._counters.failing_since
+        failure, since = self.failure, self._counters.failing_since
         if failure is None or since is None:
             return "" if failure is None else failure.message
         seconds = self._clock.now() - since
@@ -204,7 +232,7 @@ class Reflector:
 
     def status(self) -> ReflectorStatus:
         """Return the current status. Cheap; may be called from any thread."""
-        now, core = self._clock.now(), self._core
+        now, core, failure = self._clock.now(), self._core, self.failure
         counters = self._counters
         with self._condition:
             counts = dict(counters.counts)
@@ -220,8 +248,8 @@ class Reflector:
             listed=core.snapshots > 0,
             last_error=counters.last_error,
             last_error_age=age(counters.last_error_at),
-            failing_age=None if core.failure is None else age(counters.failing_since),
-            failure="" if core.failure is None else core.failure.kind.value,
+            failing_age=None if failure is None else age(counters.failing_since),
+            failure="" if failure is None else failure.kind.value,
             last_list_age=age(counters.last_list_at),
             last_event_age=age(counters.last_event_at),
             connected_age=age(core.opened_at),
@@ -254,7 +282,7 @@ class Reflector:
                 self._core.on_sink_error(self._clock.now(), error)
             if self._may_stream and not self._core.watch_list:
                 self._watch_list_support.work = False  # saves the other readers of this resource the attempt
-            failure = self._core.failure
+            failure = self.failure
             if failure is None:
                 self._counters.failing_since = None
             elif failure is not before and not self._stopped:
@@ -265,6 +293,9 @@ class Reflector:
     def _step(self) -> None:
         if not self._watch_list_support.work:
             self._core.watch_list = False
+        if self._catch_up_due:
+            self._catch_up()
+            return
         step = self._core.next(self._clock.now())
         match step:
             case Wait():
@@ -279,10 +310,52 @@ class Reflector:
             deadline = self._clock.now() + seconds
             self._waiting = True
             try:
-                while not self._stopped and (left := deadline - self._clock.now()) > 0:
+                while not (self._stopped or self._catch_up_due) and (left := deadline - self._clock.now()) > 0:
                     self._clock.wait(self._condition, left)
             finally:
                 self._waiting = False
+
+    def _catch_up(self) -> None:
+        with self._condition:
+            self._core.on_catch_up()
+            self._catch_up_due = False
+        requested_at = time.monotonic()
+        try:
+            version = self._confirm()
+        except Exception as error:  # noqa: BLE001 - the list reports it, if it fails too
+            _log.debug("%s: cannot compare versions, listing again: %s", self.name, error)
+            version = None
+        if version is not None:
+            self._core.on_confirmed(self._clock.now(), version)
+            self._listed_as_of = requested_at
+            self._notify()
+        elif not self._catch_up_due:
+            self._core.on_unconfirmed()
+
+    def _confirm(self) -> str | None:
+        """Return the source's current version if the sink is, or soon gets, that new. Cheaper than a list.
+
+        Waiting for the watch to reach that version is not enough: a watch on objects that do not change never does.
+        """
+        known: Callable[[], Versions] | None = getattr(self._sink, "versions", None)
+        if known is None or self._core.phase is not Phase.WATCHING:
+            return None
+        self._counters.counts["lists"] += 1
+        versions, version = self._source.versions(timeout=self._request_timeout) or ({}, "")
+        if not is_number(version) or is_older(version, self._core.version):
+            return None
+        if known() == versions:
+            return version
+        if len(versions) <= self._page_size or not isinstance(step := self._core.next(self._clock.now()), RequestWatch):
+            return None
+        self._replaying = True
+        try:
+            self._watch(step)
+        finally:
+            self._replaying = False
+        if self._core.failure is None and (has_reached(self._core.version, version) or known() == versions):
+            return version
+        return None
 
     def _begin_list(self, version: str) -> None:
         self._collected, self._kept = {}, set()
@@ -303,7 +376,7 @@ class Reflector:
                 timeout=self._request_timeout,
             )
         except Exception as error:  # noqa: BLE001 - the core handles every failure
-            self._core.on_error(self._clock.now(), error)
+            self._on_request_error(error)
             return
         if self._stopped:
             return
@@ -318,6 +391,10 @@ class Reflector:
         self._counters.list_bytes = max(self._counters.list_bytes, answer.size)
         if verdict is Verdict.SNAPSHOT:
             self._fill(self._core.version)
+
+    def _on_request_error(self, error: Exception) -> None:
+        if not self._catch_up_due:  # otherwise the request was probably aborted
+            self._core.on_error(self._clock.now(), error)
 
     def _fill(self, version: str) -> bool:
         """Replace the sink's content with the collected objects. Return False if the sink raised an exception."""
@@ -354,7 +431,7 @@ class Reflector:
                 timeout=self._request_timeout,
             )
         except Exception as error:  # noqa: BLE001 - the core handles every failure
-            self._core.on_error(self._clock.now(), error)
+            self._on_request_error(error)
             return None
         self._hold(stream)
         return stream
@@ -371,7 +448,7 @@ class Reflector:
             failure = error
         overdue = self._release(stream)
         now = self._clock.now()
-        if self._stopped or not usable:
+        if self._stopped or self._catch_up_due or not usable or (overdue and self._replaying):
             return
         if overdue:
             self._core.on_silence(now)
@@ -435,9 +512,9 @@ class Reflector:
                 self._counters.failing_since = None
             self._stream = stream
             self._overdue = False
-            stopped = self._stopped
+            unwanted = self._stopped or self._catch_up_due
             self._condition.notify_all()  # the keeper must use the new deadline
-        if stopped:  # `stop` was called while the stream was being opened
+        if unwanted:  # `stop` or `catch_up` was called while the stream was being opened
             stream.close()
 
     def _release(self, stream: WatchStream) -> bool:
@@ -501,7 +578,7 @@ class Reflector:
                 if self._stopped:
                     return
                 now = self._clock.now()
-                deadline = self._core.deadline() if self._stream is not None and not self._overdue else None
+                deadline = self._deadline() if self._stream is not None and not self._overdue else None
                 resync_due = next_resync is not None and next_resync <= now
                 stream = self._stream if deadline is not None and deadline <= now else None
                 if stream is not None:
@@ -515,6 +592,10 @@ class Reflector:
             if resync_due:
                 self._do_resync()
                 next_resync = self._next_resync()
+
+    def _deadline(self) -> float | None:
+        opened = self._core.opened_at
+        return opened + _REPLAY_SECONDS if self._replaying and opened is not None else self._core.deadline()
 
     def _next_resync(self) -> float | None:
         return self._clock.now() + self._resync * (0.9 + 0.2 * self._random()) if self._resync else None

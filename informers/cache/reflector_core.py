@@ -413,6 +413,22 @@ class ReflectorCore:
         self.phase = Phase.LISTING
         self.failure = failure
 
+    # ---- catching up
+
+    def on_catch_up(self) -> None:
+        """Report that the reflector dropped its watch or request to catch up. Earlier failures no longer count."""
+        self.opened_at = self._wait_until = self.failure = None
+
+    def on_confirmed(self, now: float, version: str) -> None:
+        """Report that the sink has the content of a consistent list at `version`. The next watch starts there."""
+        self.version = version if is_older(self.version, version) else self.version
+        self._last_sign, self._just_listed = now, True
+
+    def on_unconfirmed(self) -> None:
+        """Report that the sink may be out of date. The next step is a consistent list."""
+        self._current_at = self.current_at
+        self.phase, self._continue, self._unavailable = Phase.LISTING, None, True
+
     # ---- failures
 
     def on_error(self, now: float, error: BaseException) -> None:

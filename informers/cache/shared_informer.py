@@ -8,8 +8,10 @@ nothing: it receives the content of the cache under the same lock that is held w
 from __future__ import annotations
 
 import logging
+import math
 import random as random_module
 import threading
+import time
 from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial
@@ -63,7 +65,7 @@ _log.addFilter(redact_record)
 _MIN_RESYNC = 1.0
 
 on_unsynced_read: ContextVar[Callable[[SharedInformer], None] | None] = ContextVar("on_unsynced_read", default=None)
-"""Called before a lister reads what has not synced. Set by code that must not mistake that for an empty cluster."""
+"""Called before a lister reads what is not current. Set by code that must not mistake that for the cluster's state."""
 
 
 class SharedInformer:
@@ -150,6 +152,8 @@ class SharedInformer:
         self._cluster_source = cluster_source
         self._replaced: list[Reflector] = []  # by that of the cluster source
         self._synced_namespaces: set[str | None] = set()
+        self._behind: frozenset[str | None] = frozenset()  # the sources that are catching up
+        self._behind_since = -math.inf
         self.lister = Lister(self._indexer, self._before_read)
         # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
         # Re-entrant, because index functions run while it is held and may call `status`.
@@ -353,6 +357,21 @@ class SharedInformer:
             registration.request_stop("the informer was stopped")
         self._changed.notify()
 
+    def catch_up(self) -> None:
+        """Make the cache at least as new as the server is now, even if a watch has gone silent. Does not block.
+
+        Until then, `is_current` is False and `wait_for_sync` waits. The informer compares the cache with a list of the
+        metadata, fetches the objects again only if a watch cannot close the gap, and opens new watches.
+        """
+        with self._lock:
+            self._behind_since = time.monotonic()
+            self._catch_up_sources()
+
+    def _catch_up_sources(self) -> None:
+        self._behind = frozenset(self._reflectors)
+        for reflector in self._reflectors.values():
+            reflector.catch_up()
+
     # ---- waiting
 
     def has_synced(self, namespace: str | None = None) -> bool:
@@ -364,8 +383,17 @@ class SharedInformer:
             return namespace is None or None in self._sinks or namespace in self._sinks
         return namespace in self._synced_namespaces
 
+    def is_current(self, namespace: str | None = None) -> bool:
+        """Whether the cache has synced, and is at least as new as the last call of `catch_up`.
+
+        :param namespace: ask only for this one of the informer's `namespaces`
+        """
+        behind = self._behind
+        waits = bool(behind) if namespace is None else (namespace in behind or None in behind)
+        return not waits and self.has_synced(namespace)
+
     def wait_for_sync(self, timeout: float | None = None, *, fail_fast: bool = False) -> None:
-        """Wait until the informer has synced.
+        """Wait until the informer has synced; after `catch_up`, until it `is_current`.
 
         Keeps waiting whatever errors the source returns, because they may be temporary, and logs the reason every ten
         seconds.
@@ -379,10 +407,10 @@ class SharedInformer:
         deadline = Deadline(timeout, self._clock)
 
         def done() -> bool:
-            failure = self._permanent_failure() if fail_fast and not self._synced else None
+            failure = self._permanent_failure() if fail_fast and not self.is_current() else None
             if failure:
                 raise SyncError(f"{self.name} cannot sync: {failure}", failure)
-            return self._synced
+            return self.is_current()
 
         while True:
             left = deadline.left()
@@ -457,7 +485,7 @@ class SharedInformer:
         return reflector is not None and reflector.listed_as_of > moment and not len(self._fifo)
 
     def _before_read(self, namespace: str | None) -> None:
-        if self._synced or self._inherited or namespace in self._synced_namespaces:
+        if (self._synced and not self._behind) or self._inherited or self.is_current(namespace):
             return
         if (callback := on_unsynced_read.get()) is not None:
             callback(self)
@@ -486,7 +514,7 @@ class SharedInformer:
 
     def _permanent_failure(self) -> str:
         # After a successful list the cache will sync, even if the watch fails.
-        failures = [reflector.failure for reflector in self._reflectors.values() if not reflector.listed]
+        failures = [each.failure for name, each in self._reflectors.items() if not each.listed or name in self._behind]
         permanent = [failure for failure in failures if failure is not None and failure.kind.is_permanent]
         remedied = FailureKind.SCOPE if self._cluster_source is not None else None
         return "; ".join(failure.message for failure in permanent if failure.kind is not remedied)
@@ -570,6 +598,8 @@ class SharedInformer:
             for reflector in self._replaced:
                 reflector.request_stop()
             self._set_sources({None: self._cluster_source()})
+            if self._behind:
+                self._catch_up_sources()
             self._reflectors[None].start()
 
     def _on_transform_error(self, key: ObjectKey, error: BaseException) -> None:
@@ -611,7 +641,15 @@ class SharedInformer:
                 for registration in self._registrations:
                     registration.offer(shared)
 
+    def _check_caught_up(self) -> None:
+        listed = {namespace: reflector.listed_as_of for namespace, reflector in self._reflectors.items()}
+        if not len(self._fifo):  # in this order: their lists were queued before the queue was empty
+            with self._lock:
+                self._behind -= {namespace for namespace, moment in listed.items() if moment >= self._behind_since}
+
     def _check_synced(self) -> None:
+        if self._behind:
+            self._check_caught_up()
         if self._synced:
             return
         if not self._fifo.has_synced():

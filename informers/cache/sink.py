@@ -7,7 +7,7 @@ from typing import Protocol
 
 from informers.cache.delta_fifo import Delta, DeltaFIFO, DeltaType
 from informers.key import ObjectKey
-from informers.list_watch import WatchEvent
+from informers.list_watch import Versions, WatchEvent
 from informers.objects.object import Object
 
 __all__ = ["EVENT_TYPES", "QueueSink", "Sink", "runs"]
@@ -23,7 +23,8 @@ class Sink(Protocol):
     again).
 
     Optional methods: `extend(changes)` receives several `Delta`s at once; if it raises, it must not have applied any
-    of them. `resync()` is called periodically if the reflector has a resync period.
+    of them. `resync()` is called periodically if the reflector has a resync period. `versions()` returns the
+    `Versions` of its objects, which can save `Reflector.catch_up` a list.
     """
 
     def add(self, obj: Object) -> None:
@@ -123,6 +124,10 @@ class QueueSink:
                 self._check(obj.key)
         self._fifo.replace(objs, resource_version, namespace=self._namespace, keep=keep)
         self.version, self.listed = resource_version, True
+
+    def versions(self) -> Versions:
+        """See `Sink`."""
+        return {obj.key: (obj.uid, obj.resource_version) for obj in self._fifo.outcome(self._namespace)}
 
     def _check(self, key: ObjectKey) -> None:
         if self._namespace is None or key.namespace == self._namespace:

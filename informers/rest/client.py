@@ -382,6 +382,10 @@ class Client:
         client._cache, client._compression = self._cache, self._compression
         return client
 
+    def drop_idle_connections(self) -> None:
+        """Use new connections for the next requests, in case a load balancer has silently dropped the idle ones."""
+        self._backend.drop_idle_connections()
+
     def close(self) -> None:
         """Abort all requests in flight and close all connections. Idempotent; may be called from any thread."""
         self._backend.close()

@@ -180,6 +180,10 @@ class HttpBackend:
                 raise
             raise ApiError(error.message, status=404, reason=error.reason, verb="raw", resource=path) from error
 
+    def drop_idle_connections(self) -> None:
+        """See `Backend.drop_idle_connections`."""
+        self._transport.drop_idle_connections()
+
     def close(self) -> None:
         """See `Backend.close`."""
         self._transport.close()

@@ -222,6 +222,9 @@ class Backend(Protocol):
     ) -> bytes:
         """Send an arbitrary request and return the response body."""
 
+    def drop_idle_connections(self) -> None:
+        """Use new connections for the next requests."""
+
     def close(self) -> None:
         """Abort all requests in flight and release all resources."""
 

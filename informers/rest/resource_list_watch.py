@@ -6,7 +6,7 @@ import copy
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 
-from informers.list_watch import ListWatch, ObjectList, Outage, WatchListSupport, WatchStream
+from informers.list_watch import ListWatch, ObjectList, Outage, Versions, WatchListSupport, WatchStream
 from informers.objects.compression import Compress
 from informers.transport.connection import Cancellation
 
@@ -16,6 +16,7 @@ _PACE = 64 << 10
 """Bytes per second. The size of a list is not known in advance, so a fixed timeout would cut off large ones. A
 connection slower than this is of no use to a cache, and a server that sends a byte now and then must not block it
 forever."""
+_METADATA_PAGE = 2000
 
 
 class ResourceListWatch(ListWatch):
@@ -82,6 +83,20 @@ class ResourceListWatch(ListWatch):
         """See `ListWatch.latest_version`. Sends a consistent list request for the metadata of one object."""
         with self._cancel_scope(self._cancellation):
             return self._read(limit=1, metadata_only=True, timeout=timeout).resource_version
+
+    def versions(self, *, timeout: float | None = None) -> tuple[Versions, str] | None:
+        """See `ListWatch.versions`. Sends a consistent list request for the metadata."""
+        found: Versions = {}
+        token, version = None, ""
+        with self._cancel_scope(self._cancellation):
+            while True:
+                page = self._read(limit=_METADATA_PAGE, continue_=token, metadata_only=True, timeout=timeout)
+                found |= {obj.key: (obj.uid, obj.resource_version) for obj in page.items}
+                version = version or page.resource_version
+                if page.unreadable or page.continue_ == token:
+                    return None
+                if not (token := page.continue_):
+                    return found, version
 
     def watch(
         self,

@@ -15,8 +15,8 @@ from informers.errors import InformersError
 from informers.transport.config import SOCKET_OPTIONS, Endpoint, Server, header, make_endpoint, read_file
 from informers.transport.proxy import Proxy
 from informers.transport.tls import Certificates
-from informers.transport.urls import split_url
 from informers.transport.urgency import is_urgent
+from informers.transport.urls import split_url
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:

@@ -213,6 +213,10 @@ class Transport:
             return ClientClosed(f"the client of {self.server} was closed during {call.method} {call.path}")
         return translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
 
+    def drop_idle_connections(self) -> None:
+        """Use new connections for the next requests."""
+        self._credentials.endpoint.pool.reset()
+
     def close(self) -> None:
         """Abort all requests in flight, which then raise ClientClosed, and close the connections. Idempotent."""
         with self._condition:

@@ -279,6 +279,9 @@ class FakeBackend:
                 raise MethodNotAllowedError("the fake client cannot watch with raw(): use Resource.watch")
             return self._handle(request)
 
+    def drop_idle_connections(self) -> None:
+        """See `Backend.drop_idle_connections`. There are none."""
+
     def close(self) -> None:
         """See `Backend.close`."""
         with self.changed:

@@ -63,8 +63,8 @@ def new_identity() -> str:
 class Campaign:
     """The election of one manager, from `start` to `cancel`.
 
-    `on_failure` is called once, with LeadershipLost or the error that ended the elector. `recorder` records the events
-    of the Lease.
+    `on_elected` is called before the leaders start. `on_failure` is called once, with LeadershipLost or the error that
+    ended the elector. `recorder` records the events of the Lease.
     """
 
     def __init__(
@@ -73,6 +73,7 @@ class Campaign:
         client: Client,
         leaders: RunnableGroup,
         *,
+        on_elected: Callable[[], None] = lambda: None,
         on_failure: Callable[[BaseException], None],
         recorder: EventRecorder,
         metrics: MetricsProvider | None = None,
@@ -80,6 +81,7 @@ class Campaign:
         self._lease = leaderelection.LeaseLock(client, settings.lock)
         self.identity = settings.identity or new_identity()
         self._leaders = leaders
+        self._on_elected = on_elected
         self._on_failure = on_failure
         self._recorder = recorder
         self._lock = threading.Lock()
@@ -153,6 +155,7 @@ class Campaign:
             if self._closed:
                 return
             self._leadership = leadership
+        self._on_elected()
         self._record(leadership, "Normal", "became leader")
         self._leaders.start()
         leadership.stop.wait()

@@ -35,6 +35,7 @@ from pysedna.controller.errors import (
 from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.controller.events.metrics import EventMetrics
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
+from pysedna.controller.manager.catch_up import CatchUpMonitor, WhenCurrent
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import Runnable, RunnableGroup
@@ -175,11 +176,18 @@ class Manager:
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
         self._events = EventBroadcaster(client, metrics=EventMetrics(self.registry))
         self._campaign: Campaign | None = None
+        self._monitor: CatchUpMonitor | None = None
         if leader_election is not None:
+            patience = 2 * leader_election.config.lease_duration
+            self._monitor = CatchUpMonitor(
+                self._required_informers, can_work=self._can_lead, patience=patience, clock=self._clock
+            )
+            self._leaders.add(self._monitor)
             self._campaign = Campaign(
                 leader_election,
                 client,
                 self._leaders,
+                on_elected=self._catch_up,
                 on_failure=self._inbox.put,
                 recorder=self.recorder(name),
                 metrics=ElectionMetrics(registry=self.registry),
@@ -501,12 +509,15 @@ class Manager:
 
         :param runnable: gets a thread of its own; if it raises, the manager stops
         :param needs_leadership: False runs it on every replica
-        :param needs_caches: False does not wait for all caches, so that one missing CRD does not hold it back
+        :param needs_caches: False does not wait for all caches, so that one missing CRD does not hold it back. Ask
+            `SharedInformer.is_current` then: a cache of a new leader may be older than its election
         :raises ManagerStopped: the manager is stopping or has stopped
         """
         valid = callable(getattr(runnable, "run", None)) and not isinstance(runnable, type)
         expect(valid, "runnable", "an object with a method run(stop)", runnable)
         group = self._leaders if needs_leadership else self._others
+        if needs_caches and needs_leadership and self._campaign is not None:
+            runnable = WhenCurrent(runnable, self._required_informers)
         with self._lock:
             if needs_caches and self._held is not None and not group.stop.is_set():
                 self._held.append((group, runnable))
@@ -591,7 +602,7 @@ class Manager:
         :raises AddressUnavailable: it cannot listen on `http`
         :raises LeadershipLost: the lease was lost; the workers were not waited for
         :raises ManagerStopped: it has been run before
-        :raises RunnableFailed: a runnable raised
+        :raises RunnableFailed: a runnable raised, or a new leader could not update the caches of any controller
         :raises ShutdownTimeout: something was still running after `graceful_timeout`
         """
         with self._lock:
@@ -639,6 +650,10 @@ class Manager:
             self._campaign.start()  # starts the leaders when it has won
         self._wait_for_caches(stop)
 
+    def _catch_up(self) -> None:
+        self.client.drop_idle_connections()  # if the watches have gone silent, these probably have too
+        self.informers.catch_up()
+
     def _can_lead(self) -> bool:
         return any(controller.needs_leadership and controller.is_ready() for controller in self.controllers())
 
@@ -678,6 +693,8 @@ class Manager:
         statuses = [informer.status() for informer in required]
         if text := by_reason((status.name, status.last_error) for status in statuses if status.last_error):
             raise ControllerError(text)
+        if self._monitor is not None:
+            self._monitor.check()
         absent = [informer.name for informer in informers if informer not in required]
         return f"optional and not served: {', '.join(absent)}" if absent else None
 

@@ -40,18 +40,22 @@ class Cache:
         return all(source.failure == FailureKind.NOT_FOUND.value for source in self.informer.status().sources)
 
     def is_ready(self) -> bool:
-        """Whether the cache has synced, apart from forbidden namespaces."""
-        informer = self.informer
-        if informer.has_synced():
+        """Whether the cache has synced and is not older than the election, apart from forbidden namespaces."""
+        if self.informer.is_current():
             return True
-        synced = sum(map(informer.has_synced, informer.namespaces))
-        sources = informer.status().sources
-        forbidden = sum(source.failure == FailureKind.FORBIDDEN.value and not source.listed for source in sources)
-        return synced > 0 and synced + forbidden == len(sources)
+        allowed = self._allowed_namespaces()
+        return bool(allowed) and all(map(self.informer.is_current, allowed))
+
+    def _allowed_namespaces(self) -> list[str]:
+        """Return the namespaces of the cache, without those that cannot become current because they are forbidden."""
+        informer = self.informer
+        sources = zip(informer.namespaces, informer.status().sources, strict=False)
+        forbidden = FailureKind.FORBIDDEN.value
+        return [name for name, source in sources if source.failure != forbidden or informer.is_current(name)]
 
     def holds_back(self, key: ObjectKey) -> bool:
         """Whether `key` has to wait for this cache: for its own namespace if that is cached, or else for all."""
-        return not (self.informer.has_synced() or self.informer.has_synced(key.namespace) or self.is_absent())
+        return not (self.informer.is_current() or self.informer.is_current(key.namespace) or self.is_absent())
 
     def covers(self, key: ObjectKey) -> bool:
         """Whether `key` is in one of the namespaces of the cache, or is cluster-scoped."""
@@ -66,16 +70,16 @@ class Cache:
     def has_all(self, namespace: str | None, selector: LabelSelector | None = None) -> bool:
         """Whether the cache has every object of `namespace` that matches `selector`. None means any, for both."""
         informer = self.informer
-        covered = informer.has_synced(namespace) and (namespace is not None or not informer.namespaces)
+        covered = informer.is_current(namespace) and (namespace is not None or not informer.namespaces)
         implied = set(self.label_selector.requirements).issubset(selector.requirements if selector else ())
         return covered and implied and self._fields.empty and not informer.status().unreadable
 
     def by_index(self, index: str, value: str) -> list[Object]:
         """Return the objects with `value` in an index, from the namespaces that have synced."""
         informer = self.informer
-        if informer.has_synced():
+        if informer.is_current() or (informer.has_synced() and not informer.namespaces):
             return informer.lister.by_index(index, value)
-        synced = filter(informer.has_synced, informer.namespaces)
+        synced = filter(informer.has_synced, self._allowed_namespaces())
         return [obj for name in synced for obj in informer.lister.by_index(index, value, namespace=name)]
 
     @cached_property
@@ -108,7 +112,7 @@ class CachedReader:
                 informer = cache.informer
                 if cache.is_absent():
                     return None
-                if informer.has_synced(key.namespace) and not (for_update and informer.transform):
+                if informer.is_current(key.namespace) and not (for_update and informer.transform):
                     if (obj := informer.lister.get(key)) is not None:
                         self.seen_secrets.add(kind, obj)
                         return obj

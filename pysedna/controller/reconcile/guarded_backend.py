@@ -82,6 +82,7 @@ class GuardedBackend:
         self.outage = backend.outage
         self.watch_list_support = backend.watch_list_support
         self.cancel_scope = backend.cancel_scope
+        self.drop_idle_connections = backend.drop_idle_connections
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """See `Backend.resolve`."""

@@ -64,7 +64,8 @@ class DisconnectionWriter:
 
     def _objects(self) -> list[Object]:
         kinds = {controller.kind for controller in self._manager.controllers() if controller.kind[1] in self._kinds}
-        return [obj for kind in kinds for obj in self._manager.informers.informer(kind).lister.list()]
+        caches = [self._manager.informers.informer(kind) for kind in kinds]
+        return [obj for cache in caches if cache.is_current() for obj in cache.lister.list()]
 
     def _write(self, obj: Object, nodes: dict[str, str]) -> None:
         status = {"disconnectedNodes": [{"name": name, "since": since} for name, since in nodes.items()] or None}

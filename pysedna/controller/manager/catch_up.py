@@ -1,0 +1,83 @@
+"""Keeps a new leader from acting on caches that are older than its election, and reports those that stay behind.
+
+The watches of a standby may have been silent for minutes, so it would undo what the previous leader did. On election,
+every cache catches up (`SharedInformer.catch_up`), and each controller waits for its own, as it does at the start.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Callable, Iterable
+
+from informers import SharedInformer
+from informers.cache.wait_for_sync import LOG_INTERVAL, by_reason
+from pysedna.controller.errors import ControllerError
+from pysedna.controller.manager.runnables import Runnable, runnable_name
+from workqueue import Clock
+
+_log = logging.getLogger(__name__)
+_POLL = 0.02
+_OVERDUE = 5.0  # seconds until the first warning
+
+Informers = Callable[[], Iterable[SharedInformer]]
+
+
+class CatchUpMonitor:
+    """A runnable of the leader that ends when its caches are current.
+
+    It fails if nothing can work after `patience` seconds and a cache has an error. That stops the manager and releases
+    the Lease, because another replica may do better.
+
+    :param can_work: whether any controller of the leader has the caches that it needs
+    """
+
+    name = "catch-up"
+
+    def __init__(self, informers: Informers, *, can_work: Callable[[], bool], patience: float, clock: Clock) -> None:
+        self._informers = informers
+        self._can_work = can_work
+        self._patience = patience
+        self._clock = clock
+        self._overdue = False
+
+    def run(self, stop: threading.Event) -> None:
+        """See `Runnable.run`."""
+        elected = self._clock.now()
+        next_warning = _OVERDUE
+        while behind := [informer for informer in self._informers() if not informer.is_current()]:
+            waited = self._clock.now() - elected
+            if waited >= self._patience and any(each.status().last_error for each in behind) and not self._can_work():
+                raise ControllerError(f"giving up the lease after {waited:.0f} s: {_describe(behind)}")
+            # The manager reports the caches that have never synced.
+            if waited >= next_warning and (synced := [informer for informer in behind if informer.has_synced()]):
+                self._overdue, next_warning = True, waited + LOG_INTERVAL
+                _log.warning("elected %.0f s ago, but %s", waited, _describe(synced))
+            if stop.wait(0.1):
+                return
+
+    def check(self) -> None:
+        """Readiness check: raise if a cache takes unusually long. An ordinary hand-over does not affect readiness."""
+        if self._overdue and (behind := [informer for informer in self._informers() if not informer.is_current()]):
+            raise ControllerError(_describe(behind))
+
+
+class WhenCurrent:
+    """Delays a runnable until all caches are current."""
+
+    def __init__(self, runnable: Runnable, informers: Informers) -> None:
+        self.name = runnable_name(runnable)
+        self._runnable = runnable
+        self._informers = informers
+
+    def run(self, stop: threading.Event) -> None:
+        """See `Runnable.run`."""
+        while not all(informer.is_current() for informer in self._informers()):
+            if stop.wait(_POLL):
+                return
+        self._runnable.run(stop)
+
+
+def _describe(informers: Iterable[SharedInformer]) -> str:
+    reasons = by_reason((each.name, each.status().last_error or "no answer from the server yet") for each in informers)
+    return f"these caches may be older than the election: {reasons}"
