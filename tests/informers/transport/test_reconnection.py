@@ -7,14 +7,24 @@ import json
 import logging
 import ssl
 import tempfile
+import threading
 from pathlib import Path
 
 import pytest
 
-from informers import BackoffConfig, Client, ConfigError, ReflectorConfig, SharedInformerFactory, TlsError
+from informers import (
+    BackoffConfig,
+    Client,
+    ConfigError,
+    ReflectorConfig,
+    SharedInformer,
+    SharedInformerFactory,
+    TlsError,
+)
 from informers.transport.config import InClusterSource
 from informers.transport.kubeconfig import KubeconfigSource
 from tests.support import objects
+from tests.support.waiting import TIMEOUT
 
 FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1))
 
@@ -256,3 +266,24 @@ def test_the_certificates_of_an_official_client_are_kept_and_read_again(
         serve(answer, tls=server_tls, port=server.port)
         file.write_bytes((certificates / "other.crt").read_bytes())
         client.raw("GET", "/x")
+
+
+def test_catching_up_does_not_wait_for_a_request_that_hangs(serve, connect):
+    hangs = threading.Event()
+
+    def handle(connection, request):
+        if hangs.is_set() and "watch=" not in request.path:
+            connection.answer({"kind": "PodList", "metadata": {"resourceVersion": "1"}, "items": []})
+        else:
+            hangs.set()
+            connection.wait_for_end()
+
+    informer = SharedInformer(connect(serve(handle)).resource("v1", "Pod").list_watch(), request_timeout=3600)
+    informer.start()
+    try:
+        assert hangs.wait(TIMEOUT)
+        informer.catch_up()
+        informer.wait_for_sync(TIMEOUT)
+        assert informer.status().sources[0].last_error == ""
+    finally:
+        informer.stop()
