@@ -32,6 +32,7 @@ def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes:
     flags += [
         # Addresses that the relay can listen on; random, because all clusters of this machine share them.
         f"--service-cluster-ip-range=127.{secrets.choice(range(SERVICES, PODS))}.0.0/16",
+        "--enable-aggregator-routing=false",  # webhooks in pods are reached at these addresses too
         "--kubelet-preferred-address-types=InternalIP",
         f"--kubelet-certificate-authority={certificate}",
         f"--kubelet-client-certificate={certificate}",

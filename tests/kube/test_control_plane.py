@@ -21,7 +21,9 @@ from informers.errors import (
     RequestTimeout,
     TlsError,
 )
+from informers.objects.views import Json
 from pysedna.testing import ControlPlane, ExternalClusterError, ServerNotRunningError, Settings
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.kube
 READ_PODS = {"verbs": ["get", "list"], "apiGroups": [""], "resources": ["pods"]}
@@ -83,6 +85,41 @@ def test_binding_an_aggregated_role_needs_its_permissions(control_plane: Control
         bindings.create(binding, dry_run=True)
 
 
+def test_a_privileged_pod_is_accepted(control_plane: ControlPlane) -> None:
+    container = {"name": "main", "image": "driver", "securityContext": {"privileged": True}}
+    pod = {"metadata": {"name": "a", "namespace": "default"}, "spec": {"containers": [container]}}
+    assert control_plane.client.resource("v1", "Pod").create(pod, dry_run=True).name == "a"
+
+
+@pytest.mark.parametrize(
+    ("kind", "spec"),
+    [
+        ("PersistentVolumeClaim", {"resources": {"requests": {"storage": "1Gi"}}}),
+        ("PersistentVolume", {"capacity": {"storage": "1Gi"}, "hostPath": {"path": "/data"}}),
+    ],
+)
+def test_unused_storage_can_be_deleted(control_plane: ControlPlane, own_namespace: str, kind: str, spec: Json) -> None:
+    resource = control_plane.client.resource("v1", kind)
+    metadata = {"name": own_namespace, "namespace": own_namespace if resource.info().namespaced else ""}
+    resource.delete(resource.create({"metadata": metadata, "spec": {**spec, "accessModes": ["ReadWriteOnce"]}}).key)
+    eventually(lambda: own_namespace not in [each.name for each in resource.list().items])
+
+
+def test_a_webhook_behind_a_service_without_endpoints_is_not_called(
+    control_plane: ControlPlane, own_namespace: str
+) -> None:
+    metadata = {"name": "hook", "namespace": own_namespace}
+    control_plane.client.resource("v1", "Service").create({"metadata": metadata, "spec": {"ports": [{"port": 443}]}})
+    configurations = control_plane.client.resource("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration")
+    configurations.create(webhook_configuration(own_namespace, metadata))
+    try:
+        config_maps = control_plane.client.resource("v1", "ConfigMap")
+        refused = eventually_raises(lambda: config_maps.create({"metadata": metadata}, dry_run=True))
+        assert 'no endpoints available for service "hook"' in str(refused)
+    finally:
+        configurations.delete(own_namespace)
+
+
 def test_a_user_without_a_namespace_may_do_it_everywhere(control_plane: ControlPlane) -> None:
     name = f"auditor-{secrets.token_hex(4)}"
     health = {"verbs": ["get"], "nonResourceURLs": ["/metrics"]}
@@ -97,24 +134,29 @@ def test_a_user_without_a_namespace_may_do_it_everywhere(control_plane: ControlP
         control_plane.add_user(name, rules=[])
 
 
-def test_a_webhook_of_a_service_is_served_by_the_test(
-    control_plane: ControlPlane, own_namespace: str, refusing_webhook: str
-) -> None:
-    configuration = {
+def webhook_configuration(namespace: str, service: Json) -> Json:
+    """Return a configuration, named like a namespace, that sends the writes of its ConfigMaps to a Service."""
+    return {
         "apiVersion": "admissionregistration.k8s.io/v1",
         "kind": "ValidatingWebhookConfiguration",
-        "metadata": {"name": own_namespace},
+        "metadata": {"name": namespace},
         "webhooks": [
             {
                 "name": "all.example.com",
                 "admissionReviewVersions": ["v1"],
                 "sideEffects": "None",
-                "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": own_namespace}},
+                "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}},
                 "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["configmaps"], "operations": ["*"]}],
-                "clientConfig": {"service": {"namespace": "default", "name": "any", "path": "/check"}},
+                "clientConfig": {"service": service},
             }
         ],
     }
+
+
+def test_a_webhook_of_a_service_is_served_by_the_test(
+    control_plane: ControlPlane, own_namespace: str, refusing_webhook: str
+) -> None:
+    configuration = webhook_configuration(own_namespace, {"namespace": "default", "name": "any", "path": "/check"})
     for _ in range(2):  # the second replaces the first
         control_plane.install_webhooks([configuration], url=refusing_webhook)
     kind = control_plane.client.resource("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration")

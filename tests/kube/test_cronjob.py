@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from informers.private_files import write_private
-from pysedna.testing import ControlPlane, self_signed
+from pysedna.testing import BinariesMissingError, ControlPlane, self_signed
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.ports import free_ports
 from tests.support.kubectl import Kubectl
@@ -37,6 +37,16 @@ def without_a_node(port: int) -> str:
         for kind, (path, value) in changes.items()
     ]
     return json.dumps({"resources": ["manifests"], "patches": patches})
+
+
+@pytest.fixture
+def control_plane() -> Iterator[ControlPlane]:
+    """One that follows a Service of type ExternalName."""
+    try:
+        with ControlPlane(api_server_args=["--enable-aggregator-routing=false"]) as plane:
+            yield plane
+    except BinariesMissingError as error:
+        pytest.skip(str(error))
 
 
 @pytest.fixture

@@ -148,7 +148,7 @@ def plane() -> Iterator[ControlPlane]:
     """Not the shared control plane, because the manager acts on all namespaces."""
     with ExitStack() as stack:
         try:
-            plane = stack.enter_context(ControlPlane(controllers=(), api_server_args=["--allow-privileged"]))
+            plane = stack.enter_context(ControlPlane(controllers=()))
         except BinariesMissingError as error:
             pytest.skip(str(error))
         for file in ("rbac.yaml", "edge.yaml"):

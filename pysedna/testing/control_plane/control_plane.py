@@ -39,6 +39,7 @@ class ControlPlane:
     :param controllers: the controllers of kube-controller-manager, which is not needed if there are none
     :param api_server_args: additional flags for kube-apiserver, such as ``--feature-gates=WatchList=false``.
         Pods get the token of their service account only with ``--enable-admission-plugins=ServiceAccount``.
+        A webhook behind a Service of type ExternalName needs ``--enable-aggregator-routing=false``.
     :param etcd_tls: a certificate for 127.0.0.1 and its key, as `self_signed` returns them, which etcd then requires of
         its clients. Without them, all users of this machine can read and write etcd.
     :param settings: where the programs are, and their timeouts; by default from the environment variables

@@ -26,6 +26,8 @@ CONTROLLERS = (
     "job-controller",
     "ttl-after-finished-controller",
     "serviceaccount-controller",
+    "persistentvolumeclaim-protection-controller",  # these two remove the finalizers of claims and volumes
+    "persistentvolume-protection-controller",
     "clusterrole-aggregation-controller",  # without it, the roles view, edit and admin are empty
 )
 """The controllers of kube-controller-manager that run by default."""
@@ -202,6 +204,9 @@ class Servers:
             f"--service-account-key-file={key}",
             f"--service-account-signing-key-file={key}",
             "--service-cluster-ip-range=10.0.0.0/16",
+            "--allow-privileged=true",
+            # A call to a webhook's Service goes to its endpoints, or fails at once, instead of leaving this machine.
+            "--enable-aggregator-routing=true",
             "--authorization-mode=RBAC",
             f"--token-auth-file={self._directory / 'tokens.csv'}",
             # As in envtest, a pod needs no service account, unless the caller asks for this plugin.
