@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import enum
 import json
+import re
 from datetime import date
 from typing import Annotated, Any, Literal, NewType
 
@@ -17,6 +18,7 @@ import informers
 from informers import InvalidError
 from pysedna.controller import CustomResource, Status, crd, rule
 from pysedna.crd import structural_schema
+from pysedna.crd.patterns import matches
 from pysedna.testing import Cluster
 
 
@@ -111,6 +113,50 @@ def test_fields_without_a_default_are_required() -> None:
     assert structural_schema(Example)["required"] == ["someName"]
 
 
+def pattern_of(library: str, pattern: str) -> str:
+    """Return the pattern that the schema has for a field with this one."""
+    if library == "msgspec":
+        type_ = kind_with(Annotated[str, Meta(pattern=pattern)])
+    else:
+        config = pydantic.ConfigDict(regex_engine=library)  # type: ignore[typeddict-item]
+        type_ = pydantic.create_model("Page", __config__=config, spec=(str, pydantic.Field(pattern=pattern)))
+    return str(structural_schema(type_)["properties"]["spec"]["pattern"])
+
+
+@pytest.mark.parametrize("library", ["msgspec", "rust-regex", "python-re"])
+@pytest.mark.parametrize("pattern", [r"^\D", r"\W", r"[^\d]", r"[^\w-]", r"[a\S]", r"a\b", r"a\B", "a{01}"])
+def test_a_pattern_that_allows_more_on_the_server_than_in_the_decoder_is_refused(library: str, pattern: str) -> None:
+    with pytest.raises(TypeError, match=r"Page\.spec: the pattern has .*RE2"):
+        pattern_of(library, pattern)
+
+
+@pytest.mark.filterwarnings("ignore::FutureWarning")
+@pytest.mark.parametrize(
+    ("pattern", "agrees", "differs"),
+    [
+        ("[[:alpha:]]", "rust-regex", "msgspec"),
+        ("(?i)[^i]", "rust-regex", "python-re"),
+        ("[a&&b]", "msgspec", "rust-regex"),
+    ],
+)
+def test_a_pattern_is_compared_with_the_engine_that_decodes_the_field(pattern: str, agrees: str, differs: str) -> None:
+    assert pattern_of(agrees, pattern) == pattern
+    with pytest.raises(TypeError, match="only for the API server"):
+        pattern_of(differs, pattern)
+
+
+@pytest.mark.parametrize("pattern", [r"^\w+\s\d$", r"[\s\S]", r"[^\W\d]", r"\\S[\\b]", "[^,]{1,10}", "(?i)[a-z]"])
+def test_a_pattern_that_allows_no_more_on_the_server_is_kept(pattern: str) -> None:
+    assert pattern_of("msgspec", pattern) == pattern
+
+
+@pytest.mark.parametrize("pattern", [r"^\S$", r"^[^\s,]$"])
+def test_the_server_is_told_what_python_counts_as_white_space(pattern: str) -> None:
+    converted = pattern_of("msgspec", pattern)
+    characters = map(chr, range(0x3001))  # up to the last space
+    assert [each for each in characters if matches(converted, each) != bool(re.search(pattern, each))] == []
+
+
 class Pair(msgspec.Struct):
     pair: tuple[int, str]
 
@@ -145,7 +191,7 @@ class Node(msgspec.Struct):
         (kind_with(complex), r"Page\.spec: .* cannot validate .*complex"),
         (kind_with(list[kind_with(Part | Node)]), r"Page\.spec\.spec: .*union"),
         (kind_with(Annotated[int, Meta(ge=1)], 0), r"Page\.spec: the default 0 "),
-        (kind_with(Annotated[str, Meta(pattern="^(?!kube-)")]), r"Page\.spec: the pattern has \(\?!"),
+        (kind_with(Annotated[str, Meta(pattern="^(?!kube-)")]), r"Page\.spec: the pattern is not valid .*\(\?!"),
         (msgspec.defstruct("Page", [("status", Part)]), r"Page\.status: needs a default"),
         (msgspec.defstruct("Page", [], forbid_unknown_fields=True), r"Page: must not forbid"),
         (pydantic.create_model("Page", spec=(list[Annotated[int, rule("false", "no")]], ...)), r"Page\.spec: .* rule"),

@@ -12,7 +12,7 @@ from informers.extras import needs_extra
 WITHOUT_EXTRAS = """
 import sys
 optional = "aiohttp cel_expr_python google grpc hypothesis jsonpatch jsonschema kubernetes numpy rattler rich"
-optional += " jsonpath opentelemetry pytest time_machine watchfiles"
+optional += " opentelemetry pytest re2 time_machine watchfiles"
 sys.modules.update(dict.fromkeys(optional.split()))
 """
 IMPORT_PACKAGES = """

@@ -17,6 +17,7 @@ from msgspec import inspect
 from informers.objects.views import Json
 from pysedna.crd.descriptions import class_description, field_descriptions
 from pysedna.crd.formats import FORMATS
+from pysedna.crd.patterns import for_server
 
 _Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
 _NO_TUPLES = "a structural schema has no tuples of several types; use a list or a struct"
@@ -135,7 +136,8 @@ def _scalar(info: inspect.Type, path: str) -> Json:
                 multipleOf=info.multiple_of,
             )
         case inspect.StrType():
-            return _keywords(type="string", pattern=info.pattern, maxLength=info.max_length, minLength=info.min_length)
+            pattern = info.pattern and for_server(info.pattern, path)
+            return _keywords(type="string", pattern=pattern, maxLength=info.max_length, minLength=info.min_length)
         case inspect.LiteralType():
             return {"enum": list(info.values)}
         case inspect.EnumType():

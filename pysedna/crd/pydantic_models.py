@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, get_args
 
 import msgspec
 from pydantic import BaseModel
 from pydantic.json_schema import GenerateJsonSchema
+from pydantic_core import SchemaValidator, core_schema
 
 from informers.objects.views import Json
 from pysedna.crd.descriptions import field_descriptions
 from pysedna.crd.formats import FORMATS
+from pysedna.crd.patterns import for_server
 
 _PROBLEM = "x-problem"  # marks a part that has no schema, until its path is known
+_ENGINE = "x-regex-engine"  # marks a string whose pattern pydantic checks, until its path is known
 _LIMITS = {"ge", "gt", "le", "lt", "now_op"}
 
 
@@ -34,6 +38,13 @@ class _Generator(GenerateJsonSchema):
         if is_time and (schema.keys() & _LIMITS or schema.get("tz_constraint") not in zones):
             return {_PROBLEM: f"the constraints of this {schema['type']}"}
         return super().generate_inner(schema)
+
+    def str_schema(self, schema: Any) -> Json:
+        result = super().str_schema(schema)
+        if "pattern" in schema:
+            is_compiled = isinstance(schema["pattern"], re.Pattern)
+            result[_ENGINE] = "python-re" if is_compiled else schema.get("regex_engine", self._config.regex_engine)
+        return result
 
     def dict_schema(self, schema: Any) -> Json:
         keys = self.generate_inner(schema.get("keys_schema", {"type": "any"}))
@@ -58,6 +69,10 @@ def _has_meta(annotation: object) -> bool:
     return isinstance(annotation, msgspec.Meta) or any(map(_has_meta, get_args(annotation)))
 
 
+def _rust_search(pattern: str, text: str) -> bool:
+    return SchemaValidator(core_schema.str_schema(pattern=pattern)).isinstance_python(text)
+
+
 def _inline(given: Json, definitions: Json, path: str, parents: tuple[str, ...]) -> Json:
     schema = dict(given)
     while name := schema.pop("$ref", "").rpartition("/")[2]:
@@ -66,6 +81,8 @@ def _inline(given: Json, definitions: Json, path: str, parents: tuple[str, ...])
         schema, parents = {**definitions[name], **schema}, (*parents, name)
     if _PROBLEM in schema:
         raise TypeError(f"{path}: the API server cannot validate {schema[_PROBLEM]}")
+    if engine := schema.pop(_ENGINE, ""):
+        schema["pattern"] = for_server(schema["pattern"], path, re.search if engine == "python-re" else _rust_search)
     if schema.get("type") == "string" and (format_ := schema.pop("format", "")):
         if format_ not in FORMATS:
             raise TypeError(f"{path}: the API server does not validate {format_} as pydantic does; use a pattern")

@@ -13,7 +13,7 @@ from datetime import datetime
 from typing import Any
 
 from informers.objects.views import Json
-from pysedna.crd import msgspec_types
+from pysedna.crd import msgspec_types, patterns
 
 PRESERVE = "x-kubernetes-preserve-unknown-fields"
 _INT_OR_STRING = "x-kubernetes-int-or-string"
@@ -25,13 +25,6 @@ _COMMENTS = {"title", "examples", "deprecated", "readOnly", "writeOnly"}
 _KEYWORD = re.compile(
     "type|format|description|default|nullable|enum|pattern|multipleOf|items|properties|additionalProperties|required"
     "|(m|exclusiveM)(in|ax)imum|(min|max)(Length|Items|Properties)|allOf|oneOf|not|example|externalDocs|x-kubernetes-.+"
-)
-# Splits a regular expression. The named groups are syntax that Python has and Go lacks, and a character class.
-_TOKEN = re.compile(
-    r"(?P<foreign>\\[1-9ZuUN] | \\[^\0-\x7f] | \(\?(?!P<|[ims-]*[:)]).? | [*+?}]\+ | \{,\d*\}"
-    r"  | \{(\d*,)?(?!1000\b)\d{4,},?\d*\})"
-    r"| \\[pP]\{\w+\} | \\. | \[(?P<members>\^?\]?(\\.|[^]\\])*)\]",
-    re.VERBOSE,
 )
 
 
@@ -123,9 +116,9 @@ def _convert_constraints(schema: Json, path: str) -> None:
         schema |= {"minItems": 1, "maxItems": 0}
     if "multipleOf" in schema and schema.get("type") == "number":
         raise TypeError(f"{path}: the API server rounds when it checks multiple_of on a float; use an integer")
-    for token in _TOKEN.finditer(schema.get("pattern", "")):
-        if token["foreign"] or set(re.findall(r"\\(.)", token["members"] or "")) & set("buUN"):
-            raise TypeError(f"{path}: the pattern has {token[0]}, which the API server's syntax (RE2) lacks")
+    with suppress(ModuleNotFoundError):  # the server then reports it
+        if "pattern" in schema and (error := patterns.syntax_error(schema["pattern"])):
+            raise TypeError(f"{path}: the pattern is not valid in the API server's syntax (RE2): {error}")
 
 
 def _convert_array(schema: Json, path: str) -> None:
@@ -183,8 +176,8 @@ def _is_valid(value: Any, schema: Json) -> bool:
     if size := _SIZES.get(type(value)):
         checks.append(schema.get(f"min{size}", 0) <= len(value) <= schema.get(f"max{size}", math.inf))
     if actual == "string":
-        with suppress(re.error):  # pydantic and the server also have syntax that Python lacks
-            checks.append(re.search(schema.get("pattern", ""), value, re.ASCII) is not None)
+        with suppress(ModuleNotFoundError):
+            checks.append("pattern" not in schema or patterns.matches(schema["pattern"], value))
         checks.append(schema.get("format") not in ("date", "date-time") or _is_date(value))
     elif actual == "array" and schema.get("x-kubernetes-list-type") == "set":
         checks.append(all(value.count(item) == 1 for item in value))

@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 
 from informers.objects.views import Json
 from pysedna.apiserver.registry.schema import INT_OR_STRING
+from pysedna.crd.patterns import SEPARATORS
 
 Overrides = Mapping[str, st.SearchStrategy[Any]]
 
@@ -24,6 +25,7 @@ _DEEP = 3  # the depth at which the stricter limits begin
 _EXTRA_ITEMS, _DEEP_EXTRA_ITEMS = 6, 2  # of a list or dict, beyond its minimum
 _DEEP_FIELDS = 3  # optional fields of an object
 _INT64 = 2**63
+_SEPARATORS = r" \xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000"
 _SCALAR = st.booleans() | st.integers(-_INT64, _INT64 - 1) | st.text()
 _ANY = _SCALAR | st.lists(_SCALAR, max_size=2) | st.dictionaries(st.text(), _SCALAR, max_size=2)
 
@@ -98,7 +100,8 @@ def _strings(schema: Json) -> st.SearchStrategy[str]:
     if "pattern" not in schema:
         return st.text(min_size=least, max_size=most)
     # In the API server's syntax, \d and \w are ASCII, and $ does not match before a final newline.
-    matches = st.from_regex(re.compile(schema["pattern"], re.ASCII)).map(lambda text: text.removesuffix("\n"))
+    pattern = schema["pattern"].replace(SEPARATORS, _SEPARATORS)
+    matches = st.from_regex(re.compile(pattern, re.ASCII)).map(lambda text: text.removesuffix("\n"))
     return matches.filter(lambda text: least <= len(text) <= (math.inf if most is None else most))
 
 

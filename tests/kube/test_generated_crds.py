@@ -58,6 +58,7 @@ def scalars(library: Any) -> list[Sample]:
         Sample(Annotated[float, limit(multiple_of=0.1)], [0.2, 0.3]),
         Sample(Annotated[str, limit(min_length=2, max_length=3)], ["ab", "é", "abcd"]),
         Sample(Annotated[str, limit(pattern=r"^[a-z(?=]+\d?$")], ["a1", "A", "a\n"]),
+        Sample(Annotated[str, limit(pattern=r"^\S[^\s,]$")], ["aé", "\xa0a", "a\v", "a\u3000"]),
         Sample(Annotated[int, limit(ge=0)] | Annotated[str, limit(pattern="%$")], [1, "5%"]),
     ]
 

@@ -147,6 +147,7 @@ class Everything(Struct):
     even: Annotated[int, Meta(gt=1, lt=8, multiple_of=2)]
     share: Annotated[float, Meta(gt=0, le=1)]
     name: Annotated[str, Meta(pattern=r"^\w+$", max_length=9)]
+    word: Annotated[str, Meta(pattern=r"^\S+$")]
     port: int | str
     time: datetime.datetime
     day: datetime.date
