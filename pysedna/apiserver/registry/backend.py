@@ -3,6 +3,7 @@
 Not thread-safe. Reads use `store` directly, writes go through `Writes`.
 """
 
+import logging
 import secrets
 import time
 import uuid
@@ -27,6 +28,7 @@ from pysedna.apiserver.store.failures import UNSUPPORTED, unknown_fields
 from pysedna.apiserver.store.naming import metadata_problems
 
 SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+_log = logging.getLogger(__name__)
 _NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
 _JOB_FIELDS = ("backoffLimitPerIndex", "manualSelector", "maxFailedIndexes", "podFailurePolicy", "successPolicy")
 
@@ -220,6 +222,7 @@ class Registry:
     def _custom_hooks(self, kinds: list[Kind]) -> Hooks:
         by_version = {kind.api_version: kind for kind in kinds}
         storage = kinds[0].resource
+        warned: set[str] = set()
 
         def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
             kind = by_version.get(obj["apiVersion"]) or kinds[0]
@@ -227,6 +230,10 @@ class Registry:
             obj = kind.custom.schema.default(obj)
             problems = list(metadata_problems(storage, obj["metadata"]))
             problems += kind.custom.schema.problems(obj, old)
+            for rule, why in kind.custom.schema.skipped_rules.items():
+                if rule not in warned:
+                    warned.add(rule)
+                    _log.warning("%s: only a real API server checks the rule %r: %s", storage.kind, rule, why)
             if problems:
                 raise invalid(storage.group, storage.kind, obj["metadata"]["name"], problems)
             return {**obj, "apiVersion": storage.api_version}

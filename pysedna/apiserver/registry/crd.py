@@ -10,11 +10,13 @@ from collections.abc import Iterator
 from informers.objects.views import Json
 from pysedna.apiserver.builtin.schemas import lazy_schema
 from pysedna.apiserver.registry.jsonpath import JSONPath
+from pysedna.apiserver.registry.keyed_lists import LIST_TYPE, MAP_KEYS
 from pysedna.apiserver.registry.kinds import SERVED, Column, CustomVersion, Kind, Scale
 from pysedna.apiserver.registry.rules import definition_problems
 from pysedna.apiserver.registry.schema import INT_OR_STRING, JUNCTORS, PRESERVE, StructuralSchema
 from pysedna.apiserver.store import FieldError, ResourceType, invalid
 from pysedna.apiserver.store.failures import UNSUPPORTED
+from pysedna.crd.patterns import syntax_error
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 NO_CONVERSION = (
@@ -106,25 +108,27 @@ def webhook_versions(crd: Json) -> list[str]:
 
 def _custom(version: Json) -> CustomVersion:
     openapi = version["schema"]["openAPIV3Schema"]
-    columns = [
-        Column(
-            column["name"],
-            column["type"],
-            JSONPath(column["jsonPath"]),
-            column.get("format", ""),
-            column.get("description")
-            or f"Custom resource definition column (in JSONPath format): {column['jsonPath']}",
-            column.get("priority", 0),
-        )
-        for column in version.get("additionalPrinterColumns") or ()
-    ]
-    if not columns:
-        columns = [Column("Age", "date", JSONPath(".metadata.creationTimestamp"))]
     scale = (version.get("subresources") or {}).get("scale")
     paths = None
     if scale is not None:
         paths = Scale(*(scale.get(name, "").lstrip(".") for name in _SCALE_PATHS))
-    return CustomVersion(StructuralSchema(openapi), openapi, tuple(columns), paths)
+    return CustomVersion(StructuralSchema(openapi), openapi, tuple(_columns(version)), paths)
+
+
+def _columns(version: Json) -> Iterator[Column]:
+    """The printer columns. A real API server accepts a path that it cannot parse, and ends its tables before it."""
+    if not version.get("additionalPrinterColumns"):
+        yield Column("Age", "date", JSONPath(".metadata.creationTimestamp"))
+    for column in version.get("additionalPrinterColumns") or ():
+        try:
+            path = JSONPath(column["jsonPath"])
+        except ValueError:
+            return
+        default = f"Custom resource definition column (in JSONPath format): {column['jsonPath']}"
+        description = column.get("description") or default
+        yield Column(
+            column["name"], column["type"], path, column.get("format", ""), description, column.get("priority", 0)
+        )
 
 
 def _conditions(now: str) -> list[Json]:
@@ -181,10 +185,6 @@ def _version_problems(version: Json, path: str) -> Iterator[FieldError]:
             if not column.get(field):
                 yield FieldError.required(f"{column_path}.{field}")
         text = str(column.get("jsonPath", ""))
-        try:
-            JSONPath(text)
-        except ValueError as error:
-            yield FieldError.invalid(f"{column_path}.jsonPath", text, str(error))
         if not text.startswith("."):
             yield FieldError.invalid(f"{column_path}.jsonPath", text, "must be a simple json path starting with .")
 
@@ -193,9 +193,7 @@ def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
     """Check what the validator of objects relies on: the names of types, and regular expressions."""
     if schema.get("type") and schema["type"] not in _TYPES:
         yield FieldError.unsupported(f"{path}.type", schema["type"], _TYPES)
-    try:
-        re.compile(schema.get("pattern") or "")
-    except re.error as error:
+    if schema.get("pattern") and (error := syntax_error(schema["pattern"])):
         text = f"must be a valid regular expression, but isn't: {error}"
         yield FieldError.invalid(f"{path}.pattern", schema["pattern"], text)
     if schema.get("multipleOf") == 0:
@@ -208,21 +206,27 @@ def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
         yield from _value_problems(child, f"{path}.{name}")
 
 
-def _structure_problems(schema: Json, path: str) -> Iterator[FieldError]:
-    """Check that every value has a type, unless it may have any, and that defaults are valid."""
+def _structure_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
+    """Check that every value has a type, unless it may have any, and that defaults are valid.
+
+    `has_old` is false within a list whose items cannot be matched with those before an update.
+    """
     for word in ("$ref", "uniqueItems"):
         if schema.get(word):
             yield FieldError.forbidden(f"{path}.{word}", UNSUPPORTED)
-    yield from definition_problems(schema, path)
+    yield from definition_problems(schema, path, has_old=has_old)
     if schema.get("type") == "array" and "items" not in schema:
         yield FieldError.required(f"{path}.items", "must be specified")
+    if schema.get(LIST_TYPE) == "map" and not schema.get(MAP_KEYS):
+        yield FieldError.required(f"{path}.{MAP_KEYS}", f"must not be empty if {LIST_TYPE} is map")
     if "default" in schema:
         for problem in StructuralSchema(schema).problems(schema["default"]):
             yield FieldError(f"{path}.default", problem.message)
     if not any(schema.get(word) for word in ("type", INT_OR_STRING, PRESERVE)):
         yield FieldError.required(f"{path}.type", "must not be empty for specified object fields")
+    has_old = has_old and (schema.get("type") != "array" or schema.get(LIST_TYPE) == "map")
     for name, child in _children(schema).items():
-        yield from _structure_problems(child, f"{path}.{name}")
+        yield from _structure_problems(child, f"{path}.{name}", has_old=has_old)
 
 
 def _children(schema: Json) -> dict[str, Json]:

@@ -8,22 +8,26 @@ from functools import lru_cache
 from typing import Any
 
 from cel_expr_python import cel
-from cel_expr_python.ext import ext_optional, ext_strings
+from cel_expr_python.ext import ext_lists, ext_optional, ext_strings
+
+from pysedna.apiserver.store.failures import UNSUPPORTED
 
 BOOL, STRING = cel.Type.BOOL, cel.Type.STRING
 UNKNOWN = cel.Type.DYN
 """The type of a field, for example."""
-# The names that an expression begins with to use a library of Kubernetes, or an extension that is not loaded here.
+# How the compiler fails on the libraries of Kubernetes, and on extensions that are not loaded here.
 _MISSING_LIBRARY = re.compile(
     "undeclared reference to '(isURL|url|isQuantity|quantity|isIP|ip|isCIDR|cidr|isSemver|semver|format|sets"
-    "|find|findAll|isSorted|sum|min|max)'"
+    "|find|findAll|isSorted|sum|min|max|unwrap|unwrapOpt"
+    "|all|exists|existsOne|exists_one|transformList|transformMap|transformMapEntry)'"  # those with two variables
+    "|no matching overload for '(indexOf|lastIndexOf)'"  # those of lists
 )
 
 
 def unsupported_function(error: Exception) -> str:
     """Return the function that a real API server has and whose absence caused an error, or ""."""
     found = _MISSING_LIBRARY.search(str(error))
-    return found[1] if found else ""
+    return (found[1] or found[2]) if found else ""
 
 
 class Expressions:
@@ -32,17 +36,20 @@ class Expressions:
     def __init__(self, *variables: str) -> None:
         environment = cel.NewEnv(
             variables=dict.fromkeys(variables, cel.Type.DYN),
-            extensions=[ext_optional.ExtOptional(), ext_strings.ExtStrings()],
+            extensions=[ext_lists.ExtLists(), ext_optional.ExtOptional(), ext_strings.ExtStrings()],
         )
         self._compiled = lru_cache(maxsize=1000)(environment.compile)
 
-    def compile_error(self, expression: str, *types: cel.Type) -> str:
-        """Return what is wrong with an expression that must have one of these types, or ""."""
+    def compile_error(self, expression: str, *types: cel.Type, skippable: bool = False) -> str:
+        """Return what is wrong with an expression that must have one of these types, or "".
+
+        If it is `skippable`, it may use functions that only a real API server has.
+        """
         try:
             found = self._compiled(expression).return_type()
         except RuntimeError as error:
             if function := unsupported_function(error):
-                return f"the function {function!r} is not supported by the embedded cluster; use a real API server"
+                return "" if skippable else f"the function {function!r} is {UNSUPPORTED}"
             return f"compilation failed: {error}"
         if found in types:
             return ""

@@ -2,10 +2,9 @@
 
 In a rule, `self` is the value whose schema has the rule, and `oldSelf` what the value was before an update. Rules are
 compiled without the types of the fields. So a misspelled field is an error when an object is written, whereas a real
-API server refuses the definition.
+API server refuses the definition. A rule that only a real API server can evaluate is skipped.
 """
 
-import logging
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -13,6 +12,7 @@ from typing import Any, TypeAlias
 
 from informers.objects.views import Json
 from pysedna.apiserver.registry.expressions import BOOL, STRING, UNKNOWN, Expressions, unsupported_function
+from pysedna.apiserver.registry.keyed_lists import LIST_TYPE, identity
 from pysedna.apiserver.store import FieldError
 
 RULES = "x-kubernetes-validations"
@@ -24,8 +24,8 @@ UNCHECKED = FieldError.invalid(
 )
 """Reported instead of evaluating rules if an object violates its schema in a way that rules do not expect."""
 
-_log = logging.getLogger(__name__)
-_SUPPORTED = frozenset({"rule", "message", "messageExpression"})
+# Errors of our evaluator where a real one has a value: it knows dates and durations, and allows more iterations.
+_OWN_LIMIT = re.compile("No matching overloads found.*|Iteration budget exceeded")
 _EACH = None  # a step to all items of a list, or to all fields of a map
 _Steps: TypeAlias = tuple[str | None, ...]
 _ROOT = {name: {"type": "string"} for name in ("apiVersion", "kind")} | {
@@ -38,20 +38,21 @@ _ESCAPES = {"__": "__underscores__", ".": "__dot__", "-": "__dash__", "/": "__sl
 _EXPRESSIONS = Expressions("self", "oldSelf")
 
 
-def definition_problems(schema: Json, path: str) -> Iterator[FieldError]:
-    """What is wrong with the rules of one part of a schema, which is at `path` in the definition."""
+def definition_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
+    """What is wrong with the rules of one part of a schema, which is at `path` in the definition.
+
+    `has_old` is whether its value can be matched with the one before an update.
+    """
     for index, rule in enumerate(schema.get(RULES) or ()):
         where = f"{path}.{RULES}[{index}]"
-        for word in sorted(rule.keys() - _SUPPORTED):
-            yield FieldError.forbidden(f"{where}.{word}", "not supported by the embedded cluster")
         if not rule.get("rule"):
             yield FieldError.required(f"{where}.rule", "rule is not specified")
-        elif _is_transition(rule) and ".items" in path:
-            text = "oldSelf is not supported in lists by the embedded cluster"
+        elif _is_transition(rule) and not has_old:
+            text = f"oldSelf cannot be used within a list unless its {LIST_TYPE} is map"
             yield FieldError.invalid(f"{where}.rule", rule["rule"], text)
         for word, type_ in (("rule", BOOL), ("messageExpression", STRING)):
-            text = _EXPRESSIONS.compile_error(rule[word], type_, UNKNOWN) if rule.get(word) else ""
-            if text:
+            text = _EXPRESSIONS.compile_error(rule[word], type_, UNKNOWN, skippable=True) if rule.get(word) else ""
+            if text and not rule.get("optionalOldSelf"):
                 yield FieldError.invalid(f"{where}.{word}", rule[word], text)
 
 
@@ -59,8 +60,10 @@ class Rules:
     """All rules of the schema of a custom resource. False if there are none."""
 
     def __init__(self, schema: Json) -> None:
-        root = {**schema, "properties": {**(schema.get("properties") or {}), **_ROOT}}
-        self._places = tuple(_places(root, ()))
+        self._root = {**schema, "properties": {**(schema.get("properties") or {}), **_ROOT}}
+        self._places = tuple(_places(self._root, ()))
+        self.skipped: dict[str, str] = {}
+        """The rules that have been skipped so far, with the reasons."""
 
     def __bool__(self) -> bool:
         return bool(self._places)
@@ -68,14 +71,47 @@ class Rules:
     def problems(self, obj: Json, old: Json | None) -> Iterator[FieldError]:
         """Yield the rules that an object breaks. Like a real API server, it accepts what an update does not change."""
         for steps, schema in self._places:
-            for path, value, before in _values(obj, old, steps, ""):
+            for path, value, before in _values(obj, old, self._root, steps, ""):
                 rules = [rule for rule in schema[RULES] if _applies(rule, value, before)]
                 variables = {"self": _to_cel(value, schema), "oldSelf": _to_cel(before, schema)} if rules else {}
-                for text in filter(None, (_violation(rule, variables) for rule in rules)):
-                    if isinstance(value, dict | list):
-                        yield FieldError(path or "<nil>", f"Invalid value: {text}")
-                    else:
-                        yield FieldError.invalid(path, value, text)
+                for rule in rules:
+                    if text := self._violation(rule, variables):
+                        yield _field_error(rule, path, value, text)
+
+    def _violation(self, rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
+        """What to say about the value, or nothing if it keeps the rule or the rule is skipped."""
+        if rule.get("optionalOldSelf"):
+            return self._skip(rule, "optionalOldSelf is not supported")
+        try:
+            if _EXPRESSIONS.evaluate(rule["rule"], variables) is True:
+                return ""
+        except RuntimeError as error:
+            if function := unsupported_function(error):
+                return self._skip(rule, f"{function!r} is not supported")
+            if limit := _OWN_LIMIT.search(str(error)):
+                return self._skip(rule, limit[0])
+            return f"{error} evaluating rule: {rule['rule']}"
+        message = ""
+        with suppress(RuntimeError):
+            message = str(_EXPRESSIONS.evaluate(rule.get("messageExpression") or "''", variables)).strip()
+        return message or rule.get("message") or f"failed rule: {rule['rule'].strip()}"
+
+    def _skip(self, rule: Mapping[str, str], why: str) -> str:
+        self.skipped[rule["rule"]] = why
+        return ""
+
+
+def _field_error(rule: Mapping[str, str], path: str, value: object, text: str) -> FieldError:
+    path = (path + re.sub(r"\['(.*?)'\]", r"[\1]", rule.get("fieldPath") or "")).removeprefix(".") or "<nil>"
+    if rule.get("reason") == "FieldValueRequired":
+        return FieldError.required(path, text)
+    if rule.get("reason") == "FieldValueForbidden":
+        return FieldError.forbidden(path, text)
+    if rule.get("reason") == "FieldValueDuplicate":
+        return FieldError(path, "Duplicate value", "FieldValueDuplicate")
+    if isinstance(value, dict | list):
+        return FieldError(path, f"Invalid value: {text}")
+    return FieldError.invalid(path, value, text)
 
 
 def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
@@ -89,7 +125,7 @@ def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
             yield from _places(schema[word], (*steps, _EACH))
 
 
-def _values(value: Any, old: Any, steps: _Steps, path: str) -> Iterator[tuple[str, Any, Any]]:
+def _values(value: Any, old: Any, schema: Json, steps: _Steps, path: str) -> Iterator[tuple[str, Any, Any]]:
     """The values that are not null at the end of the steps, with their paths and their old values."""
     if value is None:
         return
@@ -99,13 +135,19 @@ def _values(value: Any, old: Any, steps: _Steps, path: str) -> Iterator[tuple[st
     step, rest = steps[0], steps[1:]
     before = old if isinstance(old, dict) else {}
     if isinstance(value, list):
+        is_keyed = schema.get(LIST_TYPE) == "map" and isinstance(old, list)
+        earlier = {identity(item, schema): item for item in old} if is_keyed else {}
         for index, item in enumerate(value):
-            yield from _values(item, None, rest, f"{path}[{index}]")
+            same = earlier.get(identity(item, schema)) if earlier else None
+            yield from _values(item, same, schema.get("items") or {}, rest, f"{path}[{index}]")
     elif step is _EACH:
         for name, child in value.items():
-            yield from _values(child, before.get(name), rest, f"{path}[{name}]")
+            yield from _values(
+                child, before.get(name), schema.get("additionalProperties") or {}, rest, f"{path}[{name}]"
+            )
     elif step in value:
-        yield from _values(value[step], before.get(step), rest, f"{path}.{step}" if path else str(step))
+        where = f"{path}.{step}" if path else str(step)
+        yield from _values(value[step], before.get(step), schema["properties"][step], rest, where)
 
 
 def _to_cel(value: Any, schema: Mapping[str, Any]) -> Any:
@@ -126,23 +168,9 @@ def _escape(name: str) -> str:
     return re.sub(r"__|[./-]", lambda found: _ESCAPES[found[0]], name)
 
 
-def _violation(rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
-    """What to say about the value, or nothing if it keeps the rule."""
-    try:
-        if _EXPRESSIONS.evaluate(rule["rule"], variables) is True:
-            return ""
-    except RuntimeError as error:
-        if function := unsupported_function(error):  # a FakeClient does not validate the definitions it starts with
-            _log.warning("the rule %r is not checked: only a real API server has %r", rule["rule"], function)
-            return ""
-        return f"{error} evaluating rule: {rule['rule']}"
-    message = ""
-    with suppress(RuntimeError):
-        message = str(_EXPRESSIONS.evaluate(rule.get("messageExpression") or "''", variables)).strip()
-    return message or rule.get("message") or f"failed rule: {rule['rule'].strip()}"
-
-
 def _applies(rule: Mapping[str, str], value: object, before: object) -> bool:
+    if rule.get("optionalOldSelf"):
+        return True
     return before is not None if _is_transition(rule) else value != before
 
 

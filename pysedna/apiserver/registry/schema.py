@@ -1,7 +1,7 @@
 """Structural schemas of custom resources: pruning, defaulting and validation of objects.
 
 jsonschema validates, with the schema rewritten as plain JSON Schema (nullable, int-or-string) and the errors reworded
-like those of the API server. Pruning and defaulting are implemented here, CEL rules in `rules`.
+like those of the API server. Patterns are RE2. Pruning and defaulting are implemented here, CEL rules in `rules`.
 """
 
 import copy
@@ -11,12 +11,15 @@ from datetime import datetime
 from functools import cached_property
 from typing import Any
 
-from jsonschema import Draft4Validator, FormatChecker
+from jsonschema import Draft4Validator, FormatChecker, validators
 from jsonschema.exceptions import ValidationError
+from jsonschema.protocols import Validator
 
 from informers.objects.views import Json
+from pysedna.apiserver.registry.keyed_lists import duplicates
 from pysedna.apiserver.registry.rules import UNCHECKED, Rules
 from pysedna.apiserver.store import FieldError
+from pysedna.crd.patterns import matches
 
 PRESERVE = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"
@@ -56,6 +59,14 @@ def _is_int32(value: object) -> bool:
     return not isinstance(value, int) or -(1 << 31) <= value < 1 << 31
 
 
+def _check_pattern(validator: Validator, pattern: str, value: object, schema: Json) -> Iterator[ValidationError]:
+    if isinstance(value, str) and not matches(pattern, value):
+        yield ValidationError(f"does not match {pattern}")
+
+
+_Validator: type[Validator] = validators.extend(Draft4Validator, {"pattern": _check_pattern})  # type: ignore[no-untyped-call]
+
+
 class StructuralSchema:
     """An openAPIV3Schema, which is compiled when it first validates an object."""
 
@@ -63,12 +74,17 @@ class StructuralSchema:
         self._schema = schema
 
     @cached_property
-    def _validator(self) -> Draft4Validator:
-        return Draft4Validator(_rewrite(self._schema), format_checker=format_checker)
+    def _validator(self) -> Validator:
+        return _Validator(_rewrite(self._schema), format_checker=format_checker)
 
     @cached_property
     def _rules(self) -> Rules:
         return Rules(self._schema)
+
+    @property
+    def skipped_rules(self) -> Mapping[str, str]:
+        """The rules that `problems` has skipped so far because they need a real API server, with the reasons."""
+        return self._rules.skipped
 
     def prune(self, obj: Json) -> tuple[Json, list[str]]:
         """A copy without the fields that the schema does not specify, and the paths of these fields."""
@@ -84,6 +100,9 @@ class StructuralSchema:
         """The validation errors of an object, ordered by field. `old` is the object that it replaces."""
         errors = (error for error in self._validator.iter_errors(obj) if not _is_ratcheted(error, obj, old))
         found = [problem for error in errors for problem in _field_errors(error)]
+        repeated = list(duplicates(obj, self._schema))
+        if repeated and not any(duplicates(old, self._schema)):  # one duplicate in the old object excuses all
+            found += repeated
         if self._rules and any(problem.reason in _BLOCKING for problem in found):
             found.append(UNCHECKED)
         elif self._rules:

@@ -8,6 +8,7 @@ from informers.objects.selectors import LabelSelector
 from informers.objects.timestamps import unix_time
 from informers.objects.views import Json
 from pysedna.apiserver.registry.kinds import Kind
+from pysedna.apiserver.store.failures import quote
 
 Cells = list[Any]
 
@@ -57,18 +58,19 @@ def _heading(text: str) -> Heading:
 
 
 def _column_value(type: str, found: Sequence[Any], now: float) -> Any:
-    if not found or found[0] is None:
-        return None
-    value = found[0]
-    if type == "date":
-        return _since(value, now)
-    if type == "string" and not isinstance(value, str):
-        return ",".join(map(str, value)) if isinstance(value, list) else _go(value)
-    return value
-
-
-def _go(value: Any) -> str:
-    return str(value).lower() if isinstance(value, bool) else str(value)
+    """The first value that was found, or None if it does not have the type of the column. Any value can be a string."""
+    match type, found[0] if found else None:
+        case _, None:
+            return "<no value>" if found and type == "string" else None
+        case "string", value:
+            return value if isinstance(value, str) else quote(value)
+        case "date", str(value):
+            return _since(value, now)
+        case _, bool(value):
+            return value if type == "boolean" else None
+        case "integer" | "number", int(value) | float(value):
+            return int(value) if type == "integer" else value
+    return None
 
 
 def age(obj: Json, now: float) -> str:

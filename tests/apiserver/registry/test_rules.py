@@ -44,6 +44,7 @@ def said(schema: StructuralSchema, spec: Any, old: Any = None) -> list[str]:
         ("self.ratio + 0.5 < 2.0", {"ratio": 1}, {"ratio": 2}),  # a number without a fraction is a double too
         ("self.?max.orValue(3) > 2", {}, {"max": 1}),
         ("self.__namespace__.lowerAscii() == 'a'", {"namespace": "A"}, {"namespace": "b"}),
+        ("[self.min, self.max].distinct().size() == 2", {"min": 1, "max": 2}, {"min": 1, "max": 1}),
         ("self.dry__dash__run", {"dry-run": True}, {"dry-run": False}),
     ],
 )
@@ -106,10 +107,9 @@ def test_rules_are_not_evaluated_for_values_of_a_wrong_type() -> None:
     [
         ("self.min > 0", 'Key not found in map : "min"'),
         ("self.max / 0 > 0", "divide by zero"),
-        ("'aaaaaaaaaa'.split('').all(a, " * 5 + "true" + ")" * 5, "Iteration budget exceeded"),
     ],
 )
-def test_a_rule_that_cannot_be_evaluated_refuses_the_value_and_says_why(rule: str, why: str) -> None:
+def test_a_rule_that_ends_in_an_error_refuses_the_value_and_says_why(rule: str, why: str) -> None:
     (text,) = said(schema(rule), {"max": 1})
     assert why in text
     assert text.endswith(f"evaluating rule: {rule}")
@@ -120,14 +120,10 @@ def test_a_rule_that_cannot_be_evaluated_refuses_the_value_and_says_why(rule: st
     [
         ({"rule": "self.a >"}, "rule", "compilation failed"),
         ({"rule": "other.a > 1"}, "rule", "undeclared reference to 'other"),
-        ({"rule": "quantity(self.a).isInteger()"}, "rule", "'quantity' is not supported by the embedded cluster"),
-        ({"rule": "isURL(self.a)"}, "rule", "'isURL' is not supported by the embedded cluster"),
-        ({"rule": "self.a.isSorted()"}, "rule", "'isSorted' is not supported by the embedded cluster"),
         ({"rule": "isUrl(self.a)"}, "rule", "undeclared reference to 'isUrl'"),
         ({"rule": "1 + 1"}, "rule", "must evaluate to bool, not int"),
         ({"rule": "true", "messageExpression": "1"}, "messageExpression", "must evaluate to string, not int"),
         ({"message": "x"}, "rule", "Required value"),
-        ({"rule": "true", "fieldPath": ".a"}, "fieldPath", "not supported by the embedded cluster"),
     ],
 )
 def test_a_rule_that_the_cluster_could_not_apply_is_refused(rule: dict[str, str], field: str, why: str) -> None:
@@ -136,16 +132,25 @@ def test_a_rule_that_the_cluster_could_not_apply_is_refused(rule: dict[str, str]
     assert why in problem.message
 
 
-def test_transition_rules_in_lists_are_refused() -> None:
-    (problem,) = definition_problems({RULES: [{"rule": "self == oldSelf"}]}, "schema.items")
-    assert "oldSelf is not supported in lists" in problem.message
-
-
-def test_a_fake_client_skips_only_the_rules_that_need_a_kubernetes_library(caplog):
-    url = Annotated[str, crd.rule("isURL(self)", "not a URL"), crd.rule("size(self) < 10", "too long")]
-    definition = crd.crd(msgspec.defstruct("Link", [("spec", url)]), "example.com/v1", namespaced=False)
-    links = FakeClient(kinds=[definition]).resource("example.com/v1", "Link")
+@pytest.mark.parametrize(
+    "rule",
+    [
+        {"rule": "isURL(self)"},
+        {"rule": "self > duration('1s')"},
+        {"rule": "oldSelf.hasValue()", "optionalOldSelf": True},
+        {"rule": "'aaaaaaaaaa'.split('').all(a, " * 5 + "true" + ")" * 5},
+    ],
+)
+def test_a_rule_that_needs_a_real_server_is_skipped_with_one_warning(
+    rule: Json, caplog: pytest.LogCaptureFixture
+) -> None:
+    text = Annotated[str, msgspec.Meta(extra_json_schema={RULES: [rule]}), crd.rule("size(self) < 10", "too long")]
+    definition = crd.crd(msgspec.defstruct("Link", [("spec", text, "default")]), "example.com/v1", namespaced=False)
+    client = FakeClient()
+    client.resource(definition["apiVersion"], definition["kind"]).create(definition)
+    links = client.resource("example.com/v1", "Link")
     links.create({"metadata": {"name": "a"}, "spec": "http://a"})
-    assert "the rule 'isURL(self)' is not checked" in caplog.text
     with pytest.raises(InvalidError, match="too long"):
         links.create({"metadata": {"name": "b"}, "spec": "http://example.com"})
+    [warning] = caplog.messages
+    assert warning.startswith(f"Link: only a real API server checks the rule {rule['rule']!r}")

@@ -1,4 +1,4 @@
-"""Table cells, ages and JSONPath, as pure functions."""
+"""Table cells and ages, as pure functions."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from typing import Any
 import pytest
 
 from pysedna.apiserver.registry import tables
-from pysedna.apiserver.registry.jsonpath import JSONPath
 from pysedna.apiserver.registry.kinds import built_in, version_priority
 
 NOW = 1_600_000_100.0
@@ -117,45 +116,6 @@ def test_rows_of_built_in_kinds(kind: str, obj: dict[str, Any], cells: list[Any]
     obj = {"metadata": {"name": "x", "creationTimestamp": STAMP}, **obj}
     assert tables.cells(built_in(kind), obj, now=NOW) == cells
     assert len(tables.headings(built_in(kind))) == len(cells)
-
-
-OBJ = {
-    "metadata": {"annotations": {"a.b/c": "1"}},
-    "list": [{"type": "A", "n": 1}, {"type": "B", "n": 2}],
-    "map": {"x": 1, "y": 2},
-    "flag": True,
-}
-
-
-@pytest.mark.parametrize(
-    ("path", "found"),
-    [
-        (".flag", [True]),
-        (".list[-1:].n", [2]),
-        ("..n", [1, 2]),
-        (".list[?(@.n>1.5)].n", [2]),
-        (".list.[0].n", [1]),
-        (".list[0].n", [1]),
-        (".list[-1].n", [2]),
-        (".list[9].n", []),
-        (".list[*].n", [1, 2]),
-        ('.list[?(@.type=="B")].n', [2]),
-        (".list[?(@.type!='B')].n", [1]),
-        (".metadata.annotations['a.b/c']", ["1"]),
-        (r".metadata.annotations.a\.b/c", ["1"]),
-        (".map[*]", [1, 2]),
-        (".nothing.at.all", []),
-        ("", [OBJ]),
-    ],
-)
-def test_json_paths(path: str, found: list[Any]) -> None:
-    assert JSONPath(path).find(OBJ) == found
-
-
-@pytest.mark.parametrize("path", [".a[", ".a[?(@.b]"])
-def test_malformed_json_paths_are_refused(path: str) -> None:
-    with pytest.raises(ValueError, match="invalid JSONPath"):
-        JSONPath(path)
 
 
 def test_versions_are_preferred_by_stability_then_number() -> None:

@@ -286,6 +286,156 @@ def test_printer_columns_become_the_columns_of_a_table(api: Api, define: Define,
     assert table["rows"][0]["object"]["metadata"]["name"] == "a"
 
 
+COLUMNS = [
+    ("string", r".spec.map['a\.b/c']", "dotted"),
+    ("string", r".spec.map.a\.b/c", "dotted"),
+    ("string", ".spec.map['a.b/c']", "nested"),
+    ("string", ".spec.map.x:y+z", "signs"),
+    ("string", ".spec['none','word']", "w"),
+    ("string", ".spec.one.*", "1"),
+    ("string", ".spec.one[*]", None),
+    ("string", ".spec..only", "1"),
+    ("string", ".spec.list[*].type", "A"),
+    ("string", ".spec.list[-1].type", "B"),
+    ("string", ".spec.list[-1:].type", "B"),
+    ("string", ".spec.list[2,1].type", "B"),
+    ("string", ".spec.list[0:9].n", None),
+    ("string", ".spec.list[9].type", None),
+    ("string", ".spec.list.[1].type", None),
+    ("string", ".spec.list[?(@.type == 'B')].n", "2"),
+    ("string", '.spec.list[?(@.type!="A")].n', "2"),
+    ("string", ".spec.list[?(@.n>1)].type", "B"),
+    ("string", ".spec.list[?(@.n=='1')].type", None),
+    ("string", ".spec.list[?(@.up==true)].type", "B"),
+    ("string", ".spec.list[?(@.up)].type", "A"),
+    ("string", ".spec.words", '["a","b"]'),
+    ("string", ".spec.one", '{"only":1}'),
+    ("string", ".spec.nothing", "<no value>"),
+    ("integer", ".spec.word", None),
+    ("integer", ".spec.ratio", 1),
+    ("number", ".spec.ratio", 1.5),
+    ("boolean", ".spec.list[1].up", False),
+    ("boolean", ".spec.ratio", None),
+    ("date", ".spec.ratio", None),
+]
+
+
+def test_printer_columns_use_the_json_path_of_kubernetes(api: Api, define: Define, widget: Make) -> None:
+    columns = [{"name": f"c{index}", "type": type, "jsonPath": path} for index, (type, path, _) in enumerate(COLUMNS)]
+    widgets = define({"type": "object", "x-kubernetes-preserve-unknown-fields": True}, additionalPrinterColumns=columns)
+    spec = {
+        "map": {"a.b/c": "dotted", "a": {"b/c": "nested"}, "x:y+z": "signs"},
+        "list": [{"n": 0}, {"type": "A", "n": 1, "up": False}, {"type": "B", "n": 2, "up": True}],
+    }
+    api.create(widgets, widget(**spec, one={"only": 1}, word="w", words=["a", "b"], ratio=1.5, nothing=None))
+    [row] = api.table(widgets)["rows"]
+    assert [(type, path, cell) for (type, path, _), cell in zip(COLUMNS, row["cells"][1:], strict=True)] == COLUMNS
+
+
+@pytest.mark.parametrize("path", [".spec[", '.spec["a"]'])
+def test_a_table_ends_before_a_column_with_a_malformed_path(api: Api, define: Define, path: str) -> None:
+    paths = {"Before": ".spec.a", "Malformed": path, "After": ".spec.b"}
+    columns = [{"name": name, "type": "string", "jsonPath": text} for name, text in paths.items()]
+    table = api.table(define(additionalPrinterColumns=columns))
+    assert [column["name"] for column in table["columnDefinitions"]] == ["Name", "Before"]
+
+
+def _causes(answer: Json) -> list[tuple[str, str]]:
+    causes = answer["details"]["causes"] if answer["kind"] == "Status" else []
+    return sorted((cause["field"], cause["reason"].removeprefix("FieldValue")) for cause in causes)
+
+
+PATTERNS = [  # with a value that matches, and one that does not
+    ("^(?i)(abort|warn)?$", "WARN", "other"),
+    (r"^\p{L}{1,1000}$", "é", "1"),
+    ("^[[:alpha:]]+$", "abc", "a]"),
+    ("^a+$", "aa", "aa\n"),
+    (r"^\d\z", "3", "\u0663"),
+    (r"^\Qa.\E\x{e9}", "a.é", "abé"),
+    ("^(a+)+$", "a", "a" * 100 + "b"),  # a backtracking engine would never finish
+]
+
+
+def test_patterns_are_re2(api: Api, define: Define, widget: Make) -> None:
+    fields = {f"f{index}": row for index, row in enumerate(PATTERNS)}
+    widgets = define(_object(**{name: {**STRING, "pattern": row[0]} for name, row in fields.items()}))
+    assert _causes(api.create(widgets, widget("good", **{name: row[1] for name, row in fields.items()}))) == []
+    refused = api.create(widgets, widget("bad", **{name: row[2] for name, row in fields.items()}))
+    assert _causes(refused) == [(f"spec.{name}", "Invalid") for name in fields]
+
+
+def _keyed(*keys: str, **properties: Json) -> Json:
+    items = {**_object(**properties), "required": [keys[0]]}
+    return {"type": "array", "items": items, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": keys}
+
+
+SET: Json = {"type": "array", "items": STRING, "x-kubernetes-list-type": "set"}
+
+
+def test_duplicates_in_keyed_lists_are_refused(api: Api, define: Define, widget: Make) -> None:
+    ports = _keyed("port", "protocol", port=INTEGER, protocol={**STRING, "default": "TCP"}, tags=SET)
+    sets = {"type": "object", "additionalProperties": SET}
+    widgets = define(_object(ports=ports, sets=sets, plain={"type": "array", "items": STRING}))
+    distinct = [{"port": 1, "tags": ["a"]}, {"port": 1, "protocol": "UDP", "tags": ["a"]}]
+    assert _causes(api.create(widgets, widget(ports=distinct, plain=["a", "a"]))) == []
+    repeated = {"ports": [*distinct, {"port": 1, "protocol": "TCP", "tags": ["b", "b"]}], "sets": {"x": ["a"] * 3}}
+    for answer in api.create(widgets, widget("v", **repeated)), api.merge(f"{widgets}/w", {"spec": repeated}):
+        fields = ["spec.ports[2]", "spec.ports[2].tags[1]", "spec.sets[x][1]"]
+        assert _causes(answer) == [(field, "Duplicate") for field in fields]
+        assert 'spec.sets[x][1]: Duplicate value: "a"' in answer["message"]
+
+
+def test_an_object_with_duplicates_from_before_the_list_type_can_be_updated(
+    api: Api, define: Define, widget: Make
+) -> None:
+    widgets = define(_object(tags={"type": "array", "items": STRING}))
+    api.create(widgets, widget(tags=["a", "a"]))
+    define(_object(tags=SET))
+    eventually(lambda: _causes(api.create(widgets, {**widget(tags=["a", "a"]), "metadata": {"generateName": "v"}})))
+    assert api.merge(f"{widgets}/w", {"spec": {"tags": ["a", "a", "b"]}})["spec"] == {"tags": ["a", "a", "b"]}
+
+
+def _ruled(schema: Json, *rules: Json) -> Json:
+    return {**schema, "x-kubernetes-validations": rules}
+
+
+def test_a_transition_rule_in_a_keyed_list_compares_items_with_the_same_key(
+    api: Api, define: Define, widget: Make
+) -> None:
+    parts = _keyed("id", id=INTEGER, size=_ruled(INTEGER, {"rule": "self >= oldSelf"}))
+    widgets = define(_object(parts={**parts, "maxItems": 9}))
+    api.create(widgets, widget(parts=[{"id": 1, "size": 5}, {"id": 2, "size": 1}]))
+    changed = [{"id": 2, "size": 2}, {"id": 3, "size": 0}, {"id": 1, "size": 4}]
+    assert _causes(api.merge(f"{widgets}/w", {"spec": {"parts": changed}})) == [("spec.parts[2].size", "Invalid")]
+
+
+def test_a_rule_may_name_its_field_and_reason(api: Api, define: Define, widget: Make) -> None:
+    reasons = {"a": "Duplicate", "b": "Forbidden", "c": "Invalid", "d": "Required"}
+    rules = [{"rule": "false", "fieldPath": f".{name}", "reason": f"FieldValue{why}"} for name, why in reasons.items()]
+    widgets = define(_ruled(_object(**dict.fromkeys(reasons, STRING)), *rules))
+    assert _causes(api.create(widgets, widget())) == [(f"spec.{name}", why) for name, why in reasons.items()]
+
+
+def test_rules_with_the_libraries_of_kubernetes_let_valid_objects_pass(api: Api, define: Define, widget: Make) -> None:
+    rules = [
+        "isURL(self.url) && !isIP(self.url)",
+        "quantity('1Gi').isInteger()",
+        "self.sizes.isSorted() && self.sizes.sum() == 3",
+        "self.sizes.indexOf(2) == 1",
+        "self.sizes.all(index, size, index < size)",
+        "sets.contains(self.sizes, [1])",
+        "self.timeout > duration('1s')",
+    ]
+    spec = _object(
+        url={**STRING, "maxLength": 99},
+        sizes={"type": "array", "items": INTEGER, "maxItems": 9},
+        timeout={**STRING, "format": "duration"},
+    )
+    optional = {"rule": "!oldSelf.hasValue()", "optionalOldSelf": True}
+    widgets = define(_ruled(spec, optional, *({"rule": rule} for rule in rules)))
+    assert _causes(api.create(widgets, widget(url="https://a", sizes=[1, 2], timeout="5s"))) == []
+
+
 def _version(**members: Any) -> Json:
     schema = {"openAPIV3Schema": _object(spec={"type": "object"})}
     return {"name": "v1", "served": True, "storage": True, "schema": schema, **members}
@@ -312,10 +462,17 @@ def _schema(spec: Json) -> Json:
             "additionalPrinterColumns[0].jsonPath",
         ),
         (_schema({"type": "array"}), "properties[spec].items"),
+        (_schema({**_keyed("id", id=INTEGER), "x-kubernetes-list-map-keys": []}), "x-kubernetes-list-map-keys"),
         (_schema({"type": "integer", "default": "x"}), "properties[spec].default"),
         (_schema({"type": "object", "$ref": "#/other"}), "properties[spec].$ref"),
         (_schema({"type": "text"}), "properties[spec].type"),
         (_schema({"type": "string", "pattern": "("}), "properties[spec].pattern"),
+        (_schema({"type": "string", "pattern": "(?!a)"}), "properties[spec].pattern"),
+        (_schema({"type": "string", "pattern": r"\C"}), "properties[spec].pattern"),
+        (
+            _schema({"type": "array", "maxItems": 1, "items": _ruled(INTEGER, {"rule": "self == oldSelf"})}),
+            "items.x-kubernetes-validations[0].rule",
+        ),
         (_schema({"type": "string", "allOf": [{"pattern": "("}]}), "properties[spec].allOf[0].pattern"),
         ({"names": {"plural": "others", "kind": "Widget"}}, "metadata.name"),
         ({"names": {"plural": "widgets"}}, "spec.names.kind"),
