@@ -1,0 +1,1 @@
+"""The children of a reconciler: how they are written, and when they are ready."""

@@ -1,0 +1,314 @@
+"""Says whether an object is ready, in progress or has failed, and why. Pure.
+
+The rules are those of kstatus (``sigs.k8s.io/cli-utils``), which Flux and Helm use; `readiness` lists the differences.
+A message ends up in the status of the owner, so it has no times, restart counts or other values that would cause a
+write without any progress.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal
+
+Fields = Mapping[str, Any]
+
+_NO_DEADLINE = 2**31 - 1  # with this progressDeadlineSeconds, a Deployment gets no Progressing condition
+_MAX_QUOTE = 1024  # characters of another controller's message; it must fit into a condition of the owner
+
+
+@dataclass(frozen=True, slots=True)
+class Readiness:
+    """Whether an object can be used.
+
+    :param state: "Failed" if waiting is unlikely to help; the object may still recover
+    :param message: why it is not ready, such as "1 of 3 replicas are available"; empty if it is ready
+    """
+
+    state: Literal["Ready", "InProgress", "Failed"]
+    message: str = ""
+
+    @property
+    def ready(self) -> bool:
+        """Whether the state is "Ready"."""
+        return self.state == "Ready"
+
+
+_READY = Readiness("Ready")
+_NOT_OBSERVED = Readiness("InProgress", "its controller has not seen the latest spec yet")
+
+
+def readiness(obj: Mapping[str, Any]) -> Readiness:
+    """Return whether an object is ready, by the rules of kstatus. A field of the wrong type counts as absent.
+
+    An object is in progress while it is being deleted, or while ``status.observedGeneration`` is out of date. Built-in
+    kinds have their own rules. Other kinds are judged by the conditions ``Reconciling``, ``Stalled`` and ``Ready``, and
+    are ready if they have none of them, even if their controller has not written a status yet.
+
+    These rules differ from kstatus:
+
+    - A Job is ready when it is complete, not when it has started.
+    - A Pod that cannot be scheduled stays in progress, because no rule depends on the time.
+    - A Pod in the phase ``Failed`` has failed.
+    - A StatefulSet with the strategy ``OnDelete`` needs its replicas to be ready, of any revision.
+    - A ReplicationController is judged like a ReplicaSet.
+    - An APIService needs the condition ``Available``.
+    - A ``Ready`` condition does not count if its own ``observedGeneration`` is out of date.
+
+    >>> readiness({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "status": {"phase": "Pending"}})
+    Readiness(state='InProgress', message='it is not bound to a volume')
+
+    :param obj: an `informers.Object` or a dict, with apiVersion and kind, as the API server returns it
+    """
+    if _text(_part(obj, "metadata"), "deletionTimestamp"):
+        return _in_progress("it is being deleted")
+    status = _part(obj, "status")
+    if _is_outdated(status, obj):
+        return _NOT_OBSERVED
+    for condition in _items(status, "conditions"):
+        if _is_true(condition) and condition.get("type") == "Reconciling":
+            return _in_progress(_explain(condition))
+        if _is_true(condition) and condition.get("type") == "Stalled":
+            return _failed(_explain(condition))
+    group = _text(obj, "apiVersion").rpartition("/")[0]
+    return _RULES.get((group, _text(obj, "kind")), _other)(obj, status)
+
+
+# --- workloads
+
+
+def _deployment(obj: Fields, status: Fields) -> Readiness:
+    spec, progressing = _part(obj, "spec"), _condition(status, "Progressing")
+    wanted = _number(spec, "replicas", 1)
+    surge = _number(status, "replicas") > wanted  # old pods stay until the new ones are available
+    waiting = (
+        _too_few(status, wanted, replicas="created", updatedReplicas="updated")
+        or (_in_progress("old replicas have yet to be replaced or removed") if surge else None)
+        or _too_few(status, wanted, availableReplicas="available", readyReplicas="ready")
+    )
+    if waiting:
+        waiting = _replica_failure(status) or waiting
+    if progressing.get("reason") == "ProgressDeadlineExceeded":
+        return _failed("the rollout exceeded its progress deadline" + (f": {waiting.message}" if waiting else ""))
+    if waiting:
+        return waiting
+    rolled_out = _is_true(progressing) and progressing.get("reason") == "NewReplicaSetAvailable"
+    if not rolled_out and _number(spec, "progressDeadlineSeconds", _NO_DEADLINE) != _NO_DEADLINE:
+        return _in_progress("the rollout is paused" if spec.get("paused") else "the rollout has not finished")
+    return _READY if _is_true(_condition(status, "Available")) else _in_progress("it is not available yet")
+
+
+def _replica_set(obj: Fields, status: Fields) -> Readiness:
+    wanted = _number(_part(obj, "spec"), "replicas", 1)
+    return (
+        _replica_failure(status)
+        or _too_few(status, wanted, fullyLabeledReplicas="created", availableReplicas="available")
+        or _too_few(status, wanted, readyReplicas="ready")
+        or _too_many(status, wanted)
+        or _READY
+    )
+
+
+def _daemon_set(obj: Fields, status: Fields) -> Readiness:
+    wanted = _number(status, "desiredNumberScheduled", -1)
+    if wanted < 0 or not _number(status, "observedGeneration"):  # a new one says that it wants 0 pods
+        return _NOT_OBSERVED
+    return (
+        _too_few(status, wanted, currentNumberScheduled="created", updatedNumberScheduled="updated")
+        or _too_few(status, wanted, numberAvailable="available", numberReady="ready")
+        or _READY
+    )
+
+
+def _stateful_set(obj: Fields, status: Fields) -> Readiness:
+    spec = _part(obj, "spec")
+    wanted, strategy = _number(spec, "replicas", 1), _part(spec, "updateStrategy")
+    waiting = _too_few(status, wanted, readyReplicas="ready", replicas="created")
+    if strategy.get("type") == "OnDelete":
+        return waiting or _READY
+    partition = _number(_part(strategy, "rollingUpdate"), "partition", -1)
+    if waiting := waiting or _too_many(status, wanted):
+        return _in_progress(waiting.message + _advice_on_outdated_pod(obj, status, partition))
+    if partition >= 0:
+        return _too_few(status, wanted - partition, updatedReplicas="updated") or _READY
+    if _number(status, "currentReplicas") < wanted or status.get("currentRevision") != status.get("updateRevision"):
+        return _too_few(status, wanted, updatedReplicas="updated") or _in_progress("the rollout has not finished")
+    return _READY
+
+
+def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
+    """Return what to do if a StatefulSet may be waiting for a pod that it should replace, and otherwise "".
+
+    With the policy OrderedReady, no pod is replaced while one is not ready, even if the new template would repair it
+    (https://github.com/kubernetes/kubernetes/issues/67250). The status counts a terminating pod like one of a withdrawn
+    revision, so the advice has to be conditional.
+    """
+    spec = _part(obj, "spec")
+    pods, current, updated = (_number(status, name) for name in ("replicas", "currentReplicas", "updatedReplicas"))
+    unready = pods - _number(status, "readyReplicas")
+    if status.get("currentRevision") == status.get("updateRevision"):  # as after a rollback; both count the same pods
+        withdrawn = pods - current
+        blocked = withdrawn > 0 and unready > 0
+    else:
+        withdrawn = pods - current - updated
+        blocked = unready > updated and (withdrawn > 0 or partition <= 0)  # a pod below the partition is not updated
+    if not blocked or spec.get("podManagementPolicy") == "Parallel":
+        return ""
+    pod = "a pod"
+    if pods == 1 or (withdrawn > 0 and unready == 1):
+        # An update goes from the highest ordinal down, so it has stopped just above the pods that it has not reached.
+        ordinal = _number(_part(spec, "ordinals"), "start") + min(current, pods - 1)
+        pod = f"pod {_text(_part(obj, 'metadata'), 'name')}-{ordinal}"
+    return (
+        f"; if {pod} has an outdated revision and does not become ready, it blocks the rollout:"
+        " delete the pod, which keeps its volume claims"
+    )
+
+
+def _replica_failure(status: Fields) -> Readiness | None:
+    condition = _condition(status, "ReplicaFailure")
+    return _in_progress(_explain(condition)) if _is_true(condition) else None
+
+
+def _too_few(status: Fields, wanted: int, **states: str) -> Readiness | None:
+    """Report the first count that is below `wanted`. `states` maps fields of the status to what they count."""
+    for field, state in states.items():
+        if (count := _number(status, field)) < wanted:
+            return _in_progress(f"{count} of {wanted} replicas are {state}")
+    return None
+
+
+def _too_many(status: Fields, wanted: int) -> Readiness | None:
+    extra = _number(status, "replicas") - wanted
+    return _in_progress(f"{extra} of {wanted + extra} replicas have yet to be removed") if extra > 0 else None
+
+
+def _job(obj: Fields, status: Fields) -> Readiness:
+    if _is_true(_condition(status, "Complete")):
+        return _READY
+    if _is_true(failure := _condition(status, "Failed")):
+        return _failed(_explain(failure))
+    return _in_progress("it is suspended" if _part(obj, "spec").get("suspend") else "it has not completed yet")
+
+
+def _pod(obj: Fields, status: Fields) -> Readiness:
+    phase = status.get("phase")
+    if phase == "Succeeded" or (phase == "Running" and _is_true(_condition(status, "Ready"))):
+        return _READY
+    if phase == "Failed":
+        return _failed(_quote(status) or "a container ended with an error")
+    for container in (*_items(status, "initContainerStatuses"), *_items(status, "containerStatuses")):
+        name, reason = _text(container, "name"), _part(_part(container, "state"), "waiting").get("reason")
+        if reason == "CrashLoopBackOff":
+            return Readiness("Failed" if phase == "Running" else "InProgress", f"container {name} keeps crashing")
+        if reason in ("ErrImagePull", "ImagePullBackOff"):  # the kubelet alternates between them
+            return _in_progress(f"the image of container {name} cannot be pulled")
+    if _condition(status, "PodScheduled").get("reason") == "Unschedulable":
+        return _in_progress("it cannot be scheduled on any node")
+    return _in_progress("it is running, but not ready" if phase == "Running" else "it is not running")
+
+
+# --- other kinds
+
+
+def _claim(obj: Fields, status: Fields) -> Readiness:
+    return _READY if status.get("phase") == "Bound" else _in_progress("it is not bound to a volume")
+
+
+def _service(obj: Fields, status: Fields) -> Readiness:
+    spec = _part(obj, "spec")
+    if spec.get("type") == "LoadBalancer" and not spec.get("clusterIP"):
+        return _in_progress("it has no cluster IP")
+    return _READY
+
+
+def _definition(obj: Fields, status: Fields) -> Readiness:
+    names, established = _condition(status, "NamesAccepted"), _condition(status, "Established")
+    if names.get("status") == "False":
+        return _failed(_explain(names))
+    if established.get("status") == "False" and established.get("reason") != "Installing":
+        return _failed(_explain(established))
+    return _READY if _is_true(established) else _in_progress("it is not established yet")
+
+
+def _api_service(obj: Fields, status: Fields) -> Readiness:
+    available = _condition(status, "Available")
+    # Only the reason: the message of a failed check has addresses and ports that change with each attempt.
+    reason = _text(available, "reason")
+    return _READY if _is_true(available) else _in_progress("it is not available" + (f": {reason}" if reason else ""))
+
+
+def _other(obj: Fields, status: Fields) -> Readiness:
+    if not (ready := _condition(status, "Ready")):
+        return _READY
+    if _is_outdated(ready, obj):
+        return _NOT_OBSERVED
+    return _READY if _is_true(ready) else _in_progress(_explain(ready))
+
+
+_RULES: Mapping[tuple[str, str], Callable[[Fields, Fields], Readiness]] = {
+    ("", "PersistentVolumeClaim"): _claim,
+    ("", "Pod"): _pod,
+    ("", "ReplicationController"): _replica_set,
+    ("", "Service"): _service,
+    ("apiextensions.k8s.io", "CustomResourceDefinition"): _definition,
+    ("apiregistration.k8s.io", "APIService"): _api_service,
+    ("apps", "DaemonSet"): _daemon_set,
+    ("apps", "Deployment"): _deployment,
+    ("apps", "ReplicaSet"): _replica_set,
+    ("apps", "StatefulSet"): _stateful_set,
+    ("batch", "Job"): _job,
+}
+
+
+# --- reading fields that may have any type
+
+
+def _in_progress(message: str) -> Readiness:
+    return Readiness("InProgress", message)
+
+
+def _failed(message: str) -> Readiness:
+    return Readiness("Failed", message)
+
+
+def _is_outdated(report: Fields, obj: Fields) -> bool:
+    """Whether a status or a condition says that it is about another generation of `obj`."""
+    observed = _number(report, "observedGeneration", -1)
+    return observed >= 0 and observed != _number(_part(obj, "metadata"), "generation", observed)
+
+
+def _condition(status: Fields, name: str) -> Fields:
+    return next((condition for condition in _items(status, "conditions") if condition.get("type") == name), {})
+
+
+def _is_true(condition: Fields) -> bool:
+    return str(condition.get("status")) == "True"
+
+
+def _explain(condition: Fields) -> str:
+    return _quote(condition) or f"its condition {condition['type']} is {_text(condition, 'status') or 'Unknown'}"
+
+
+def _quote(fields: Fields) -> str:
+    return ": ".join(filter(None, (_text(fields, "reason"), _text(fields, "message"))))[:_MAX_QUOTE]
+
+
+def _part(fields: Fields, name: str) -> Fields:
+    value = fields.get(name)
+    return value if isinstance(value, Mapping) else {}
+
+
+def _items(fields: Fields, name: str) -> list[Fields]:
+    value = fields.get(name)
+    return [item for item in value if isinstance(item, Mapping)] if isinstance(value, Sequence) else []
+
+
+def _text(fields: Fields, name: str) -> str:
+    value = fields.get(name)
+    return value if isinstance(value, str) else ""
+
+
+def _number(fields: Fields, name: str, default: int = 0) -> int:
+    value = fields.get(name)
+    return value if type(value) is int else default
