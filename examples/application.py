@@ -42,7 +42,9 @@ def children(app: App) -> Iterator[Child]:
     pod = core_v1.PodTemplateSpec(meta_v1.ObjectMeta(labels=labels), core_v1.PodSpec([container]))
     yield core_v1.Secret(stringData={"PASSWORD": secrets.token_hex()})  # written only once: see update=False
     yield core_v1.Service(spec=core_v1.ServiceSpec(selector=labels, ports=[core_v1.ServicePort(80)]))
-    yield apps_v1.StatefulSet(spec=apps_v1.StatefulSetSpec(selector, pod, serviceName=name, replicas=spec.replicas))
+    servers = apps_v1.StatefulSetSpec(selector, pod, serviceName=name, replicas=spec.replicas)
+    servers.podManagementPolicy = "Parallel"  # by default, a pod that never becomes ready is never replaced
+    yield apps_v1.StatefulSet(spec=servers)
     if spec.replicas > 1:
         yield policy_v1.PodDisruptionBudget(spec=policy_v1.PodDisruptionBudgetSpec(maxUnavailable=1, selector=selector))
     if spec.host:

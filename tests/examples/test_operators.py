@@ -2,17 +2,17 @@
 
 import runpy
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from informers import Object, Resource
+from informers import NotFoundError, Object, Resource
 from pysedna.controller import Manager
-from pysedna.testing import Cluster
+from pysedna.testing import Cluster, ControlPlane
 from tests.support.managers import RunningManager
-from tests.support.waiting import TIMEOUT
+from tests.support.waiting import TIMEOUT, eventually
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
@@ -46,7 +46,7 @@ def reports(reason: str) -> Callable[[Object], bool]:
 
 @pytest.mark.parametrize(
     ("example", "limit"),
-    [("pages.py", 25), ("shared_secrets.py", 40), ("application.py", 60), ("cronjob/controller.py", 100)],
+    [("pages.py", 25), ("shared_secrets.py", 40), ("application.py", 62), ("cronjob/controller.py", 100)],
 )
 def test_an_operator_stays_short(example: str, limit: int) -> None:
     assert sum(map(bool, (EXAMPLES / example).read_text().splitlines())) <= limit
@@ -92,6 +92,26 @@ def test_the_children_of_an_app_follow_its_spec_and_its_password_stays(cluster: 
     assert apps.get(key).deletion_timestamp
     with operator(cluster, "application.py", namespace):
         wait_for_deletion(apps, key)
+
+
+@pytest.mark.kube
+def test_an_app_recovers_when_a_wrong_image_is_corrected() -> None:
+    def images_after_kubelet() -> list[str]:
+        images = {pod.key: pod["spec"]["containers"][0]["image"] for pod in pods.list()}
+        for key in (key for key, image in images.items() if image != "typo"):
+            with suppress(NotFoundError):
+                pods.patch(key, {"status": running}, subresource="status")
+        return [*images.values()]
+
+    running = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+    with ControlPlane(controllers=["statefulset"]) as plane, operator(plane, "application.py") as apps:
+        pods = plane.client.resource("v1", "Pod")
+        apps.create({"metadata": {"name": "shop", "namespace": "default"}, "spec": {"image": "typo", "replicas": 3}})
+        for image in ("v1", "v2", "v2"):  # after a wrong first image, a wrong update, and as a rollback
+            apps.patch("default/shop", {"spec": {"image": "typo"}})
+            eventually(lambda: "typo" in images_after_kubelet(), "a pod has the wrong image")
+            apps.patch("default/shop", {"spec": {"image": image}})
+            eventually(lambda: images_after_kubelet() == [image] * 3, f"all pods have {image}")  # noqa: B023
 
 
 def test_copies_follow_the_secret_and_the_labels_of_namespaces(cluster: Cluster, namespace: str) -> None:
