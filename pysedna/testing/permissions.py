@@ -6,8 +6,10 @@ the requests that come after it. This way a test fails once, with all the declar
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any, NamedTuple, cast
 
 import msgspec
@@ -17,14 +19,15 @@ from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Command, CommandResult, Request
 from pysedna.controller import Manager
 from pysedna.controller.rbac.declarations import Permit
-from pysedna.controller.rbac.permission import VERBS, allows
+from pysedna.controller.rbac.permission import RBAC_GROUP, Permission, allows, verb_order
 from pysedna.controller.rbac.resources import Resources
+from pysedna.controller.rbac.roles import BINDINGS, ROLES, role_permit
 
 _FOR_ALL_USERS = ("SelfSubjectAccessReview", "SelfSubjectReview", "SelfSubjectRulesReview")  # system:basic-user
-_CLUSTER_ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
-_BINDINGS = {(_CLUSTER_ROLE[0], "RoleBinding"), (_CLUSTER_ROLE[0], "ClusterRoleBinding")}
-# Binding a role needs either "bind" or all of its permissions. These roles have too many to declare.
-_USER_FACING_ROLES = ("view", "edit", "admin", "cluster-admin")
+# Binding a role needs either "bind" or all of its permissions. The rules of these roles vary between clusters.
+_BUILT_IN_ROLES = re.compile(
+    "ClusterRole/(view|edit|admin|cluster-admin|system:.*)|Role/extension-apiserver-authentication-reader"
+)
 
 
 class Access(NamedTuple):
@@ -37,11 +40,19 @@ class Access(NamedTuple):
     name: str
 
 
+class Grant(NamedTuple):
+    """What the API server checks to prevent privilege escalation: `verb` on the role, or else all of its `rules`."""
+
+    verb: Permission
+    rules: tuple[Permission, ...] | None  # None if they are not known
+
+
 class AccessLog:
     """The accesses of the clients that `observe` has returned, except through `Client.raw`. Thread-safe."""
 
     def __init__(self) -> None:
         self._causes: dict[Access, str] = {}  # with the first request that needed each
+        self._grants: dict[Grant, str] = {}
 
     def observe(self, client: Client) -> Client:
         """Return a client that sends its requests through `client`, and records them here."""
@@ -53,6 +64,8 @@ class AccessLog:
         cause = f"{request.verb} {request.resource} {target}".rstrip()
         for access in accesses:
             self._causes.setdefault(access, cause)
+        if grant := _grant(request):
+            self._grants.setdefault(grant, cause)
 
     def assert_permitted(self, manager: Manager) -> None:
         """Raise AssertionError, with the declarations to add, unless the permissions of `manager` allow all of them."""
@@ -66,8 +79,9 @@ class AccessLog:
             if not all(allows(granted, wanted) for wanted in permit.permissions(resources, None)):
                 keywords = _keywords(access, manager, namespaced=resources[access.kind].namespaced)
                 missing[access.kind, keywords].setdefault(access.verb, cause)
-        if missing:
-            lines = [_declaration(kind, keywords, causes) for (kind, keywords), causes in sorted(missing.items())]
+        lines = [_declaration(kind, keywords, causes) for (kind, keywords), causes in sorted(missing.items())]
+        refused = (_for_grant(*item) for item in self._grants.copy().items() if not _may_grant(granted, item[0]))
+        if lines := [*lines, *dict.fromkeys(refused)]:
             heading = "RBAC would forbid requests that the manager has sent. Add to its setup:"
             raise AssertionError("\n    ".join([heading, *lines]))
 
@@ -79,8 +93,6 @@ def unobserved(client: Client) -> Client:
 
 def _keywords(access: Access, manager: Manager, *, namespaced: bool) -> str:
     text = f', subresource="{access.subresource}"' if access.subresource else ""
-    if access.verb == "bind":  # for all roles, it would allow the controller to make itself an administrator
-        text += f', names=["{access.name}"]'
     limit = manager.namespaces
     if namespaced and limit and access.namespace not in ([limit] if isinstance(limit, str) else limit):
         text += f', namespace="{access.namespace}"' if access.namespace else ", namespace=ALL_NAMESPACES"
@@ -88,7 +100,7 @@ def _keywords(access: Access, manager: Manager, *, namespaced: bool) -> str:
 
 
 def _declaration(kind: tuple[str, str], keywords: str, causes: dict[str, str]) -> str:
-    verbs = sorted(causes, key=VERBS.index)
+    verbs = sorted(causes, key=verb_order)
     quoted = ", ".join(f'"{verb}"' for verb in verbs)
     return f'manager.permit(("{kind[0]}", "{kind[1]}"), {quoted}{keywords})  # for: {causes[verbs[0]]}'
 
@@ -133,10 +145,31 @@ def _accesses(request: Request, *verbs: str) -> Iterator[Access]:
             if owner.get("blockOwnerDeletion"):  # checked by OwnerReferencesPermissionEnforcement
                 kind = (owner["apiVersion"], owner["kind"])
                 yield Access(kind, "finalizers", "update", request.namespace, owner["name"])
-    if "create" in verbs and request.body and (request.info.api_version, request.info.kind) in _BINDINGS:
-        role = msgspec.json.decode(request.body).get("roleRef") or {}
-        if role.get("kind") == "ClusterRole" and role.get("name") in _USER_FACING_ROLES:
-            yield Access(_CLUSTER_ROLE, "", "bind", "", role["name"])
+
+
+def _grant(request: Request) -> Grant | None:
+    """Return the check for a request that writes a role, or binds a built-in one."""
+    kind, namespace = request.info.kind, request.namespace
+    if request.info.group != RBAC_GROUP or not request.body or request.verb.startswith("delete"):
+        return None
+    with suppress(TypeError, ValueError):  # a JSON patch, or an object that the server refuses as invalid
+        body = {**msgspec.json.decode(request.body), "apiVersion": request.info.api_version, "kind": kind}
+        needed = tuple(role_permit(body, namespace).permissions(Resources(()), None))
+        if kind in ROLES:
+            escalate = Permission(RBAC_GROUP, ROLES[kind], "escalate", request.name, namespace)
+            return Grant(escalate, None if body.get("aggregationRule") else needed)
+        if kind in BINDINGS and _BUILT_IN_ROLES.fullmatch("{kind}/{name}".format_map(body["roleRef"])):
+            return Grant(needed[0], None)
+    return None
+
+
+def _may_grant(granted: set[Permission], grant: Grant) -> bool:
+    holds_rules = grant.rules is not None and all(allows(granted, wanted) for wanted in grant.rules)
+    return holds_rules or allows(granted, grant.verb)
+
+
+def _for_grant(grant: Grant, cause: str) -> str:
+    return f"manager.permit({'binding' if grant.verb.verb == 'bind' else 'role'})  # with the object of: {cause}"
 
 
 def _may_have_created(apply: Request, response: bytes) -> bool:

@@ -70,10 +70,6 @@ REQUESTS: dict[str, tuple[Callable[[Client], object], list[str]]] = {
     ),
     "logs": (lambda client: client.logs("a/pod"), ['("v1", "Pod"), "get", subresource="log"']),
     "exec": (lambda client: client.exec("a/pod", ["true"]), ['("v1", "Pod"), "get", "create", subresource="exec"']),
-    "bind a user-facing role": (
-        lambda client: bind(client, "ClusterRole", "edit"),
-        [f'("{RBAC}", "ClusterRole"), "bind", names=["edit"]', f'("{RBAC}", "RoleBinding"), "create", "patch"'],
-    ),
     "bind another role": (
         lambda client: bind(client, "Role", "edit"),
         [f'("{RBAC}", "RoleBinding"), "create", "patch"'],
@@ -94,6 +90,53 @@ def test_the_failure_has_the_lines_that_fix_it(send: Callable[[Client], object],
     lines = missing(send)
     assert lines == [f"manager.permit({text})" for text in arguments]
     assert missing(send, *lines) == []
+
+
+WRITE_RBAC = [f'manager.permit(("{RBAC}", "{kind}"), "create", "patch")' for kind in ("Role", "RoleBinding")]
+READER = obj((RBAC, "Role"), "reader", rules=[{"apiGroups": [""], "resources": ["pods"], "verbs": ["get", "list"]}])
+
+
+@pytest.mark.parametrize(
+    ("declaration", "allowed"),
+    [
+        ("", False),
+        (f"manager.permit({READER})", True),
+        (f"manager.permit({READER}, namespace='b')", False),
+        (f"manager.permit({POD}, 'get')", False),
+        (f"manager.permit({POD}, 'get', 'list')", True),
+        (f"manager.permit({(RBAC, 'Role')}, 'escalate', names=['reader'])", True),
+    ],
+)
+def test_writing_a_role_needs_its_rules_or_escalate(declaration: str, allowed: bool) -> None:
+    lines = missing(
+        lambda client: client.resource(RBAC, "Role").apply(READER, field_manager="test"), *WRITE_RBAC, declaration
+    )
+    assert lines == ([] if allowed else ["manager.permit(role)"])
+
+
+@pytest.mark.parametrize("name", ["edit", "system:auth-delegator"])
+def test_binding_a_built_in_role_needs_bind_in_the_namespace_of_the_binding(name: str) -> None:
+    def lines(declaration: str) -> list[str]:
+        return missing(lambda client: bind(client, "ClusterRole", name), *WRITE_RBAC, declaration)
+
+    binding = obj((RBAC, "RoleBinding"), "team", roleRef={"kind": "ClusterRole", "name": name})
+    assert lines(f"manager.permit({binding}, namespace='b')") == ["manager.permit(binding)"]
+    assert lines(f"manager.permit({binding})") == []
+    assert lines(f"manager.permit({(RBAC, 'ClusterRole')}, 'bind', names=[{name!r}])") == []
+
+
+def test_an_aggregated_role_can_be_applied_but_not_created_because_a_create_has_no_name() -> None:
+    kind, rule = (RBAC, "ClusterRole"), {"clusterRoleSelectors": [{"matchLabels": {"a": "b"}}]}
+    role = obj(kind, "all", metadata={"name": "all"}, aggregationRule=rule)
+    declarations = f"manager.permit({kind}, 'create', 'patch')", f"manager.permit({role})"
+    assert missing(lambda client: client.resource(kind).apply(role, field_manager="test"), *declarations) == []
+    assert missing(lambda client: client.resource(kind).create(role), *declarations) != []
+
+
+def test_the_wildcards_of_a_role_allow_the_requests_of_the_manager() -> None:
+    role = READER | {"rules": [{"apiGroups": ["*"], "resources": ["*/log"], "verbs": ["*"]}]}
+    assert missing(lambda client: client.logs("a/pod"), f"manager.permit({role})") == []
+    assert missing(lambda client: client.resource(POD).get("a/pod"), f"manager.permit({role})") != []
 
 
 @pytest.mark.parametrize(

@@ -42,7 +42,7 @@ from pysedna.controller.manager.runnables import Runnable, RunnableGroup
 from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.manager.switch_interval import SwitchInterval
 from pysedna.controller.operator.reconciler import ObjectReconciler, default_name
-from pysedna.controller.rbac.declarations import Permit, controller_permits, election_permits
+from pysedna.controller.rbac.declarations import controller_permits, declared_permit, election_permits
 from pysedna.controller.rbac.permission import Permission, without_redundant
 from pysedna.controller.rbac.resources import Definition, Resources
 from pysedna.controller.reconcile.context import Context
@@ -432,7 +432,7 @@ class Manager:
 
     def permit(
         self,
-        kind: Kind,
+        kind: Kind | object,
         *verbs: str,
         subresource: str = "",
         names: Sequence[str] = (),
@@ -442,16 +442,22 @@ class Manager:
 
         It is the counterpart of a ``+kubebuilder:rbac`` marker.
 
-        :param kind: a model class, or (api_version, kind)
+        Kubernetes lets a controller grant only what it holds. So pass each Role or ClusterRole that yours creates, as a
+        dict or a model and without verbs: its rules are added as they are. A RoleBinding or ClusterRoleBinding adds
+        "bind" on the role that it names. A ClusterRole with an ``aggregationRule`` adds "escalate" and "bind" on its
+        name, with which the controller could give itself any permission.
+
+        :param kind: a model class, or (api_version, kind); or a role or a binding
         :param verbs: those of RBAC, such as "get". `Resource.replace` needs "update"; `Resource.apply` needs "patch",
             and "create" for a new object
         :param subresource: such as "status", "scale" or "log"
         :param names: only the objects with these names. RBAC does not know the name in a `Resource.create`
-        :param namespace: by default those of the manager; `ALL_NAMESPACES` for all. Ignored for a cluster-scoped kind
-        :raises ValueError: there is no verb, or an unknown one
+        :param namespace: by default that of the role or binding, or else those of the manager; `ALL_NAMESPACES` for
+            all. Ignored for a cluster-scoped kind
+        :raises ValueError: a kind has no verb or an unknown one, or a role or binding is invalid
         """
         expect(isinstance(namespace, str | None), "namespace", "a name or None", namespace)
-        permit = Permit(kind, verbs, namespace, subresource, names)
+        permit = declared_permit(kind, verbs, namespace, subresource, names)
         with self._lock:
             self._permits.append(permit)
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import product
+from typing import Any
 
 from informers import FieldSelector, ObjectKey
 from informers.objects.models import Kind
@@ -16,6 +17,7 @@ from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.rbac.permission import VERBS, Permission
 from pysedna.controller.rbac.resources import Resources
+from pysedna.controller.rbac.roles import RolePermit, role_permit
 from pysedna.controller.reconcile.controller import Controller
 from pysedna.controller.reconcile.watches import CacheOptions, Owns
 
@@ -60,7 +62,16 @@ def _is_name(value: object) -> bool:
     return isinstance(value, str) and value != ""
 
 
-def election_permits(lease: ObjectKey) -> Iterator[Permit]:
+def declared_permit(
+    target: Any, verbs: Sequence[str], namespace: str | None, subresource: str, names: Sequence[str]
+) -> Permit | RolePermit:
+    """Return the permit for the arguments of `Manager.permit`. `target` is a kind, a role or a binding."""
+    if verbs or subresource or names or is_kind(target):
+        return Permit(target, verbs, namespace, subresource, names)
+    return role_permit(target, namespace)
+
+
+def election_permits(lease: ObjectKey) -> Iterator[Permit | RolePermit]:
     """Yield what leader election needs."""
     yield Permit(_LEASE, ["create"], lease.namespace)  # RBAC cannot limit it to a name, which is only in the body
     yield Permit(_LEASE, ["get", "watch", "update"], lease.namespace, names=[lease.name])

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+from itertools import product
 from typing import Any
 
 from informers import ObjectKey
@@ -16,18 +17,21 @@ VERBS = (
     *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),
     *("approve", "attest", "bind", "escalate", "impersonate", "sign", "use"),  # checked during other requests
 )
-_GROUP = "rbac.authorization.k8s.io"
+RBAC_GROUP = "rbac.authorization.k8s.io"
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Permission:
     """One verb on one resource, in the terms of Kubernetes RBAC. See `Manager.permissions`.
 
+    As in a role, "*" stands for all API groups, resources or verbs, and "*/scale" for a subresource of all resources.
+
     :param api_group: such as "apps"; empty for the core group
     :param resource: the plural, with its subresource if any: "deployments" or "deployments/status"
     :param verb: such as "list"
     :param name: limits it to the object of this name; empty for all objects
     :param namespace: limits it to this namespace; empty for all namespaces, and for a cluster-scoped resource
+    :param url: instead of a resource, a path such as "/metrics"; a "*" at its end matches any text
     """
 
     api_group: str
@@ -35,6 +39,7 @@ class Permission:
     verb: str
     name: str = ""
     namespace: str = ""
+    url: str = ""
 
 
 def allows(granted: Collection[Permission], wanted: Permission) -> bool:
@@ -48,13 +53,26 @@ def without_redundant(permissions: Iterable[Permission]) -> list[Permission]:
     return sorted(permission for permission in granted if not _has_broader(granted, permission))
 
 
+def verb_order(verb: str) -> tuple[int, str]:
+    """Return a sort key that puts the verbs of Kubernetes in their usual order, and all others after them."""
+    return VERBS.index(verb) if verb in VERBS else len(VERBS), verb
+
+
 def _has_broader(granted: Collection[Permission], permission: Permission) -> bool:
-    broader = {
-        replace(permission, name=name, namespace=namespace)
-        for name in (permission.name, "")
-        for namespace in (permission.namespace, "")
-    }
-    return any(other in granted for other in broader - {permission})
+    return any(other in granted and other != permission for other in _covering(permission))
+
+
+def _covering(permission: Permission) -> Iterator[Permission]:
+    """Yield the permissions that include this one, as the API server decides it. "pods/*" is not a pattern there."""
+    verbs = {permission.verb, "*"}
+    if permission.url:
+        path = permission.url.rstrip("*")
+        urls = {permission.url, *(f"{path[:length]}*" for length in range(len(path) + 1))}
+        return (Permission("", "", verb, url=url) for verb, url in product(verbs, urls))
+    _, slash, subresource = permission.resource.partition("/")
+    resources = {permission.resource, "*", f"*{slash}{subresource}"}
+    choices = product({permission.api_group, "*"}, resources, verbs, {permission.name, ""}, {permission.namespace, ""})
+    return (Permission(*parts) for parts in choices)
 
 
 def policy_rules(permissions: Iterable[Permission]) -> dict[str, list[Json]]:
@@ -63,8 +81,12 @@ def policy_rules(permissions: Iterable[Permission]) -> dict[str, list[Json]]:
     Resources of one API group share a rule if they have the same verbs and names.
     """
     verbs_of: dict[tuple[str, str, str, str], list[str]] = defaultdict(list)
-    for each in sorted(without_redundant(permissions), key=lambda each: VERBS.index(each.verb)):
-        verbs_of[each.namespace, each.api_group, each.resource, each.name].append(each.verb)
+    verbs_of_url: dict[str, list[str]] = defaultdict(list)
+    for each in sorted(without_redundant(permissions), key=lambda each: verb_order(each.verb)):
+        if each.url:
+            verbs_of_url[each.url].append(each.verb)
+        else:
+            verbs_of[each.namespace, each.api_group, each.resource, each.name].append(each.verb)
     names_of: dict[tuple[str, str, str, bool, tuple[str, ...]], list[str]] = defaultdict(list)
     for (namespace, group, resource, name), verbs in sorted(verbs_of.items()):
         names_of[namespace, group, resource, bool(name), tuple(verbs)].append(name)
@@ -76,6 +98,8 @@ def policy_rules(permissions: Iterable[Permission]) -> dict[str, list[Json]]:
         limit = {"resourceNames": [*same_names]} if same_names else {}
         rule = {"apiGroups": [group], "resources": resources, **limit, "verbs": [*same_verbs]}
         rules.setdefault(namespace, []).append(rule)
+    for url, verbs in sorted(verbs_of_url.items()):
+        rules.setdefault("", []).append({"nonResourceURLs": [url], "verbs": verbs})
     return rules
 
 
@@ -102,12 +126,12 @@ def rbac_manifests(permissions: Iterable[Permission], service_account: ObjectKey
     for namespace, rules in policy_rules(permissions).items():
         kind = "Role" if namespace else "ClusterRole"
         metadata = {"name": key.name, "namespace": namespace} if namespace else {"name": key.name}
-        role = {"apiVersion": f"{_GROUP}/v1", "kind": kind, "metadata": metadata, "rules": rules}
+        role = {"apiVersion": f"{RBAC_GROUP}/v1", "kind": kind, "metadata": metadata, "rules": rules}
         binding = {
-            "apiVersion": f"{_GROUP}/v1",
+            "apiVersion": f"{RBAC_GROUP}/v1",
             "kind": f"{kind}Binding",
             "metadata": dict(metadata),
-            "roleRef": {"apiGroup": _GROUP, "kind": kind, "name": key.name},
+            "roleRef": {"apiGroup": RBAC_GROUP, "kind": kind, "name": key.name},
             "subjects": [{"kind": "ServiceAccount", **account}],
         }
         manifests += [role, binding]

@@ -1,0 +1,86 @@
+"""The permissions that a controller needs in order to grant a role. Pure.
+
+Kubernetes prevents privilege escalation: to write or bind a role, a user must hold all of its permissions, or have the
+verb ``escalate`` or ``bind`` on it. Holding the permissions is the lesser privilege, so it is used wherever it works.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import product
+from typing import Any
+
+from informers.objects.models import to_json
+from pysedna.controller.arguments import expect
+from pysedna.controller.rbac.permission import RBAC_GROUP, Json, Permission
+from pysedna.controller.rbac.resources import Resources
+
+ROLES = {"Role": "roles", "ClusterRole": "clusterroles"}
+BINDINGS = ("RoleBinding", "ClusterRoleBinding")
+
+
+@dataclass(frozen=True, slots=True)
+class RolePermit:
+    """What it takes to grant one role. `namespace` is "" for the whole cluster, and None for those of the manager."""
+
+    needed: Sequence[Permission]
+    namespace: str | None
+
+    def permissions(self, resources: Resources, default_namespaces: Sequence[str] | None) -> Iterator[Permission]:
+        """Yield the permissions per namespace. As in a Role, the scope of a resource does not matter."""
+        namespaces = (default_namespaces or "") if self.namespace is None else self.namespace
+        for namespace in [namespaces] if isinstance(namespaces, str) else namespaces:
+            yield from (replace(permission, namespace=namespace) for permission in self.needed)
+
+
+def role_permit(obj: object, namespace: str | None = None) -> RolePermit:
+    """Return the permit for a role or a binding, given as a mapping or a model. `namespace` replaces its own."""
+    manifest: Json = {}
+    with suppress(TypeError):
+        manifest = to_json(obj)
+    kind, metadata = manifest.get("kind"), manifest.get("metadata") or {}
+    valid = kind in (*ROLES, *BINDINGS) and str(manifest.get("apiVersion")).startswith(f"{RBAC_GROUP}/")
+    expect(valid, "kind", f"a kind, or a role or binding of {RBAC_GROUP} with apiVersion and kind", obj)
+    name = metadata.get("name") or ""
+    subject = f"{kind} {name}".rstrip()
+    if kind in BINDINGS:
+        needed = [_bind(manifest.get("roleRef") or {}, subject)]
+    elif (manifest.get("aggregationRule") or {}).get("clusterRoleSelectors"):
+        # It can collect any rule, so the only alternative that the API server accepts is to be a cluster administrator.
+        if not name:
+            raise ValueError("a ClusterRole with an aggregationRule needs a metadata.name, to limit escalate to it")
+        needed = [Permission(RBAC_GROUP, "clusterroles", verb, name) for verb in ("bind", "escalate")]
+    else:
+        needed = [each for rule in manifest.get("rules") or () for each in _of_rule(rule, subject)]
+    if kind in ("ClusterRole", "ClusterRoleBinding"):
+        return RolePermit(needed, "")
+    if any(permission.url for permission in needed):
+        raise ValueError(f"{subject}: only a ClusterRole can have nonResourceURLs")
+    return RolePermit(needed, (metadata.get("namespace") or None) if namespace is None else namespace)
+
+
+def _bind(role: Json, subject: str) -> Permission:
+    if role.get("kind") not in ROLES or not role.get("name"):
+        raise ValueError(f"{subject}: roleRef: expected the kind Role or ClusterRole and a name, got {role!r}")
+    return Permission(RBAC_GROUP, ROLES[role["kind"]], "bind", role["name"])
+
+
+def _of_rule(rule: Mapping[str, Any], subject: str) -> list[Permission]:
+    expect(isinstance(rule, Mapping), f"{subject}: rules", "a list of rules", rule)
+
+    def strings(field: str) -> list[str]:
+        values = rule.get(field) or []
+        valid = isinstance(values, list) and all(isinstance(value, str) for value in values)
+        expect(valid, f"{subject}: {field}", "a list of strings", values)
+        if "" in values and field != "apiGroups":  # in a Permission, an empty name would stand for all objects
+            raise ValueError(f"{subject}: {field}: expected no empty string, got {values!r}")
+        return values
+
+    verbs, names = strings("verbs"), strings("resourceNames") or [""]
+    permissions = [Permission(*parts) for parts in product(strings("apiGroups"), strings("resources"), verbs, names)]
+    permissions += [Permission("", "", verb, url=url) for verb, url in product(verbs, strings("nonResourceURLs"))]
+    if not permissions:
+        raise ValueError(f"{subject}: a rule needs verbs, and apiGroups and resources or nonResourceURLs; got {rule!r}")
+    return permissions
