@@ -1,8 +1,8 @@
-"""`Registration`: an event handler, its pending events, and the thread that delivers them.
+"""`Delivery`: an event handler, its pending events, and the thread that delivers them.
 
 Each handler has its own thread, so that a slow one blocks neither the cache nor other handlers. Events arrive in
 batches and are delivered one by one. An exception is logged and counted, and affects only its own event. Filters also
-run here, based on what the handler has seen.
+run here, based on what the handler has seen. Only the informer holds a `Delivery`; users get a `Registration`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from informers.objects.object import Object
 from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline
 
-__all__ = ["EventHandler", "HandlerStatistics", "Registration"]
+__all__ = ["Delivery", "EventHandler", "HandlerStatistics", "Registration"]
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
@@ -128,26 +128,60 @@ class HandlerStatistics:
 
 
 class Registration:
-    """One handler of one informer. Created by `SharedInformer.add_event_handler`. Thread-safe.
+    """One handler of one informer. Returned by `SharedInformer.add_event_handler`. Thread-safe.
+
+    :param delivery: the informer's side of the handler
+    :param on_remove: tells the informer that `remove` was called
+    """
+
+    def __init__(self, delivery: Delivery, on_remove: Callable[[Delivery], None]) -> None:
+        self._delivery = delivery
+        self._on_remove = on_remove
+
+    def has_synced(self) -> bool:
+        """Whether the informer has synced and this handler has processed all initial events."""
+        return self._delivery.has_synced()
+
+    def wait_for_sync(self, timeout: float | None = None) -> None:
+        """Wait for `has_synced`.
+
+        :param timeout: seconds to wait in total; None for no limit
+        :raises SyncTimeout: the time ran out
+        :raises SyncError: the handler was removed, or the informer stopped
+        """
+        self._delivery.wait_for_sync(timeout)
+
+    def remove(self, wait: bool = False) -> None:
+        """Remove this handler. Its pending events are dropped; a running call is not interrupted. Idempotent.
+
+        :param wait: return only when that call has finished. The handler itself does not wait, and another handler at
+            most a second, because the running call may be waiting for it.
+        """
+        self._on_remove(self._delivery)
+        self._delivery.request_stop("it was removed")
+        if wait:
+            self._delivery.join(OTHER_HANDLERS_TIMEOUT if in_handler() else None)
+
+    def statistics(self) -> HandlerStatistics:
+        """Return the current counters. `delivered` includes filtered events; `failed` counts calls that raised an
+        exception.
+        """
+        return self._delivery.statistics()
+
+
+class Delivery:
+    """Queues the events of one handler, and delivers them on its thread. Thread-safe.
 
     :param handler: the functions to call
     :param name: for messages and the thread
     :param resync: seconds between resyncs; 0 for never
     :param max_pending: if more events are waiting, those of the same object are merged; None for never
     :param clock: measures the timeout of `wait_for_sync`
-    :param on_remove: tells the informer that `remove` was called
     :raises ValueError: `max_pending` is less than 1
     """
 
     def __init__(
-        self,
-        handler: EventHandler,
-        *,
-        name: str,
-        resync: float,
-        max_pending: int | None,
-        clock: Clock,
-        on_remove: Callable[[Registration], None],
+        self, handler: EventHandler, *, name: str, resync: float, max_pending: int | None, clock: Clock
     ) -> None:
         if max_pending is not None and max_pending < 1:
             raise ValueError(f"max_pending must be at least 1 or None, not {max_pending}")
@@ -157,7 +191,6 @@ class Registration:
         """When the next resync is due. Used by the informer only, under its lock."""
         self._handler = handler
         self._clock = clock
-        self._on_remove = on_remove
         self._condition = threading.Condition()
         self._pending = Pending(max_pending)
         self._chunk = _CHUNK if max_pending is None else max(1, min(_CHUNK, max_pending // 16))
@@ -169,19 +202,14 @@ class Registration:
         self._failed = 0
         self._last_error = ""
 
-    # ---- for users
+    # ---- for the registration
 
     def has_synced(self) -> bool:
         """Whether the informer has synced and this handler has processed all initial events."""
         return self._synced
 
-    def wait_for_sync(self, timeout: float | None = None) -> None:
-        """Wait for `has_synced`.
-
-        :param timeout: seconds to wait in total; None for no limit
-        :raises SyncTimeout: the time ran out
-        :raises SyncError: the handler was removed, or the informer stopped
-        """
+    def wait_for_sync(self, timeout: float | None) -> None:
+        """See `Registration.wait_for_sync`."""
         with self._condition:
             deadline = Deadline(timeout, self._clock)
             while not self._synced:
@@ -193,21 +221,8 @@ class Registration:
                     raise SyncTimeout(f"handler {self.name} did not sync within {timeout:g} s: {reason}", reason)
                 self._clock.wait(self._condition, left)
 
-    def remove(self, wait: bool = False) -> None:
-        """Remove this handler. Its pending events are dropped; a running call is not interrupted. Idempotent.
-
-        :param wait: return only when that call has finished. The handler itself does not wait, and another handler at
-            most a second, because the running call may be waiting for it.
-        """
-        self._on_remove(self)
-        self.request_stop("it was removed")
-        if wait:
-            self.join(OTHER_HANDLERS_TIMEOUT if in_handler() else None)
-
     def statistics(self) -> HandlerStatistics:
-        """Return the current counters. `delivered` includes filtered events; `failed` counts calls that raised an
-        exception.
-        """
+        """Return the current counters."""
         with self._condition:
             return HandlerStatistics(
                 name=self.name,

@@ -21,6 +21,7 @@ from informers.cache.event import Event, EventType, Reason
 from informers.cache.failure import FailureKind
 from informers.cache.handlers import (
     OTHER_HANDLERS_TIMEOUT,
+    Delivery,
     EventHandler,
     Filter,
     OnAdd,
@@ -158,8 +159,8 @@ class SharedInformer:
         # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
         # Re-entrant, because index functions run while it is held and may call `status`.
         self._lock = threading.RLock()
-        self._registrations: list[Registration] = []
-        self._removed: list[Registration] = []
+        self._deliveries: list[Delivery] = []
+        self._removed: list[Delivery] = []
         self._synced = False
         self._running = False
         self._stopped = False
@@ -200,8 +201,8 @@ class SharedInformer:
         )
         self._stopped, self._synced = True, False
         self._indexer.disown(self._inherited)
-        for registration in self._registrations:
-            registration.disown(self._inherited)
+        for delivery in self._deliveries:
+            delivery.disown(self._inherited)
         self._reflectors, self._replaced, self._synced_namespaces = {}, [], set()
         self._fifo = DeltaFIFO(self._indexer)
         self._changed = ChangeSignal(self._clock)
@@ -247,35 +248,34 @@ class SharedInformer:
         handler = EventHandler(on_add, on_update, on_delete, on_event, filter)
         if not handler.name:
             raise ValueError("a handler needs at least one of on_add, on_update, on_delete and on_event")
-        registration = Registration(
+        delivery = Delivery(
             handler,
             name=f"{handler.name} of {self.name}",
             resync=self._resync if resync is None else _check_resync(resync),
             max_pending=max_pending,
             clock=self._clock,
-            on_remove=self._forget_handler,
         )
         with self._lock:
             if self._stopped:
                 raise InformerStopped(f"cannot add a handler: the informer for {self.name} was stopped")
             present = [Event(EventType.ADD, None, obj, Reason.INITIAL) for obj in self._indexer.list()]
-            registration.offer(Batch(present))
+            delivery.offer(Batch(present))
             if self._synced:
-                registration.mark_synced()
-            self._registrations.append(registration)
+                delivery.mark_synced()
+            self._deliveries.append(delivery)
             if self._running:
-                registration.start()
-            self._schedule_resync(registration)
-        if registration.resync:
+                delivery.start()
+            self._schedule_resync(delivery)
+        if delivery.resync:
             self._fifo.interrupt()  # the processing thread must take the next resync into account
-        return registration
+        return Registration(delivery, self._forget_handler)
 
-    def _forget_handler(self, registration: Registration) -> None:
+    def _forget_handler(self, delivery: Delivery) -> None:
         with self._lock:
-            if registration in self._registrations:
-                self._registrations.remove(registration)
+            if delivery in self._deliveries:
+                self._deliveries.remove(delivery)
                 # It may still be running a call, which `stop` waits for.
-                self._removed = [*filter(Registration.is_alive, self._removed), registration]
+                self._removed = [*filter(Delivery.is_alive, self._removed), delivery]
 
     # ---- life
 
@@ -293,9 +293,9 @@ class SharedInformer:
             if self._running:
                 return
             self._running = True
-            for registration in self._registrations:
-                registration.start()
-                self._schedule_resync(registration)
+            for delivery in self._deliveries:
+                delivery.start()
+                self._schedule_resync(delivery)
             self._thread = threading.Thread(target=self._drain, name=f"informer {self.name}", daemon=True)
             self._thread.start()
             for reflector in self._reflectors.values():
@@ -319,8 +319,8 @@ class SharedInformer:
         while len(self._fifo):
             self._fifo.pop_batch(self._process)
         self._check_synced()
-        for registration in self._all_registrations():
-            registration.step()
+        for delivery in self._all_deliveries():
+            delivery.step()
 
     def stop(self, timeout: float | None = None) -> bool:
         """Stop all threads and wait for them. Return False if one is still running after `timeout` seconds. Idempotent.
@@ -341,20 +341,20 @@ class SharedInformer:
         if in_handler():
             left = deadline.left()
             deadline = Deadline(OTHER_HANDLERS_TIMEOUT if left is None else min(left, OTHER_HANDLERS_TIMEOUT))
-        for registration in self._all_registrations():
-            registration.join(deadline.left())
+        for delivery in self._all_deliveries():
+            delivery.join(deadline.left())
         return not self._unfinished()
 
     def request_stop(self) -> None:
         """Tell all threads to end, without waiting for them as `stop` does."""
         with self._lock:
             self._stopped = True
-            registrations = [*self._registrations]
+            deliveries = [*self._deliveries]
         for reflector in self._reflectors.values():
             reflector.request_stop()
         self._fifo.close()
-        for registration in registrations:
-            registration.request_stop("the informer was stopped")
+        for delivery in deliveries:
+            delivery.request_stop("the informer was stopped")
         self._changed.notify()
 
     def catch_up(self) -> None:
@@ -534,7 +534,7 @@ class SharedInformer:
     def status(self) -> InformerStatus:
         """Return the current status. Cheap; may be called from any thread."""
         with self._lock:
-            registrations = [*self._registrations]
+            deliveries = [*self._deliveries]
         sources = tuple(reflector.status() for reflector in self._reflectors.values())
         failures = [reflector.failure for reflector in self._reflectors.values()]
         lags = [source.lag for source in sources if source.lag is not None]
@@ -555,7 +555,7 @@ class SharedInformer:
             index_errors=dict(self._index_errors),
             last_index_error=self._last_index_error,
             sources=sources,
-            handlers=tuple(registration.statistics() for registration in registrations),
+            handlers=tuple(delivery.statistics() for delivery in deliveries),
             unfinished=tuple(self._unfinished()) if self._stopped else (),
         )
 
@@ -565,16 +565,16 @@ class SharedInformer:
         order = ("new", "waiting", "listing", "streaming", "watching")
         return min(states, key=lambda state: order.index(state) if state in order else len(order))
 
-    def _all_registrations(self) -> list[Registration]:
+    def _all_deliveries(self) -> list[Delivery]:
         with self._lock:
-            return [*self._registrations, *self._removed]
+            return [*self._deliveries, *self._removed]
 
     def _unfinished(self) -> list[str]:
         threads = [self._thread] if self._thread is not None else []
         for reflector in (*self._reflectors.values(), *self._replaced):
             threads.extend(reflector.threads)
-        for registration in self._all_registrations():
-            threads.extend(registration.threads)
+        for delivery in self._all_deliveries():
+            threads.extend(delivery.threads)
         return [thread.name for thread in threads if thread.is_alive() and thread is not threading.current_thread()]
 
     # ---- called from the reflectors' threads
@@ -638,8 +638,8 @@ class SharedInformer:
             self._indexer.apply(changes)
             if events:
                 shared = Batch(events)
-                for registration in self._registrations:
-                    registration.offer(shared)
+                for delivery in self._deliveries:
+                    delivery.offer(shared)
 
     def _check_caught_up(self) -> None:
         listed = {namespace: reflector.listed_as_of for namespace, reflector in self._reflectors.items()}
@@ -660,19 +660,19 @@ class SharedInformer:
         with self._lock:
             if not self._synced:
                 self._synced = True
-                for registration in self._registrations:
-                    registration.mark_synced()
+                for delivery in self._deliveries:
+                    delivery.mark_synced()
 
     # ---- resync
 
-    def _schedule_resync(self, registration: Registration) -> None:
-        if registration.resync:
+    def _schedule_resync(self, delivery: Delivery) -> None:
+        if delivery.resync:
             jitter = 0.9 + 0.2 * self._random()  # so that informers started together do not resync together
-            registration.next_resync = self._clock.now() + registration.resync * jitter
+            delivery.next_resync = self._clock.now() + delivery.resync * jitter
 
     def _until_due(self) -> float | None:
         with self._lock:
-            deadlines = [handler.next_resync for handler in self._registrations if handler.next_resync is not None]
+            deadlines = [handler.next_resync for handler in self._deliveries if handler.next_resync is not None]
         return max(0.0, min(deadlines) - self._clock.now()) if deadlines else None
 
     def _resync_due(self) -> None:
@@ -680,15 +680,15 @@ class SharedInformer:
         with self._lock:
             due = [
                 handler
-                for handler in self._registrations
+                for handler in self._deliveries
                 if handler.next_resync is not None and handler.next_resync <= now
             ]
             if not due:
                 return
             batch = Batch([Event(EventType.UPDATE, obj, obj, Reason.RESYNC) for obj in self._indexer.list()])
-            for registration in due:
-                registration.offer(batch)
-                self._schedule_resync(registration)
+            for delivery in due:
+                delivery.offer(batch)
+                self._schedule_resync(delivery)
 
 
 def _check_resync(resync: float) -> float:

@@ -37,7 +37,7 @@ def test_a_scrape_shows_the_informers_numbers(informers):
     assert value("reflector_watches_total") == 1
     assert value("reflector_events_total") == 3
     assert value("reflector_failures_total") == 0
-    handler = registration.name
+    handler = registration.statistics().name
     assert value("informer_handler_delivered_total", handler=handler) == 2
     assert value("informer_handler_failed_total", handler=handler) == 2
     assert value("informer_handler_pending", handler=handler) == 0

@@ -357,9 +357,9 @@ def expired_watches_go_on_from_now(monkeypatch):
 
 
 def every_seventh_batch_is_lost_on_its_way_to_a_handler(monkeypatch):
-    offer, count = informer_module.Registration.offer, iter(range(10**9))
+    offer, count = informer_module.Delivery.offer, iter(range(10**9))
     monkeypatch.setattr(
-        informer_module.Registration, "offer", lambda self, events: next(count) % 7 == 6 or offer(self, events)
+        informer_module.Delivery, "offer", lambda self, events: next(count) % 7 == 6 or offer(self, events)
     )
 
 

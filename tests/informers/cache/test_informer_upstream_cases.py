@@ -357,7 +357,9 @@ def test_a_handler_is_removed_from_a_stopped_informer(informers, source, recorde
 
 
 @pytest.mark.parametrize("when", ["never", "before", "after"])
-def test_removing_and_waiting_ends_the_handlers_thread_in_every_phase(informers, source, recorder, when):
+def test_removing_and_waiting_ends_the_handlers_thread_in_every_phase(
+    informers, source, recorder, living_threads, when
+):
     """TestShutDownEventHandler_Lifecycles, TestRemoveEventHandler_SynchronousShutdown."""
     informer = informers(source)
     if when == "before":
@@ -368,7 +370,7 @@ def test_removing_and_waiting_ends_the_handlers_thread_in_every_phase(informers,
     if when != "never":
         recorder.wait(2)
     registration.remove(wait=True)
-    assert not registration.is_alive()
+    assert not [name for name in living_threads() if name.startswith("handler ")]
     assert informer.status().handlers == ()
 
 
