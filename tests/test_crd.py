@@ -302,7 +302,55 @@ def test_a_kind_with_pod_templates_fits_kubectl_apply_and_scales(cluster: Cluste
     assert created.to_dict()["spec"]["template"] == template
     apps.patch(created.key, {"spec": {"replicas": 3}}, subresource="scale")
     app = apps.get(created.key).decode(App)
-    assert (app.key, app.spec.replicas, app.status) == (created.key, 3, AppStatus())
+    assert (app.key, app.spec.replicas, app.status) == (created.key, 3, AppStatus(observed_generation=-1))
+
+
+def status_default(status: Any, default: Any = None) -> Any:
+    [version] = crd(msgspec.defstruct("Page", [("status", status, default)]), "example.com/v1")["spec"]["versions"]
+    return version["schema"]["openAPIV3Schema"]["properties"]["status"].get("default")
+
+
+def status_with(*fields: Any, generation: Any = int) -> Any:
+    return msgspec.defstruct("PageStatus", [*fields, ("observedGeneration", generation, 0)], frozen=True)
+
+
+@pytest.mark.parametrize(
+    ("status", "expected"),
+    [
+        (Status, {"observedGeneration": -1}),
+        (status_with(generation=Annotated[int, Meta(ge=0)]), {"observedGeneration": 0}),
+        (msgspec.defstruct("PageStatus", [("observedGeneration", int)]), {"observedGeneration": -1}),
+        (msgspec.defstruct("PageStatus", [("observedGeneration", str, "")]), None),
+        (status_with(("phase", str)), None),
+        (Annotated[status_with(("phase", str, "")), rule("self.phase != ''", "no phase")], None),
+        (status_with(generation=Annotated[int, rule("self >= 0", "negative")]), None),
+        (Part, None),
+        (dict[str, Any], None),
+    ],
+)
+def test_the_status_defaults_to_an_unobserved_generation_where_that_is_valid(status: Any, expected: Any) -> None:
+    assert status_default(status | None) == expected
+
+
+def test_a_default_of_the_whole_status_keeps_its_other_fields() -> None:
+    status = status_with(("phase", str))
+    assert status_default(status, status("New")) == {"phase": "New", "observedGeneration": -1}
+
+
+def test_a_new_object_has_an_unobserved_generation_in_each_version(cluster: Cluster, namespace: str) -> None:
+    class PageStatus(Status):
+        phase: str = "New"
+
+    def page(version: str) -> Any:
+        attributes = {"api_version": f"{namespace}.example.com/{version}", "__annotations__": {"status": PageStatus}}
+        return type(CustomResource)("Page", (CustomResource,), attributes)
+
+    stored, other = page("v1"), page("v2")
+    cluster.install_crds([crd(stored, versions=[other])])
+    created = cluster.client.resource(other).create({"metadata": {"name": "a", "namespace": namespace}})
+    assert (
+        created.status == cluster.client.resource(stored).get(created.key).status == PageStatus(observed_generation=-1)
+    )
 
 
 def test_a_condition_keeps_its_time_until_its_status_changes() -> None:

@@ -11,7 +11,7 @@ import msgspec
 
 from informers.objects.views import Json
 from informers.redaction import brief_repr
-from pysedna.crd.structural import PRESERVE, json_schema, to_structural
+from pysedna.crd.structural import PRESERVE, json_schema, to_structural, unobserved_status
 from pysedna.kinds import plural_of
 
 _ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}
@@ -46,6 +46,9 @@ def crd(
 
     Fields without a default are required. The API server fills in defaults, and checks constraints such as
     `Annotated[int, Meta(ge=1)]` and each `rule`. What it accepts can be decoded, unless your own validators refuse it.
+
+    If the status has observedGeneration, it is -1 in a new object (0 if it cannot be negative), so that ``helm --wait``
+    and Flux wait until the controller sets it. This is left out if the status has a required field or a `rule`.
 
     The docstrings of classes, and those below fields, become descriptions. The most deeply nested ones are left out if
     the definition would be too large for `kubectl apply`, as with a pod template.
@@ -193,7 +196,9 @@ def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
         raise TypeError(f"{kind}.status: needs a default, because a new object has no status")
     schema = to_structural(described, kind)
     schema.setdefault("properties", {}).update({name: {"type": type_} for name, type_ in _ROOT.items()})
-    schema["properties"].setdefault("status", {"type": "object", PRESERVE: True})
+    status = schema["properties"].setdefault("status", {"type": "object", PRESERVE: True})
+    if default := unobserved_status(schema):
+        status["default"] = default
     return schema
 
 

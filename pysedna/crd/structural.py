@@ -68,6 +68,24 @@ def to_structural(given: Json, path: str, *, optional: bool = False) -> Json:
     return schema
 
 
+def unobserved_status(root: Json) -> Json | None:
+    """Return a default for the status that says that no generation was observed, or None if there is no valid one.
+
+    kstatus, which Helm and Flux use, takes an object without observedGeneration to be up to date.
+    """
+    status = root["properties"]["status"]
+    field = status.get("properties", {}).get("observedGeneration", {})
+    if field.get("type") != "integer":
+        return None
+    if _RULES in status or _RULES in field or any("status" in each["rule"] for each in root.get(_RULES, ())):
+        return None  # only the server can evaluate a rule, and it would refuse the definition or each update
+    for generation in (-1, 0):  # the first one is 1
+        default = {**status.get("default", {}), "observedGeneration": generation}
+        if _is_valid(generation, field) and _is_valid(default, status):
+            return default
+    return None
+
+
 def _without_union(schema: Json, path: str) -> Json:
     if schema.get("type") == "null":
         raise TypeError(f"{path}: a structural schema has no type whose only value is None")

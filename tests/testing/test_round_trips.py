@@ -51,8 +51,8 @@ def test_a_field_that_only_the_spoke_has_is_shown_with_the_smallest_object() -> 
         assert_round_trips(converting(Timer, TimerV2, forget_zone, to_v2))
     assert str(failure.value).splitlines() == [
         "converting Timer from v2 to v1 and back changes it. The smallest example:",
-        '    v2: {"spec": {"minutes": 0, "seconds": 0, "zone": ""}}',
-        '    v1: {"spec": {"seconds": 0}}',
+        '    v2: {"spec": {"minutes": 0, "seconds": 0, "zone": ""}, "status": {"observedGeneration": -1}}',
+        '    v1: {"spec": {"seconds": 0}, "status": {"observedGeneration": -1}}',
         "Before (-) and after (+):",
         '-   spec.zone: ""',
         '+   spec.zone: "UTC"',
@@ -108,7 +108,7 @@ def test_a_status_with_another_schema_must_be_converted() -> None:
 def test_an_exception_is_shown_and_a_strategy_avoids_it() -> None:
     v1, v2 = versions(list[str])
     numbers = copying(v1, v2, lambda spec: [str(int(item)) for item in spec])
-    with pytest.raises(AssertionError, match=r'(?s)fails\..*v1: {"spec": \[""\]}\nValueError: invalid literal'):
+    with pytest.raises(AssertionError, match=r'(?s)fails\..*v1: {"spec": \[""\], .*}\nValueError: invalid literal'):
         assert_round_trips(numbers)
     digits = {".spec[]": st.integers().map(str)}
     assert_round_trips(numbers, strategies={v1: digits, v2: digits}, max_examples=10)

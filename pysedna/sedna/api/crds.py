@@ -105,10 +105,13 @@ def _generate() -> bytes:
 
 
 def _definition(kind: str, type_: type[SednaResource]) -> dict[str, Any]:
-    return crd(
+    definition = crd(
         type_,
         short_names=[_SHORT_NAMES[kind]] if kind in _SHORT_NAMES else [],
         categories=["sedna"],
         columns=_COLUMNS.get(kind, _SERVICE if kind.endswith("Service") else _JOB),
         wide_columns=_WIDE_COLUMNS.get(kind, {"Message": ".status.message"}),
     )
+    # A status appears only when a manager has written it, as with Sedna's own definitions.
+    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"].pop("default", None)
+    return definition

@@ -65,6 +65,29 @@ def test_embedded_resources_keep_their_kind_and_metadata(api: Api, define: Defin
     assert {cause["field"] for cause in said["details"]["causes"]} >= {"spec.template.apiVersion", "spec.template.kind"}
 
 
+def test_the_default_of_a_status_appears_in_every_response_until_a_status_is_written(
+    api: Api, define: Define, widget: Make
+) -> None:
+    fields = _object(observedGeneration=INTEGER, note=STRING, phase={**STRING, "default": "New"})
+    properties = {"spec": _object(size=INTEGER), "status": {**fields, "default": {"observedGeneration": -1}}}
+    widgets = define(root={"properties": properties}, subresources={"status": {}})
+    default = {"observedGeneration": -1, "phase": "New"}
+    before = api.get(widgets)["metadata"]["resourceVersion"]
+    made = api.create(widgets, {**widget(size=1), "status": {"observedGeneration": 1}})
+    assert made["status"] == default
+    assert "f:status" not in made["metadata"]["managedFields"][0]["fieldsV1"]
+    assert api.get(f"{widgets}/w")["status"] == default
+    assert [item["status"] for item in api.get(widgets)["items"]] == [default]
+    with api.client.resource(made["apiVersion"], "Widget").watch(resource_version=before) as events:
+        assert next(iter(events)).object["status"] == default
+    labelled = api.merge(f"{widgets}/w", {"metadata": {"labels": {"a": "b"}}})
+    assert (labelled["status"], labelled["metadata"]["generation"]) == (default, 1)
+    assert api.merge(f"{widgets}/w/status", {"status": {"note": "a"}})["status"] == {**default, "note": "a"}
+    without = {"status": {"observedGeneration": None}}
+    assert api.merge(f"{widgets}/w/status", without)["status"] == {"note": "a", "phase": "New"}
+    assert api.merge(f"{widgets}/w/status", {"status": None})["status"] == default
+
+
 def test_absent_fields_get_their_defaults_where_their_parent_is_there(api: Api, define: Define, widget: Make) -> None:
     spec = _object(
         mode={"type": "string", "default": "a"},
