@@ -32,5 +32,6 @@ def command(name: str) -> None:
         (directory / source.name).write_text(source.read_text().replace("PROJECT", name))
     sys.dont_write_bytecode = True  # leave no __pycache__ in the project
     manifests = directory / DEFAULT_FOLDER
-    folder.update(manifests, generate(directory / "controller.py", manifests, {"name": name}))
+    files, _, _ = generate(directory / "controller.py", manifests, {"name": name})
+    folder.update(manifests, files)
     click.echo(f"created {name}; next: cd {name}; pysedna run --local --reload controller.py")

@@ -223,6 +223,77 @@ def test_objects_that_kubectl_apply_would_leave_behind_are_named() -> None:
     assert "kubectl delete" not in manifests("--image fish:2")
 
 
+def test_no_command_deletes_a_crd_or_a_namespace_that_is_no_longer_generated() -> None:
+    manifests("--name fish")
+    FILE.write_text('def setup(manager): manager.reconciler(("v1", "Secret"), print)')
+    deleted = {line.split()[2] for line in manifests("--name pond").splitlines() if "kubectl delete" in line}
+    assert deleted == {"deployment", "serviceaccount", "role", "rolebinding", "clusterrole", "clusterrolebinding"}
+
+
+def write_reconciler(*owns: tuple[str, str], name: str = "fish") -> None:
+    FILE.write_text(PLAIN.replace('owns=[("v1", "ConfigMap")]', f"owns={list(owns)}, name={name!r}"))
+
+
+@pytest.mark.parametrize(("arguments", "code"), [("", 0), ("--check", 1)])
+def test_a_kind_that_leaves_owns_gets_a_warning(arguments: str, code: int) -> None:
+    write_reconciler(("v1", "Service"), ("apps/v1", "Deployment"))
+    assert "warning" not in manifests()
+    write_reconciler(("v1", "Service"), ("serving.knative.dev/v1", "Deployment"))
+    output = manifests(arguments, code=code)
+    assert output.count("warning") == 1
+    assert "the reconciler fish no longer owns Deployment.apps." in output
+    assert "keep the kind in owns for one more release" in output
+    assert "kubectl get Deployment.apps --all-namespaces --selector pysedna.io/controller=fish\n" in output
+
+
+def test_another_version_or_order_of_owned_kinds_changes_nothing() -> None:
+    write_reconciler(("v1", "Service"), ("autoscaling/v1", "HorizontalPodAutoscaler"))
+    manifests()
+    write_reconciler(("autoscaling/v2", "HorizontalPodAutoscaler"), ("v1", "Service"))
+    assert manifests("--check") == "manifests is up to date\n"
+
+
+@pytest.mark.parametrize("owns", [[], [("v1", "Service"), ("v1", "Secret")]])
+def test_a_renamed_reconciler_gets_one_warning(owns: list[tuple[str, str]]) -> None:
+    write_reconciler(*owns)
+    manifests()
+    write_reconciler(*owns, name="trout")
+    output = manifests()
+    assert output.count("warning") == 1
+    assert "the finalizer pysedna.io/fish " in output
+    assert 'pass name="fish"' in output
+    assert ("kubectl get Secret,Service --all-namespaces" in output) == bool(owns)
+
+
+def test_another_manager_name_warns_of_the_reconcilers_that_it_renames() -> None:
+    FILE.write_text('def setup(manager): manager.reconciler(("v1", "Secret"), print)')
+    manifests("--name fish")
+    assert 'pass name="secret.fish"' in manifests("--name pond")
+
+
+def test_a_merge_conflict_in_the_list_of_reconcilers_is_overwritten() -> None:
+    manifests()
+    before, path = snapshot(), FOLDER / "reconcilers.yaml"
+    path.write_text(path.read_text() + "<<<<<<< HEAD\n")
+    manifests()
+    assert snapshot() == before
+
+
+def test_recipes_for_removal_are_printed_only_where_a_finalizer_needs_them() -> None:
+    assert "kubectl delete" not in manifests("--output plain --namespace pond")
+    FILE.write_text(PLAIN.replace("owns=", "finalize=print, owns="))
+    output = manifests()
+    assert "DELETE DATA" in output
+    assert "kubectl delete fish.example.com --all --all-namespaces && kubectl delete -k manifests\n" in output
+    assert "delete namespace" not in output
+    assert "kubectl delete fish.example.com --all --namespace NAMESPACE &&" in manifests("--namespace pond")
+
+
+def test_no_recipe_deletes_objects_of_a_kind_that_the_file_does_not_define() -> None:
+    FILE.write_text(PLAIN + '    manager.reconciler(("v1", "Secret"), print, finalize=print)')
+    assert "kubectl delete" not in manifests("--namespace pond")
+
+
 def test_the_output_says_when_cert_manager_is_needed() -> None:
     FILE.write_text(ADMISSION)
     assert "need cert-manager" in manifests()

@@ -1,6 +1,7 @@
 """`pysedna manifests`: writes the kustomization that runs a controller file in a cluster.
 
 `declarations` learns what the file needs, `objects` turns that and the `options` into YAML, and `folder` writes it.
+`reconcilers` warns of what a new release would leave behind.
 """
 
 import os
@@ -18,6 +19,7 @@ from pysedna.cli.manifests import folder
 from pysedna.cli.run import name_of
 
 if TYPE_CHECKING:
+    from pysedna.cli.manifests.objects import Declarations
     from pysedna.cli.manifests.options import Options
 
 DEFAULT_FOLDER = "manifests"
@@ -74,11 +76,15 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
 
     Options are saved in options.yaml in the folder, and apply to later runs and to --check.
     """
-    from pysedna.cli.manifests.objects import CERTIFICATE_FILE, leftovers
+    from pysedna.cli.manifests.objects import CERTIFICATE_FILE, leftovers, removal_recipes
+    from pysedna.cli.manifests.reconcilers import warnings
 
     target = output or file.parent / DEFAULT_FOLDER
     given = {name.replace("_", "-"): value for name, value in values.items() if value not in (None, (), False)}
-    wanted = generate(file, target, given)
+    wanted, declared, options = generate(file, target, given)
+    before = folder.read(target)
+    for warning in warnings(before, wanted):
+        click.echo(warning, err=True)
     if check:
         if differences := folder.compare(target, wanted):
             for path, difference in differences.items():
@@ -87,7 +93,6 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
             raise Failure(f"the manifests are not up to date; run: pysedna manifests {shlex.join(arguments)}")
         click.echo(f"{target} is up to date")
         return
-    before = folder.read(target)
     differences = folder.update(target, wanted)
     for path, difference in differences.items():
         click.echo(f"{'deleted' if difference == 'obsolete' else 'wrote'} {path}")
@@ -99,12 +104,14 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
         click.echo("\n  ".join([heading, *commands]))
     if CERTIFICATE_FILE in wanted:
         click.echo("the webhooks need cert-manager in the cluster; to do without it, pass --tls-secret and --ca-file")
+    for line in removal_recipes(declared, options, shlex.quote(str(target))):
+        click.echo(line)
     server_side = " --server-side" if len(wanted.get("crds.yaml", "")) > _MAX_ANNOTATION_BYTES else ""
     click.echo(f"to install: kubectl apply{server_side} -k {shlex.quote(str(target))}")
 
 
-def generate(file: Path, target: Path, given: Mapping[str, Any]) -> dict[str, str]:
-    """Return the files that `target` should have. The `given` options replace those that are saved in it."""
+def generate(file: Path, target: Path, given: Mapping[str, Any]) -> "tuple[dict[str, str], Declarations, Options]":
+    """Return the files that `target` should have, and what they follow from. `given` replaces its saved options."""
     from pysedna.cli.manifests.declarations import declarations_of
     from pysedna.cli.manifests.objects import files
 
@@ -112,7 +119,7 @@ def generate(file: Path, target: Path, given: Mapping[str, Any]) -> dict[str, st
     ca = None if options.ca_file is None else _certificates(Path(os.path.normpath(target / options.ca_file)))
     declared = declarations_of(ControllerFile(file), options)
     try:
-        return files(declared, options, ca)
+        return files(declared, options, ca), declared, options
     except ValueError as error:
         raise Failure(str(error)) from error
 

@@ -9,17 +9,18 @@ import click
 
 from informers import Client, ObjectKey
 from informers.list_watch import Outage, WatchListSupport
-from informers.objects.models import kind_of
+from informers.objects.models import Kind, kind_of
 from informers.objects.views import Json
 from informers.rest.request import Backend
 from pysedna.cli.common import Failure
 from pysedna.cli.controller_file import ControllerFile
 from pysedna.cli.manifests.objects import Declarations, Shard, shards
 from pysedna.cli.manifests.options import Options
+from pysedna.cli.manifests.reconcilers import Owned
 from pysedna.cli.run import lease_name
-from pysedna.controller import LeaderElection, Manager
-from pysedna.controller.operator.reconciler import is_custom
-from pysedna.controller.rbac.resources import Resources
+from pysedna.controller import LeaderElection, Manager, Permission
+from pysedna.controller.operator.reconciler import ObjectReconciler, is_custom
+from pysedna.controller.rbac.resources import GroupResource, Resources
 
 
 def declarations_of(file: ControllerFile, options: Options) -> Declarations:
@@ -30,7 +31,31 @@ def declarations_of(file: ControllerFile, options: Options) -> Declarations:
     if options.per_namespace and len(set(options.namespaces)) > 1:
         _check_split_by_namespace(managers[0], Resources(crds))
     permissions = [permission for manager in managers for permission in manager.permissions(crds)]
-    return Declarations(crds, permissions, managers[0].webhooks(), managers[0].conversions())
+    first = managers[0]
+    return Declarations(
+        crds, permissions, first.webhooks(), first.conversions(), _owned(first), _finalized(first, crds, permissions)
+    )
+
+
+def _owned(manager: Manager) -> Owned:
+    return {
+        controller.name: [_without_version(child.kind) for child in controller.reconciler.owns]
+        for controller in manager.controllers()
+        if isinstance(controller.reconciler, ObjectReconciler)
+    }
+
+
+def _without_version(kind: Kind) -> str:
+    found = kind_of(kind)
+    return f"{found.kind}.{found.group}".rstrip(".")
+
+
+def _finalized(manager: Manager, crds: Sequence[Json], permissions: Sequence[Permission]) -> list[GroupResource]:
+    """Return the reconciled kinds among `crds` that the operator may change, which it must to add a finalizer."""
+    resources, defined = Resources(crds), {crd["metadata"]["name"] for crd in crds}
+    changed = {f"{each.resource}.{each.api_group}" for each in permissions if each.verb in ("patch", "update")}
+    reconciled = dict.fromkeys(resources[controller.kind] for controller in manager.controllers())
+    return [kind for kind in reconciled if f"{kind.plural}.{kind.group}" in defined & changed]
 
 
 def _warn_of_missing_crds(manager: Manager, crds: Sequence[Json]) -> None:

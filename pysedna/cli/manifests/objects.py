@@ -9,16 +9,17 @@ import base64
 import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import product
 from pathlib import PurePosixPath
 
 from informers import LabelSelector, ObjectKey, YAMLError, yaml
 from informers.objects.models import kind_of
 from informers.objects.views import Json
+from pysedna.cli.manifests import reconcilers
 from pysedna.cli.manifests.options import OPTIONS_FILE, Options
 from pysedna.controller import Conversion, Permission, Webhook, rbac_manifests
-from pysedna.controller.rbac.resources import Resources
+from pysedna.controller.rbac.resources import GroupResource, Resources
 from pysedna.controller.webhooks.configurations import PORT, webhook_configurations
 from pysedna.controller.webhooks.conversion import with_conversion_webhook
 
@@ -43,6 +44,9 @@ class Declarations:
     permissions: Sequence[Permission]
     webhooks: Sequence[Webhook] = ()
     conversions: Sequence[Conversion] = ()
+    owned: reconcilers.Owned = field(default_factory=dict)
+    finalized: Sequence[GroupResource] = ()
+    """The kinds in `crds` whose objects may get a finalizer."""
 
     @property
     def serves(self) -> bool:
@@ -116,6 +120,8 @@ def files(declared: Declarations, options: Options, ca: bytes | None = None) -> 
     texts = {name: yaml.dump_all(documents) for name, documents in objects.items() if documents}
     kustomization = {"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": [*texts]}
     texts["kustomization.yaml"] = yaml.dump(kustomization)
+    if declared.owned:
+        texts[reconcilers.RECONCILERS_FILE] = reconcilers.to_yaml(declared.owned)
     return {name: _DO_NOT_EDIT + text for name, text in texts.items()} | {OPTIONS_FILE: options.to_yaml()}
 
 
@@ -130,6 +136,30 @@ def leftovers(before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
         for kind, namespace, name in _identities(before)
         if (kind, namespace, name) not in kept and kind not in ("CustomResourceDefinition", "Namespace")
     ]
+
+
+def removal_recipes(declared: Declarations, options: Options, folder: str) -> list[str]:
+    """Return how to uninstall and to delete a namespace, where the obvious command would never end.
+
+    That command also deletes the operator or its Role, and then nothing removes the finalizers.
+
+    :param folder: the path of the files, quoted for a shell
+    """
+    if not declared.finalized:
+        return []
+    names = {f"{kind.plural}.{kind.group}": kind.namespaced for kind in declared.finalized}
+    lines = [
+        "finalizers need the running operator, so keep the order of these commands; they DELETE DATA",
+        "  to uninstall, and delete all objects of the CRDs with their children:",
+        f"    kubectl delete {','.join(names)} --all --all-namespaces && kubectl delete -k {folder}",
+    ]
+    kinds = ",".join(name for name, namespaced in names.items() if namespaced)
+    if options.namespaces and kinds:
+        lines += [
+            "  to delete a --namespace with everything in it:",
+            f"    kubectl delete {kinds} --all --namespace NAMESPACE && kubectl delete namespace NAMESPACE",
+        ]
+    return lines
 
 
 def _identities(texts: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
