@@ -19,7 +19,7 @@ PATIENCE = 60.0  # seconds for which warnings about a new pod are normal
 
 _LOOK = "Look at the job's events to find out more."
 _ADVICE = {
-    "NameTaken": "Delete or rename the object that has the name, or rename the job.",
+    "NameTaken": "Use another name for the job, or wait if an old worker is being deleted.",
     "OldWorkersRunning": "Wait, or delete the old pods if their node does not come back.",
     "WorkerRejected": "Change what the API server objects to. The manager tries again within a minute.",
     "ServerError": "Check the API server. The manager tries again within a minute.",

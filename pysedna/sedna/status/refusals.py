@@ -43,7 +43,7 @@ _RULES = (
     _Rule(
         r"exceeded quota: (?P<name>[^,\s]+), " + _REST,
         "Quota {name} of {namespace} is used up",
-        "Delete what is no longer needed, or raise the quota.",
+        "Raise the quota, or wait until other workloads have finished.",
         ("kubectl", "describe", "resourcequota", "{name}", "-n", "{namespace}"),
     ),
     _Rule(

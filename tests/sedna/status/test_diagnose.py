@@ -103,7 +103,7 @@ CAUSES = {
     "a quota is used up": (
         [pending(FORBIDDEN + "exceeded quota: compute, requested: pods=1, used: pods=10, limited: pods=10")],
         "Quota compute of ns is used up",
-        "raise the quota",
+        "Raise the quota",
         "kubectl describe resourcequota compute -n ns",
     ),
     "a webhook refuses": (

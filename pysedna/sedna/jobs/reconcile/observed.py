@@ -101,7 +101,7 @@ def name_taken(kind: GroupVersionKind, child: Object, job: Job[Any]) -> Problem:
         return Problem(problems.NAME_TAKEN, f"waiting for the old {kind[1]} {child.name} to be deleted")
     whose = f"is owned by {owner.kind} {owner.name}" if owner is not None else "does not belong to this job"
     return Problem(
-        problems.NAME_TAKEN, f"{kind[1]} {child.name} already exists and {whose}: delete it, or rename the job"
+        problems.NAME_TAKEN, f"{kind[1]} {child.name} already exists and {whose}: use another name for the job"
     )
 
 
