@@ -293,6 +293,17 @@ class Resource(Generic[ModelT]):
             self._info = None
             raise
 
+    def with_managed_fields(self, keep: bool = True) -> Resource[ModelT]:
+        """Return a resource whose objects have their metadata.managedFields, whatever the client does.
+
+        :param keep: False removes them instead
+        """
+        if keep == self._managed_fields:
+            return self
+        resource = copy.copy(self)
+        resource._managed_fields, resource._info = keep, None  # `info` drops the decoders
+        return resource
+
     def list_watch(
         self,
         *,
@@ -311,9 +322,8 @@ class Resource(Generic[ModelT]):
         :param metadata_only: fetch the objects without spec, data and status
         """
         resource = self._untyped()
-        if managed_fields is not None and managed_fields != self._managed_fields:
-            resource = copy.copy(resource)
-            resource._managed_fields, resource._info = managed_fields, None  # `info` drops the decoders
+        if managed_fields is not None:
+            resource = resource.with_managed_fields(managed_fields)
         labels, fields = selector_text(label_selector), selector_text(field_selector)
         selected: dict[str, Any] = {"namespace": namespace, "label_selector": labels, "field_selector": fields}
         return ResourceListWatch(
