@@ -7,7 +7,7 @@ does not delay the object that has just changed.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from typing import Any, cast
 
 from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
@@ -63,14 +63,32 @@ class Owns(CacheOptions):
     :param kind: the model class or (api_version, kind)
     :param predicates: filter events; all of them must pass
     :param update: with False, `Context.apply_children` creates such a child but never changes its content
+    :param replace: delete a child and create it again if an immutable field changes, as most of a Job's are
+    :param prune: whether a child is deleted when it is no longer named. By default it is, unless it may hold data: a
+        claim, a volume, a Namespace, a CRD, or a Secret with ``update=False``
+    :param keep: whether a child is never deleted, not even with its owner. By default only a CRD is kept. The
+        annotation ``pysedna.io/keep`` ("true" or "false") or ``helm.sh/resource-policy: keep`` decides for one child
+    :param ready: takes the place of `readiness`. It gets a child, as a model if `kind` is a class, and returns a bool
+        or a `Readiness`
+    :raises ValueError: the options contradict each other
     """
 
     kind: Kind
     predicates: Sequence[Predicate] = ()
     update: bool = True
+    _: KW_ONLY
+    replace: bool = False
+    prune: bool | None = None
+    keep: bool | None = None
+    ready: Callable[[Any], object] | None = None
 
     def __post_init__(self) -> None:
         super().__post_init__()
+        expect(self.ready is None or callable(self.ready), "ready", "a function", self.ready)
+        if self.replace and not self.update:
+            raise ValueError("replace=True has no effect with update=False: such a child is never changed")
+        if self.keep and (self.prune or self.replace):
+            raise ValueError("keep=True cannot be combined with prune=True or replace=True, which delete the child")
         expect(is_kind(self.kind), "kind", KIND, self.kind)
         check_predicates(self.predicates)
 
@@ -92,11 +110,13 @@ class Watch(CacheOptions):
     :param map: returns the keys to reconcile for an object; called for the old and the new state of an update. Or the
         result of `named_by`
     :param predicates: filter events; all of them must pass
+    :param observers: called with every event before the predicates are, to note what the cache will not show later
     """
 
     kind: Kind
     map: Map | NamedBy
     predicates: Sequence[Predicate] = ()
+    observers: Sequence[Callable[[Event], None]] = ()
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -115,6 +135,8 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event], None]) -> 
     to_keys = cast(Map, watch.map)  # the manager has bound a `NamedBy`
 
     def on_event(event: Event) -> None:
+        for observe in watch.observers:
+            observe(event)
         for predicate in watch.predicates:
             if not predicate(event):
                 return

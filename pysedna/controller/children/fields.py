@@ -1,0 +1,266 @@
+"""Reads and rewrites the managedFields of a child. Pure.
+
+Server-side apply removes a field that we no longer name only if we are its last manager, and never one that we have not
+managed. So to make a field go, or stay, the managedFields are patched before the apply. kubectl's ``csaupgrade`` and
+Flux's ``ssa`` do the same when they take over from client-side apply.
+"""
+
+from __future__ import annotations
+
+import copy
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+import msgspec
+
+Json = dict[str, Any]
+Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
+
+_BEFORE_FIRST_APPLY = "before-first-apply"  # the server's name for the writer of an object without managedFields
+_HEAD = ("apiVersion", "kind", "metadata")
+# The cluster fills these in. After a restore they look as if the writer of the manifest had set them.
+_NOT_INHERITED = (
+    *("f:caBundle", "f:clusterIP", "f:clusterIPs", "f:finalizers", "f:healthCheckNodePort", "f:nodePort"),
+    *("f:kubectl.kubernetes.io/restartedAt", "f:status"),
+)
+
+
+def applied(stored: Json, manager: str) -> Json | None:
+    """Return the fields that `manager` has applied and still manages, as FieldsV1; None if there are none."""
+    entry = _apply_entry(_entries(stored), manager)
+    return (entry.get("fieldsV1") or None) if entry else None
+
+
+def was_created_by(stored: Json, manager: str) -> bool:
+    """Whether an apply of `manager` has created the object. In a restored one, that apply is older than the object."""
+    entry = _apply_entry(_entries(stored), manager)
+    return entry is not None and entry.get("time", "") >= stored["metadata"]["creationTimestamp"]
+
+
+def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path | None:
+    """Return the first part of an applied `manifest` that is not among our `fields`, and has another `stored` value.
+
+    Values alone cannot tell, because the server and its webhooks rewrite them (``0.5`` becomes ``500m``). But if
+    another client changes or removes a field, the server takes it from its manager.
+    """
+    if manifest == stored:
+        return None
+    if fields is None:
+        return None if manifest == [] and not stored else ()  # an empty list has no manager
+    if isinstance(manifest, dict):
+        present = stored if isinstance(stored, dict) else {}
+        for name, value in manifest.items():
+            if (path := lost(value, fields.get(f"f:{name}"), present.get(name))) is not None:
+                return (f"f:{name}", *path)
+    elif isinstance(manifest, list) and fields:  # an atomic list has no fields
+        members = [member for member in fields if member != "."]
+        if len(members) != len(manifest):
+            return ()
+        for member in members:
+            if member.startswith("k:"):
+                if (item := _part(manifest, member)) is None:
+                    return ()
+                if (path := lost(item, fields[member], _part(stored or [], member))) is not None:
+                    return (member, *path)
+    return None
+
+
+def describe_loss(stored: Json, path: Path, manager: str) -> str:
+    """Say who has taken the field at `path` from `manager`: "kubectl-edit changed spec.replicas"."""
+    field = "".join(f".{member[2:]}" if member[0] == "f" else f"[{_item_name(member)}]" for member in path)[1:]
+    others = [entry for entry in _entries(stored) if entry.get("manager") != manager and _has(entry, path)]
+    if not others:
+        return f"{field} was changed or removed"
+    return f"{max(others, key=lambda entry: entry.get('time', '')).get('manager')} changed {field}"
+
+
+def inherit(stored: Json, manifest: Json, manager: str, *, unnamed: bool) -> list[Json] | None:
+    """Return managedFields in which `manager` replaces the former writers of `manifest`; None if there are none.
+
+    It gets the fields that the manifest names. With `unnamed` it gets their other content too, which the next apply
+    then removes. Otherwise that content has no manager, like a default, and stays.
+    """
+    entries = _entries(stored)
+    ours = _apply_entry(entries, manager)
+    content = _content(manifest)
+
+    def is_former(entry: Json) -> bool:
+        if entry is ours or entry.get("subresource"):
+            return False
+        if entry.get("manager") == manager:  # our own patches
+            return unnamed and bool(entry.get("fieldsV1", {}).keys() - {"f:metadata"})
+        if entry.get("manager") == _BEFORE_FIRST_APPLY:
+            return True
+        return ours is None and _shares(content or {"metadata": manifest["metadata"]}, entry.get("fieldsV1", {}))
+
+    if not (former := [*filter(is_former, entries)]):
+        return None
+    fields = copy.deepcopy(ours.get("fieldsV1", {})) if ours else {}
+    for entry in former:
+        theirs = entry.get("fieldsV1", {})
+        _add(fields, _named(manifest, theirs))
+        if unnamed:
+            _add(fields, _inheritable({member: below for member, below in theirs.items() if member != "f:metadata"}))
+    others = [entry for entry in entries if entry is not ours and entry not in former]
+    return [*others, (ours or _new_entry(manifest, manager)) | {"fieldsV1": fields}]
+
+
+def release_replicas(entries: Sequence[Json], manager: str) -> list[Json] | None:
+    """Return `entries` without the claim of `manager` to spec.replicas, which then stays; None if it has none."""
+    if not _has(_apply_entry(entries, manager) or {}, ("f:spec", "f:replicas")):
+        return None
+    result = copy.deepcopy([*entries])
+    spec = (_apply_entry(result, manager) or {})["fieldsV1"]
+    del spec["f:spec"]["f:replicas"]
+    if not spec["f:spec"]:  # an empty set of members would stand for the whole spec
+        del spec["f:spec"]
+    return result
+
+
+def claim_obstacles(stored: Json, manifest: Json, manager: str, refused: Iterable[str]) -> list[Json] | None:
+    """Return managedFields in which `manager` has what keeps a valid `manifest` from being applied; None if nothing.
+
+    That is a default which no longer fits, such as the rollingUpdate of the strategy Recreate; `refused` has the fields
+    that the server has named. Or it is what an edit has put in place of our field: to the server, a new port number
+    removes our port and adds another, and an apply would keep both.
+    """
+    entries = copy.deepcopy(_entries(stored))
+    if (ours := _apply_entry(entries, manager)) is None:
+        entries.append(ours := _new_entry(manifest, manager))
+    fields = ours.setdefault("fieldsV1", {})
+    before = copy.deepcopy(fields)
+    others = [entry.get("fieldsV1", {}) for entry in entries if entry is not ours and not entry.get("subresource")]
+    for field in refused:
+        if re.fullmatch(r"\w+(\.\w+)+", field):
+            _claim_unnamed(field.split("."), _content(manifest), stored, fields, others)
+    if fields == before:
+        for theirs in others:
+            _claim_replacements(_content(manifest), fields, theirs, stored)
+    return entries if fields != before else None
+
+
+def _claim_unnamed(names: list[str], manifest: Any, stored: Any, ours: Json, others: list[Json]) -> None:
+    name, *below = names
+    if not (isinstance(manifest, dict) and isinstance(stored, dict) and name in stored):
+        return
+    if name not in manifest:
+        ours[f"f:{name}"] = _all_fields(stored[name])
+        for theirs in others:
+            theirs.pop(f"f:{name}", None)
+    elif below:
+        inner = ours.get(f"f:{name}", {})
+        _claim_unnamed(below, manifest[name], stored[name], inner, [theirs.get(f"f:{name}", {}) for theirs in others])
+        if inner:
+            ours[f"f:{name}"] = inner
+
+
+def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) -> None:
+    """Move the additions of another manager to `ours`, in each map or list that lacks a part of `manifest`."""
+    if isinstance(manifest, dict) and isinstance(stored, dict):
+        lacks = any(name not in stored and f"f:{name}" not in ours for name, value in manifest.items() if value != [])
+    elif isinstance(manifest, list) and isinstance(stored, list):
+        lacks = sum(_part(manifest, member) is not None for member in ours) < len(manifest)
+    else:
+        return
+    for member in theirs.keys() - {".", "f:metadata"}:
+        if (part := _part(manifest, member)) is not None:
+            below = ours.get(member, {})
+            _claim_replacements(part, below, theirs[member], _part(stored, member))
+            if below:
+                ours[member] = below
+        elif lacks and not _is_separate_item(_part(stored, member), manifest):
+            ours[member] = theirs.pop(member)
+
+
+def _is_separate_item(item: object, manifest: object) -> bool:
+    """Whether an item of a list has a name that none of ours has, and so is an addition rather than an edit."""
+    if not (isinstance(manifest, list) and isinstance(item, dict) and item.get("name")):
+        return False
+    names = [other.get("name") for other in manifest if isinstance(other, dict)]
+    return all(names) and item["name"] not in names
+
+
+def _entries(stored: Json) -> list[Json]:
+    return stored["metadata"].get("managedFields") or []
+
+
+def _apply_entry(entries: Sequence[Json], manager: str) -> Json | None:
+    for entry in entries:
+        if entry.get("manager") == manager and entry.get("operation") == "Apply" and not entry.get("subresource"):
+            return entry
+    return None
+
+
+def _new_entry(manifest: Json, manager: str) -> Json:
+    return {"manager": manager, "operation": "Apply", "apiVersion": manifest["apiVersion"], "fieldsType": "FieldsV1"}
+
+
+def _content(manifest: Json) -> Json:
+    return {name: value for name, value in manifest.items() if name not in _HEAD}
+
+
+def _has(entry: Json, path: Path) -> bool:
+    fields = entry.get("fieldsV1")
+    for member in path:
+        fields = fields.get(member) if fields else None
+    return fields is not None
+
+
+def _shares(value: Any, fields: Json) -> bool:
+    """Whether `fields` has a part of `value`, or the map that holds one."""
+    for member, below in fields.items():
+        part = _part(value, member)
+        created = "." in below and member not in ("f:labels", "f:annotations")
+        if part is not None and (not below or created or _shares(part, below)):
+            return True
+    return False
+
+
+def _named(value: Any, fields: Json) -> Json:
+    """Return the members of `fields` that `value` names, as an apply of it would record them."""
+    result = {}
+    for member, below in fields.items():
+        if (part := _part(value, member)) is not None:
+            inner = _named(part, below) | ({".": {}} if member.startswith("k:") else {})
+            if inner or not below:
+                result[member] = inner
+    return result
+
+
+def _inheritable(fields: Json) -> Json:
+    result = {}
+    for member, below in fields.items():
+        if member not in _NOT_INHERITED and member != ".":
+            inner = _inheritable(below) | ({".": {}} if member.startswith("k:") and "." in below else {})
+            if inner or below.keys() <= {"."}:
+                result[member] = inner
+    return result
+
+
+def _all_fields(value: object) -> Json:
+    return {f"f:{name}": _all_fields(item) for name, item in value.items()} if isinstance(value, dict) else {}
+
+
+def _add(fields: Json, more: Json) -> None:
+    for member, below in more.items():
+        _add(fields.setdefault(member, {}), below)
+
+
+def _item_name(member: str) -> str:
+    return ",".join(map(str, msgspec.json.decode(member[2:]).values()))
+
+
+def _part(value: object, member: str) -> Any:
+    """Return the field or item of `value` that a member of FieldsV1 names, or None."""
+    prefix, _, text = member.partition(":")
+    if isinstance(value, dict):
+        return value.get(text) if prefix == "f" else None
+    if prefix not in ("k", "v") or not isinstance(value, list):
+        return None
+    key = msgspec.json.decode(text)
+    if prefix == "v":
+        return key if key in value else None
+    # A manifest may omit a part of the key that has a default.
+    matches = [item for item in value if all(item.get(name, part) == part for name, part in key.items())]
+    return max(matches, key=lambda item: len(item.keys() & key.keys()), default=None)

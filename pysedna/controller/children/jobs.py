@@ -1,0 +1,76 @@
+"""Keeps a completed Job from running again after it has been deleted. Pure.
+
+An annotation of the owner records the Jobs that have completed. A Job gets its ttlSecondsAfterFinished only after that,
+or it could finish and disappear while the operator is down. A failed Job is not recorded: it stays, and deleting it is
+the way to try again.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from contextlib import suppress
+from typing import NamedTuple
+
+import msgspec
+
+from informers import Object
+from pysedna.controller.children.marks import COMPLETED, Json, Owner
+
+JOB = ("batch", "Job")
+TTL = "ttlSecondsAfterFinished"
+_WITHHELD = "pysedna.io/ttl-seconds-after-finished"
+
+
+class Run(NamedTuple):
+    """A Job that has completed. `digest` is that of `run_digest`."""
+
+    digest: str
+    uid: str
+
+
+def withhold_ttl(manifest: Json) -> None:
+    """Move the TTL of a Job into an annotation."""
+    if isinstance(spec := manifest.get("spec"), dict) and TTL in spec:
+        manifest["metadata"].setdefault("annotations", {})[_WITHHELD] = str(spec.pop(TTL))
+
+
+def due_ttl(job: Object) -> int | None:
+    """Return the TTL that was withheld from `job`, unless it has it already."""
+    text = job.annotations.get(_WITHHELD, "")
+    return int(text) if text.isdecimal() and job["spec"].get(TTL) != int(text) else None
+
+
+def has_ended(job: Object, *outcomes: str) -> bool:
+    """Whether `job` has one of these conditions: "Complete" or "Failed"."""
+    conditions = (job.get("status") or {}).get("conditions") or ()
+    return any(condition.get("type") in outcomes and condition.get("status") == "True" for condition in conditions)
+
+
+def run_digest(manifest: Json, owner: Owner, *, update: bool) -> str:
+    """Return what tells two runs of one name apart: the owner and, unless the Job is never updated, the pod."""
+    pod = (manifest.get("spec") or {}).get("template", {}).get("spec") if update else None
+    return hashlib.sha256(msgspec.json.encode([owner.obj.uid, pod], order="sorted")).hexdigest()[:16]
+
+
+def annotation(owner: Owner) -> str:
+    """Return the name of the annotation with the record."""
+    return COMPLETED + owner.reconciler
+
+
+def record(owner: Owner) -> dict[str, Run]:
+    """Return the completed Jobs of `owner`, by key."""
+    if text := owner.obj.annotations.get(annotation(owner)):
+        with suppress(msgspec.DecodeError):
+            return msgspec.json.decode(text, type=dict[str, Run])
+    return {}
+
+
+def encode(runs: dict[str, Run]) -> str | None:
+    """Return the value of the annotation; None removes it."""
+    return msgspec.json.encode(runs, order="sorted").decode() if runs else None
+
+
+def stand_in(manifest: Json, run: Run) -> Object:
+    """Return what a reconcile sees of a completed Job that no longer exists."""
+    status = {"succeeded": 1, "conditions": [{"type": "Complete", "status": "True"}]}
+    return Object.from_dict(manifest | {"metadata": manifest["metadata"] | {"uid": run.uid}, "status": status})

@@ -1,0 +1,163 @@
+"""The labels and annotations of a child, and what they prove about whose child an object is. Pure.
+
+Marks are copied along with an object, by a backup or by ``kubectl get -o yaml``. So they also name the object for which
+they were written. Only marks that still sit on that object, with the uid of the owner, allow a deletion.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from informers import Object, ObjectKey
+from informers.key import as_key
+
+Json = dict[str, Any]
+
+CONTROLLER = "pysedna.io/controller"  # the label that the caches select, and an annotation
+OWNER = "pysedna.io/owner"  # an annotation, because a key does not fit into a label
+OWNER_UID = "pysedna.io/owner-uid"
+WRITTEN_FOR = "pysedna.io/written-for"
+DIGEST = "pysedna.io/digest"
+COMPLETED = "completed.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `jobs`
+_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST)
+
+
+class ChildId(NamedTuple):
+    """What makes a child the same child. The API version is only a way to look at it."""
+
+    group: str
+    kind: str
+    key: ObjectKey
+
+    @classmethod
+    def of(cls, obj: Object) -> ChildId:
+        return cls(obj.api_version.rpartition("/")[0], obj.kind, obj.key)
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.key}"
+
+
+@dataclass(frozen=True, slots=True)
+class Owner:
+    """An object, as the owner of the children of one reconciler. `adopt` is the option of `Manager.reconciler`."""
+
+    obj: Object
+    reconciler: str
+    adopt: bool = False
+
+    @property
+    def is_deleted(self) -> bool:
+        """Whether its deletion has begun."""
+        return self.obj.deletion_timestamp is not None
+
+    def can_be_referenced(self, namespace: str) -> bool:
+        """Whether an object in `namespace`, which is "" at cluster scope, can have an owner reference to it."""
+        return self.obj.namespace in ("", namespace)
+
+    def is_referenced_by(self, child: Object) -> bool:
+        """Whether the garbage collector would delete `child` with it."""
+        return any(reference.uid == self.obj.uid for reference in child.owner_references)
+
+    def annotations(self, child: ObjectKey) -> dict[str, str]:
+        """Return the marks for the child with this key."""
+        return {CONTROLLER: self.reconciler, OWNER: str(self.obj.key), OWNER_UID: self.obj.uid, WRITTEN_FOR: str(child)}
+
+    def __str__(self) -> str:
+        return f"{self.obj.kind} {self.obj.key}"
+
+
+class Relation(enum.Enum):
+    """What a stored object is to an owner. All but `FOREIGN` become its child when it names them."""
+
+    OWN = "own"  # the only one that may be deleted
+    RESTORED = "restored"  # has the owner's name, but not its uid
+    HANDED_OVER = "handed over"  # has a reference to the owner, but no marks
+    FREE = "free"  # not among its children before it is named
+    RELOCATED = "relocated"  # free if the owner that it names, in another namespace, no longer exists
+    FOREIGN = "foreign"
+
+
+LISTED = (Relation.OWN, Relation.RESTORED, Relation.HANDED_OVER)
+
+
+def relation(child: Object, owner: Owner) -> Relation:
+    """Return what `child` is to `owner`."""
+    marks, controller = child.annotations, child.controller
+    marked_by = {child.labels.get(CONTROLLER), marks.get(CONTROLLER)}
+    if rival_of(child, owner) or (controller is not None and controller.uid != owner.obj.uid):
+        return Relation.FOREIGN
+    if all(marks.get(name) == value for name, value in owner.annotations(child.key).items()):
+        return Relation.OWN
+    only_ours = marked_by <= {None, owner.reconciler}
+    is_copy = marks.get(WRITTEN_FOR) not in (None, str(child.key))
+    if controller is not None or (owner.adopt and owner.is_referenced_by(child)):
+        if is_copy and owner_key(child) != owner.obj.key:
+            return Relation.FREE
+        return Relation.HANDED_OVER if only_ours else Relation.FREE
+    if owner_key(child) == owner.obj.key:
+        return Relation.RESTORED if only_ours else Relation.FREE
+    named, written_for = _key(marks.get(OWNER)), _key(marks.get(WRITTEN_FOR)) or child.key
+    if named is not None and (named.name, written_for.name) == (owner.obj.name, child.name):
+        return Relation.FREE if is_copy else Relation.RELOCATED
+    return Relation.FREE if owner.adopt and (named is None or is_copy) else Relation.FOREIGN
+
+
+def rival_of(child: Object, owner: Owner) -> str | None:
+    """Return the name of another reconciler whose child this is. None if one of its two marks was edited."""
+    name = child.labels.get(CONTROLLER)
+    return name if name != owner.reconciler and name == child.annotations.get(CONTROLLER) else None
+
+
+def owner_key(child: Object) -> ObjectKey | None:
+    """Return the key of the owner that the marks name. If a namespace was restored as another, it is in that one."""
+    marks = child.annotations
+    owner, written_for = _key(marks.get(OWNER)), _key(marks.get(WRITTEN_FOR)) or child.key
+    if owner is None or written_for == child.key:
+        return owner
+    moved_together = (written_for.name, written_for.namespace) == (child.name, owner.namespace)
+    return ObjectKey(child.namespace, owner.name) if moved_together else None
+
+
+def why_foreign(child: Object, owner: Owner) -> str:
+    """Explain why `owner` cannot have `child`, and what to do."""
+    what, controller = ChildId.of(child), child.controller
+    if rival := rival_of(child, owner):
+        return (
+            f"{what} belongs to the reconciler {rival}: use another name. "
+            f"If that reconciler no longer exists, remove the label {CONTROLLER}"
+        )
+    start = f"{what} already exists and does not belong to {owner}"
+    if controller is None:
+        other = f" but to {named}" if (named := owner_key(child)) else ""
+        return f"{start}{other}: use another name, or hand it over with the annotation {OWNER}={owner.obj.key}"
+    if (controller.kind, controller.name) == (owner.obj.kind, owner.obj.name):
+        return f"{start} but to an earlier one of that name; the garbage collector is about to remove it"
+    return f"{start} but to {controller.kind} {controller.name}: use another name"
+
+
+def without_marks(metadata: Mapping[str, Any]) -> Json:
+    """Return a copy of `metadata` whose labels and annotations have no marks."""
+    result = dict(metadata)
+    for field in ("labels", "annotations"):
+        if isinstance(values := metadata.get(field), Mapping) and any(map(_is_mark, values)):
+            result[field] = {name: value for name, value in values.items() if not _is_mark(name)}
+    return result
+
+
+def has_marks(obj: Object) -> bool:
+    """Whether `without_marks` would remove anything."""
+    return CONTROLLER in obj.labels or any(map(_is_mark, obj.annotations))
+
+
+def _is_mark(name: str) -> bool:
+    return name in _MARKS or name.startswith(COMPLETED)
+
+
+def _key(text: str | None) -> ObjectKey | None:
+    try:
+        return as_key(text) if text else None
+    except ValueError:
+        return None

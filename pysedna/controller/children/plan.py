@@ -1,0 +1,237 @@
+"""What to write for a child that is wanted: (owner, wanted, stored) -> a write with its reason. Pure.
+
+A child may need several writes, each of which depends on the answer to the one before. So `next_write` returns one, and
+is asked again. Each names the version that it was planned for: a stale cache leads to a conflict, never to a change of
+another owner's object. Everything that it needs to know is stored in the child, and so outlasts a restart.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Literal
+
+from informers import InvalidError, Object
+from pysedna.controller.children import fields, jobs, marks
+from pysedna.controller.children.marks import Json, Owner, Relation
+from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
+from pysedna.controller.children.wanted import Wanted
+from pysedna.controller.errors import OwnershipConflict, TemporaryError
+from pysedna.controller.util.ownership import owner_reference
+
+# etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
+# conflict if the object exists, and creates it otherwise.
+_ONLY_IF_ABSENT = {"resourceVersion": "1"}
+# The server has no code for it.
+_IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
+_FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")  # no field can be removed from them
+_TAKEN = {
+    Relation.OWN: ("restored", "its label or owner reference was out of date"),
+    Relation.RESTORED: ("took back", "it carries the name of this owner"),
+    Relation.RELOCATED: ("took back", "it carries the name of this owner, from another namespace"),
+    Relation.HANDED_OVER: ("adopted", "it has a reference to this owner"),
+    Relation.FREE: ("adopted", "it had no other owner"),
+}
+MISSING, CHANGED = "it did not exist", "its manifest has changed"
+
+
+@dataclass(frozen=True, slots=True)
+class Write:
+    """A request for a child. The log says "`verb` Kind key (`cause`)".
+
+    :param body: with the preconditions in its metadata
+    :param last: whether the child is as it should be afterwards
+    :param takes: it gives the child an owner reference or a new owner, so the owner must be known to exist
+    """
+
+    method: Literal["apply", "patch", "delete"]
+    body: Json
+    verb: str
+    cause: str
+    last: bool = True
+    takes: Relation | None = None
+
+
+def next_write(owner: Owner, wanted: Wanted, stored: Object | None) -> Write | None:
+    """Return the next write, or None if there is nothing to do. Raises OwnershipConflict."""
+    if stored is None:
+        if wanted.read is not None or completed_run(owner, wanted):
+            return None
+        if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers:
+            return None  # the garbage collector would delete it at once
+        return Write("apply", with_version(body_of(owner, wanted, None), _ONLY_IF_ABSENT), "created", MISSING)
+    relation = marks.relation(stored, owner)
+    if relation is Relation.FOREIGN:
+        raise OwnershipConflict(marks.why_foreign(stored, owner))
+    if stored.deletion_timestamp is not None:
+        return None
+    if write := _mark(owner, wanted, stored, relation):
+        return write
+    if wanted.owns.update and (write := _edit(wanted, stored) if wanted.read else _update(owner, wanted, stored)):
+        return write
+    return _release_ttl(owner, wanted, stored) if wanted.id[:2] == jobs.JOB else None
+
+
+def after_refusal(owner: Owner, wanted: Wanted, stored: Object, error: InvalidError) -> Write | None:
+    """Return the write that clears the way for an apply that was refused, if the manifest is valid by itself.
+
+    :raises TemporaryError: an immutable field would change, and the child may not be replaced
+    """
+    if _IMMUTABLE.search(str(error)):
+        if wanted.owns.replace:
+            return deletion(stored, "an immutable field has changed, so it is replaced", wait=True)
+        safe = wanted.id.kind in ("Job", "Pod")
+        advice = f", or let it be replaced with Owns({wanted.id.kind}, replace=True)" if safe else ""
+        raise TemporaryError(f"an immutable field of {wanted.id} would change: undo the change{advice}. {error}")
+    refused = [cause.get("field", "") for cause in error.causes]
+    entries = fields.claim_obstacles(stored.to_dict(), body_of(owner, wanted, stored), owner.reconciler, refused)
+    return _manage(stored, entries, "fields that it does not name are in the way of its manifest") if entries else None
+
+
+def deletion(stored: Object, cause: str, *, wait: bool = False) -> Write:
+    """Return the deletion of a child. With `wait`, a workload stays until its pods are gone."""
+    has_pods = wait and "template" in (stored.get("spec") or {})
+    body = {"metadata": _version(stored), "propagation": "Foreground" if has_pods else "Background"}
+    return Write("delete", body, "deleted", cause, last=False)
+
+
+def release(owner: Owner, stored: Object) -> Write | None:
+    """Return the write that lets a child outlive `owner`; None if it would already."""
+    if not owner.is_referenced_by(stored):
+        return None
+    body = {"metadata": {"ownerReferences": _other_references(owner, stored), **_version(stored)}}
+    return Write("patch", body, "released", "it is marked to outlive its owner")
+
+
+def needs_finalizer(owner: Owner, wanted: Wanted) -> bool:
+    """Whether the garbage collector cannot be left to delete this child: it has no reference, or its order matters."""
+    if wanted.id.kind == "CustomResourceDefinition":
+        return True
+    return not owner.can_be_referenced(wanted.id.key.namespace) and _retention(wanted, None) is not Retention.KEEP
+
+
+def completed_run(owner: Owner, wanted: Wanted) -> jobs.Run | None:
+    """Return the record of `wanted`, if it is a Job that has completed."""
+    run = jobs.record(owner).get(str(wanted.id.key)) if wanted.id[:2] == jobs.JOB else None
+    return run if run and run.digest == jobs.run_digest(wanted.manifest, owner, update=wanted.owns.update) else None
+
+
+def new_run(owner: Owner, wanted: Wanted, stored: Object) -> jobs.Run | None:
+    """Return the record for `wanted`, if `stored` is that Job and has completed."""
+    if wanted.id[:2] != jobs.JOB or wanted.read or marks.relation(stored, owner) is not Relation.OWN:
+        return None
+    is_current = not wanted.owns.update or stored.annotations.get(marks.DIGEST) == wanted.digest
+    digest = jobs.run_digest(wanted.manifest, owner, update=wanted.owns.update)
+    return jobs.Run(digest, stored.uid) if is_current and jobs.has_ended(stored, "Complete") else None
+
+
+def body_of(owner: Owner, wanted: Wanted, stored: Object | None) -> Json:
+    """Return the manifest with the marks, the digest and the owner reference."""
+    metadata = dict(wanted.manifest["metadata"])
+    metadata["labels"] = {**metadata.get("labels", {}), marks.CONTROLLER: owner.reconciler}
+    annotations = {**owner.annotations(wanted.id.key), marks.DIGEST: wanted.digest}
+    metadata["annotations"] = metadata.get("annotations", {}) | annotations
+    if _is_referenced(owner, wanted, stored):
+        metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), owner_reference(owner.obj)]
+    return wanted.manifest | {"metadata": metadata}
+
+
+def with_version(body: Json, version: dict[str, str]) -> Json:
+    """Return `body` with preconditions."""
+    return body | {"metadata": body.get("metadata", {}) | version}
+
+
+def _mark(owner: Owner, wanted: Wanted, stored: Object, relation: Relation) -> Write | None:
+    """Bring the marks and the owner reference up to date. This changes no content, so nothing restarts."""
+    patch: Json = {}
+    annotations = {} if relation is Relation.OWN else owner.annotations(stored.key)
+    if not wanted.owns.update:  # no apply would add them
+        named = wanted.manifest["metadata"].get("annotations", {})
+        annotations |= {name: named[name] for name in KEEP_ANNOTATIONS if name in named}
+    if annotations := {name: value for name, value in annotations.items() if stored.annotations.get(name) != value}:
+        patch["annotations"] = annotations
+    if stored.labels.get(marks.CONTROLLER) != owner.reconciler:
+        patch["labels"] = {marks.CONTROLLER: owner.reconciler}
+    if _is_referenced(owner, wanted, stored):
+        if stored.controller is None:
+            patch["ownerReferences"] = [*_other_references(owner, stored), owner_reference(owner.obj)]
+    elif not patch:
+        return release(owner, stored)
+    if not patch:
+        return None
+    takes = relation if relation is not Relation.OWN or "ownerReferences" in patch else None
+    return Write("patch", {"metadata": patch | _version(stored)}, *_TAKEN[relation], last=False, takes=takes)
+
+
+def _update(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:
+    body, manager = body_of(owner, wanted, stored), owner.reconciler
+    present = stored.to_dict() | {"apiVersion": body["apiVersion"], "kind": body["kind"]}
+    digest = stored.annotations.get(marks.DIGEST)
+    changed = digest != wanted.digest
+    if not (entries := present["metadata"].get("managedFields")):
+        # This apply makes the server list the other fields. The old digest stays until those have been dealt with.
+        body["metadata"]["annotations"][marks.DIGEST] = digest or ""
+        return Write("apply", with_version(body, _version(stored)), "updated", "it had no managedFields", last=False)
+    unnamed = changed and wanted.id.kind not in _FIXED_AT_CREATION
+    inherited = fields.inherit(present, body, manager, unnamed=unnamed)
+    drops_replicas = changed and wanted.scalable and "replicas" not in body.get("spec", {})
+    if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
+        return _manage(stored, released, "it keeps its size without spec.replicas")
+    if inherited:
+        return _manage(stored, inherited, "they were written by another field manager")
+    ours = fields.applied(present, manager)
+    path = None if changed else fields.lost(body, ours, present)
+    if path:
+        verb, cause = "restored", fields.describe_loss(present, path, manager)
+    elif changed or ours is None or (wanted.id[:2] == ("", "Secret") and not _has_values(present, body)):
+        verb, cause = "updated", CHANGED
+    else:
+        return None
+    return Write("apply", with_version(body, _version(stored)), verb, cause)
+
+
+def _edit(wanted: Wanted, stored: Object) -> Write | None:
+    """Write what the reconcile has changed in a child that it has read. The digest no longer describes that child."""
+    if not wanted.edit or wanted.read is None:
+        return None
+    patch = with_version(wanted.edit, _version(wanted.read))  # lists are replaced whole, so it must not be older
+    patch["metadata"]["annotations"] = (patch["metadata"].get("annotations") or {}) | {marks.DIGEST: None}
+    return Write("patch", patch, "updated", "the reconcile has edited it")
+
+
+def _release_ttl(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:
+    safe = jobs.has_ended(stored, "Complete", "Failed") if wanted.read else completed_run(owner, wanted)
+    if not safe or (seconds := jobs.due_ttl(stored)) is None:
+        return None
+    body = {"metadata": _version(stored), "spec": {jobs.TTL: seconds}}
+    return Write("patch", body, "updated", f"it has finished, so it gets its {jobs.TTL}")
+
+
+def _manage(stored: Object, entries: list[Json], cause: str) -> Write:
+    body = {"metadata": {"managedFields": entries, **_version(stored)}}
+    return Write("patch", body, "reassigned the fields of", cause, last=False)
+
+
+def _retention(wanted: Wanted, stored: Object | None) -> Retention:
+    annotations = {**(stored.annotations if stored else {}), **wanted.manifest["metadata"].get("annotations", {})}
+    return retention(wanted.id, wanted.owns, annotations)
+
+
+def _is_referenced(owner: Owner, wanted: Wanted, stored: Object | None) -> bool:
+    if not owner.can_be_referenced(wanted.id.key.namespace) or _retention(wanted, stored) is Retention.KEEP:
+        return False
+    # `kubectl delete --cascade=orphan` has removed the reference, and with a new one the child would be deleted.
+    return stored is None or not owner.is_deleted or owner.is_referenced_by(stored)
+
+
+def _has_values(stored: Json, secret: Json) -> bool:
+    return bool(secret["data"].items() <= (stored.get("data") or {}).items())
+
+
+def _other_references(owner: Owner, stored: Object) -> list[Json]:
+    references = stored.to_dict()["metadata"].get("ownerReferences") or ()
+    return [reference for reference in references if reference["uid"] != owner.obj.uid]
+
+
+def _version(stored: Object) -> dict[str, str]:
+    return {"uid": stored.uid, "resourceVersion": stored.resource_version}

@@ -1,0 +1,163 @@
+"""Which children may be deleted, and when: (owner, wanted, stored) -> what to delete and what is left. Pure."""
+
+from __future__ import annotations
+
+import enum
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import NamedTuple
+
+from informers import ApiError, Object
+from pysedna.controller.children import marks
+from pysedna.controller.children.marks import ChildId, Owner, Relation
+from pysedna.controller.children.order import CRD, Wave, is_custom_group, wave_of, waves
+from pysedna.controller.children.wanted import Wanted, refers_to
+from pysedna.controller.reconcile.watches import Owns
+
+KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
+_NAMESPACE = ("", "Namespace")
+_DATA = (_NAMESPACE, ("", "PersistentVolume"), ("", "PersistentVolumeClaim"), CRD)
+_TAKEN = re.compile(r"already|exceeded quota|in use")  # as for a node port, a quota, or the host of an Ingress
+
+
+class Retention(enum.Enum):
+    """When a child is deleted."""
+
+    PRUNE = "when it is no longer named"
+    WITH_OWNER = "only with its owner"
+    KEEP = "never"
+
+
+class Stored(NamedTuple):
+    """An object that may be a child, with the declaration of its kind."""
+
+    obj: Object
+    owns: Owns
+
+    @property
+    def id(self) -> ChildId:
+        return ChildId.of(self.obj)
+
+    @property
+    def retention(self) -> Retention:
+        return retention(self.id, self.owns, self.obj.annotations)
+
+
+class Unwritten(NamedTuple):
+    """A wanted child that is not as it should be, because of `error` or because it depends on one that has one."""
+
+    id: ChildId
+    stored: Object | None
+    error: Exception | None
+
+
+def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Retention:
+    """Return when a child is deleted. Its annotations come before `owns`, and that before the default of its kind."""
+    if KEEP in annotations:
+        keep = annotations[KEEP] != "false"
+    elif annotations.get(_HELM_POLICY, "").strip().lower() == "keep":
+        keep = True
+    else:
+        keep = owns.keep if owns.keep is not None else child[:2] == CRD and not owns.prune
+    if keep:
+        return Retention.KEEP
+    holds_data = child[:2] in _DATA or (child[:2] == ("", "Secret") and not owns.update)
+    prune = owns.prune if owns.prune is not None else not holds_data
+    return Retention.PRUNE if prune else Retention.WITH_OWNER
+
+
+def keep_namespaces(stages: list[list[Wanted]]) -> list[list[Wanted]]:
+    """Mark the Namespaces of the children that are kept to be kept too. Deleting one would delete all that is in it."""
+    children = [child for stage in stages for child in stage]
+    if not any(child.id[:2] == _NAMESPACE for child in children):
+        return stages
+    annotations = {child.id: child.manifest["metadata"].get("annotations", {}) for child in children}
+    kept = {c.id.key.namespace for c in children if retention(c.id, c.owns, annotations[c.id]) is Retention.KEEP}
+
+    def marked(child: Wanted) -> Wanted:
+        if child.id[:2] != _NAMESPACE or child.id.key.name not in kept:
+            return child
+        metadata = child.manifest["metadata"] | {"annotations": annotations[child.id] | {KEEP: "true"}}
+        return replace(child, manifest=child.manifest | {"metadata": metadata}, digest=f"{child.digest}-kept")
+
+    return [[*map(marked, stage)] for stage in stages]
+
+
+def runs_pods(child: ChildId) -> bool:
+    """Whether a child is a built-in workload."""
+    return wave_of(child) is Wave.WORKLOADS and not is_custom_group(child.group)
+
+
+def is_deletable(child: Object, owner: Owner) -> bool:
+    """Whether `child` is certain to be a child of `owner`."""
+    relation = marks.relation(child, owner)
+    return relation is Relation.OWN or (relation is Relation.HANDED_OVER and owner.adopt)
+
+
+def prunable(owner: Owner, unnamed: Iterable[Stored], others: Iterable[Stored]) -> tuple[list[Stored], list[Stored]]:
+    """Divide the objects that are no longer named into those to delete, and those to report as left.
+
+    :param others: the children that stay. A Namespace that has one of them stays too
+    """
+    delete, left = [], []
+    for child in unnamed:
+        if is_deletable(child.obj, owner) and child.retention is Retention.PRUNE:
+            delete.append(child)
+        elif child.obj.deletion_timestamp is None and (
+            is_deletable(child.obj, owner) or marks.relation(child.obj, owner) is Relation.RESTORED
+        ):
+            left.append(child)
+    occupied = [child for child in delete if _contains(child.id, (*others, *left))]
+    return [child for child in delete if child not in occupied], [*left, *occupied]
+
+
+def is_in_the_way(child: Stored, unwritten: Iterable[Unwritten]) -> bool:
+    """Whether a wanted child was refused for something that `child`, which is no longer named, may be holding."""
+    errors = [each.error for each in unwritten if each.id[:2] == child.id[:2]]
+    return any(isinstance(error, ApiError) and not error.retriable and _TAKEN.search(error.message) for error in errors)
+
+
+def is_still_needed(child: Stored, unwritten: Iterable[Unwritten]) -> bool:
+    """Whether the successor of `child` could not be created, or a child that could not be updated still uses it."""
+    for each in unwritten:
+        if each.stored is None:
+            if each.id[:2] == child.id[:2] or each.id.key == child.id.key:
+                return True
+        elif refers_to(each.stored.to_dict(), child.id):
+            return True
+    return False
+
+
+def to_finalize(owner: Owner, children: Sequence[Stored]) -> list[Stored] | None:
+    """Return the children that must be deleted before `owner` is gone. The garbage collector deletes the others.
+
+    Returns None if it has removed the owner references, as it does for ``kubectl delete --cascade=orphan``.
+    """
+    ours = [child for child in children if is_deletable(child.obj, owner)]
+    kept = [child for child in ours if child.retention is Retention.KEEP]
+    doomed = [child for child in ours if child not in kept and not _contains(child.id, kept)]
+    near = [child for child in doomed if owner.can_be_referenced(child.obj.namespace)]
+    referenced = [child for child in near if owner.is_referenced_by(child.obj)]
+    if near and not referenced:
+        return None
+    far = [child for child in doomed if not owner.can_be_referenced(child.obj.namespace)]
+    if not far and not any(child.id[:2] == CRD for child in ours):
+        return []
+    return [*far, *(child for child in referenced if wave_of(child.id) >= Wave.WORKLOADS)]
+
+
+def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, str]]) -> list[list[Stored]]:
+    """Return the waves in which `children` are deleted.
+
+    :param defined: the kinds whose CRD is a child of the owner. Their objects get a wave of their own after the
+        webhooks: the controller that removes their finalizers is probably a child too
+    """
+    result = []
+    for wave in reversed(waves(children, lambda child: child.id)):
+        result += [[child for child in wave if (child.id[:2] in defined) is custom] for custom in (True, False)]
+    return [wave for wave in result if wave]
+
+
+def _contains(namespace: ChildId, children: Iterable[Stored]) -> bool:
+    return namespace[:2] == _NAMESPACE and any(child.obj.namespace == namespace.key.name for child in children)

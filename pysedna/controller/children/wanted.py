@@ -1,0 +1,133 @@
+"""`Wanted`: a child as a reconcile names it, checked and in a normal form. Pure."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+
+from informers import GroupVersionKind, Object, ObjectKey
+from pysedna.controller.children import jobs
+from pysedna.controller.children.marks import ChildId, Json, Owner, without_marks
+from pysedna.controller.reconcile.watches import Owns
+
+_COPIED = ("labels", "annotations", "finalizers", "ownerReferences")
+_SET_BY_SERVER = (
+    *("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "generation", "managedFields"),
+    *("resourceVersion", "selfLink", "uid"),
+)
+_METADATA = frozenset(("name", "generateName", "namespace", *_COPIED, *_SET_BY_SERVER))
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    """A child that a reconcile names.
+
+    :param manifest: without marks, status, and the fields that the server sets
+    :param digest: of the manifest. Stored in the child, it shows whether the manifest has changed since it was applied.
+        It is the same after a restore
+    :param owns: the declaration of its kind
+    :param scalable: whether the kind has the subresource scale
+    :param read: if the reconcile has passed back a stored child, that child. Its content is then left alone
+    :param edit: a merge patch with what the reconcile has changed in `read`
+    """
+
+    id: ChildId
+    manifest: Json
+    digest: str
+    owns: Owns
+    scalable: bool = False
+    read: Object | None = None
+    edit: Json | None = None
+
+    @property
+    def kind(self) -> GroupVersionKind:
+        """The API version and the kind of the manifest."""
+        return GroupVersionKind(self.manifest["apiVersion"], self.manifest["kind"])
+
+
+def wanted(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable: bool = False) -> Wanted:
+    """Return `child` with the name and namespace of `owner` unless it has its own. Raises ValueError or TypeError."""
+    manifest = _normal({name: value for name, value in child.items() if name != "status"})
+    given, kind = manifest.get("metadata") or {}, manifest["kind"]
+    if unknown := given.keys() - _METADATA:
+        raise ValueError(
+            f"a child {kind} has the unknown field metadata.{min(unknown)}; "
+            f"expected name, namespace, {', '.join(_COPIED[:-1])} or {_COPIED[-1]}"
+        )
+    if given.get("generateName") and not given.get("name"):
+        raise ValueError(f"a child {kind} needs a metadata.name: one with generateName cannot be found again")
+    key = ObjectKey(
+        given.get("namespace") or owner.obj.namespace if namespaced else "", given.get("name") or owner.obj.name
+    )
+    if namespaced and not key.namespace:
+        raise ValueError(f"a child {kind} needs a metadata.namespace: {owner} has none")
+    # In a copy of a stored object, the finalizers and owners are those of the original.
+    metadata = manifest["metadata"] = {
+        name: given[name] for name in _COPIED[: 2 if given.get("uid") else 4] if given.get(name)
+    }
+    references = [other for other in metadata.pop("ownerReferences", ()) if other.get("uid") != owner.obj.uid]
+    child_id = ChildId(manifest["apiVersion"].rpartition("/")[0], kind, key)
+    if child_id[:2] == jobs.JOB:
+        jobs.withhold_ttl(manifest)
+    public = manifest
+    if child_id[:2] == ("", "Secret"):
+        # The server does not store stringData, so it could neither notice an edit nor remove a key.
+        manifest["data"] = _stored_data(manifest.get("data", {}), manifest.pop("stringData", {}))
+        public = {**manifest, "data": sorted(manifest["data"])}  # a digest of the values would let readers guess them
+    digest = hashlib.sha256(msgspec.json.encode(public, order="sorted")).hexdigest()[:32]
+    metadata["name"] = key.name
+    if namespaced:
+        metadata["namespace"] = key.namespace
+    if references:
+        metadata["ownerReferences"] = references
+    return Wanted(child_id, manifest, digest, owns, scalable)
+
+
+def refers_to(obj: Json, other: ChildId) -> bool:
+    """Whether `obj` may depend on `other`: it is in that Namespace, or a field such as secretName has its name."""
+    namespace = obj["metadata"].get("namespace", "")
+    if other[:2] == ("", "Namespace"):
+        return bool(namespace == other.key.name)
+    nearby = not (namespace and other.key.namespace) or namespace == other.key.namespace
+    return nearby and any(other.key.name in _names(value) for name, value in obj.items() if name != "metadata")
+
+
+def _names(value: Any) -> Iterator[str]:
+    if isinstance(value, dict):
+        for name, item in value.items():
+            if isinstance(item, str):
+                if name == "name" or name.endswith("Name"):
+                    yield item
+            elif name != "metadata":
+                yield from _names(item)
+    elif isinstance(value, list):
+        for item in value:
+            yield from _names(item)
+
+
+def _normal(value: Any) -> Any:
+    """Return a copy without nulls and marks.
+
+    None means "not set", as in a model: an applied null would take the field from its manager and reset it. A mark in a
+    pod template would restart the pods whenever it changes.
+    """
+    if isinstance(value, dict):
+        result = {name: _normal(item) for name, item in value.items() if item is not None}
+        if isinstance(result.get("metadata"), dict):
+            result["metadata"] = without_marks(result["metadata"])
+        return result
+    return [_normal(item) for item in value] if isinstance(value, list) else value
+
+
+def _stored_data(data: Json, texts: Json) -> dict[str, str]:
+    """Return the data and stringData of a Secret as the server stores them: in base64 without line breaks."""
+    for name, value in (*data.items(), *texts.items()):
+        if not isinstance(value, str):
+            raise TypeError(f"the value of {name!r} in a Secret must be a string, not {type(value).__name__}")
+    encoded = {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}
+    return {name: "".join(value.splitlines()) for name, value in data.items()} | encoded

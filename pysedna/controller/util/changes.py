@@ -1,0 +1,82 @@
+"""Finds what a function has changed in an object, and makes the same changes to another state of it. Pure."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from informers.objects.unknown_fields import match_items
+
+Json = dict[str, Any]
+
+_KEYS = ("type", "name", "id")  # the usual keys of lists in a status
+
+
+def with_changes(stored: Any, before: Any, after: Any) -> Any:
+    """Return `stored` with the changes that led from `before` to `after`.
+
+    `before` is `stored` as a model sees it. What the model does not know, or spells differently, stays as it is.
+    """
+    if isinstance(after, dict):
+        stored, before = (value if isinstance(value, dict) else {} for value in (stored, before))
+        result = {name: value for name, value in stored.items() if before.get(name) is None}
+        for name, value in after.items():
+            if value is not None and (value not in ([], {}) or name in stored or value != before.get(name)):
+                result[name] = with_changes(stored.get(name), before.get(name), value)
+        return result
+    if isinstance(after, list):
+        if not (isinstance(before, list) and isinstance(stored, list)):
+            stored = before = []
+        if before and after == before:
+            return stored
+        origins = match_items(before, after) if len(stored) == len(before) else {}
+        items = [with_changes(None, None, item) for item in after]
+        for new, old in origins.items():
+            items[new] = (
+                stored[old] if after[new] == before[old] else with_changes(stored[old], before[old], after[new])
+            )
+        return items
+    return stored if after == before and stored is not None else after
+
+
+def rebase(base: Any, ours: Any, theirs: Any) -> Any:
+    """Return `theirs` with the changes that led from `base` to `ours`. Where both have changed a value, ours counts.
+
+    None stands for an absent value. The items of a list are matched by their type, name or id, or else by their value.
+    """
+    if ours == base:
+        return theirs
+    if theirs == base:
+        return ours
+    if isinstance(ours, dict) and isinstance(theirs, dict):
+        base = base if isinstance(base, dict) else {}
+        merged = {name: rebase(base.get(name), ours.get(name), theirs.get(name)) for name in theirs | ours}
+        return {name: value for name, value in merged.items() if value is not None}
+    if isinstance(ours, list) and isinstance(theirs, list):
+        return _rebase_list(base if isinstance(base, list) else [], ours, theirs)
+    return ours
+
+
+def _rebase_list(base: list[Any], ours: list[Any], theirs: list[Any]) -> list[Any]:
+    for key in _KEYS:
+        old, new, other = (_by_key(items, key) for items in (base, ours, theirs))
+        if old is not None and new is not None and other is not None:
+            merged = other | {name: item for name, item in new.items() if item != old.get(name)}
+            return [item for name, item in merged.items() if name in new or name not in old]
+    kept = [item for item in theirs if item in ours or item not in base]
+    return kept + [item for item in ours if item not in base and item not in theirs]
+
+
+def _by_key(items: list[Any], key: str) -> dict[str, Any] | None:
+    """Return the items by their value for `key`; None unless each has a different one."""
+    keyed = {item[key]: item for item in items if isinstance(item, dict) and isinstance(item.get(key), str)}
+    return keyed if len(keyed) == len(items) else None
+
+
+def merge_patch(old: Json, new: Json) -> Json:
+    """Return the JSON merge patch (RFC 7386) that turns `old` into `new`."""
+    patch: Json = dict.fromkeys(old.keys() - new.keys())
+    for name, value in new.items():
+        if name not in old or value != old[name]:
+            nested = isinstance(value, dict) and isinstance(old.get(name), dict)
+            patch[name] = merge_patch(old[name], value) if nested else value
+    return patch
