@@ -7,6 +7,9 @@ only one replica act at a time. `Manager.controller` is the level below, whose f
 
 from informers.objects.timestamps import rfc3339
 from leaderelection import NotLeading
+from pysedna.controller.children.readiness import Readiness, readiness
+from pysedna.controller.children.result import Child, Children
+from pysedna.controller.context import Context
 from pysedna.controller.custom_resource import Condition, CustomResource, ObjectMeta, Status
 from pysedna.controller.errors import (
     AddressUnavailable,
@@ -25,11 +28,9 @@ from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.manager.election import LeaderElection
 from pysedna.controller.manager.manager import Manager
 from pysedna.controller.manager.runnables import Runnable
-from pysedna.controller.operator.children import Child, Children
 from pysedna.controller.rbac.permission import Permission, rbac_manifests
 from pysedna.controller.reconcile.async_client import AsyncClient, AsyncResource
-from pysedna.controller.reconcile.context import Context
-from pysedna.controller.reconcile.controller import Controller, ControllerStatus, Reconcile, Reconciler
+from pysedna.controller.reconcile.controller import Controller, ControllerStatus
 from pysedna.controller.reconcile.predicates import (
     Predicate,
     all_of,
@@ -48,6 +49,7 @@ from pysedna.controller.reconcile.predicates import (
 from pysedna.controller.reconcile.references import named_by
 from pysedna.controller.reconcile.result import Result
 from pysedna.controller.reconcile.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch
+from pysedna.controller.reconciler import Reconcile, Reconciler
 from pysedna.controller.util.adoption import ControllerRefManager
 from pysedna.controller.util.conditions import set_condition
 from pysedna.controller.util.ownership import (
@@ -95,6 +97,7 @@ __all__ = [
     "Permission",
     "PodControl",
     "Predicate",
+    "Readiness",
     "Reconcile",
     "Reconciler",
     "Result",
@@ -125,6 +128,7 @@ __all__ = [
     "owners",
     "rank_for_deletion",
     "rbac_manifests",
+    "readiness",
     "remove_finalizer",
     "resource_version_changed",
     "rfc3339",

@@ -101,9 +101,14 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
             )
         current = msgspec.to_builtins(self.conditions)
         updated = set_condition(current, type, status, reason=reason, message=message, now="")
-        for condition in updated:
-            condition["lastTransitionTime"] = condition.get("lastTransitionTime") or None
-        self.conditions = msgspec.convert(updated, list[Condition])
+        index = next(index for index, condition in enumerate(updated) if condition["type"] == type)
+        updated[index]["lastTransitionTime"] = updated[index].get("lastTransitionTime") or None
+        # The others stay the same objects: that is how the reconciler knows which conditions a reconcile has set.
+        self.conditions = [
+            *self.conditions[:index],
+            msgspec.convert(updated[index], Condition),
+            *self.conditions[index + 1 :],
+        ]
 
 
 @dataclass_transform(kw_only_default=True, field_specifiers=(msgspec.field,))

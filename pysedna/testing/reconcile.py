@@ -7,6 +7,7 @@ from collections.abc import Callable
 from informers import Client, InformersError, ObjectKey
 from informers.key import as_key
 from pysedna.controller import Manager, Result
+from pysedna.controller.reconcile.controller import run_once
 from pysedna.testing.permissions import AccessLog
 
 _SYNC_SECONDS = 30.0
@@ -49,7 +50,7 @@ def reconcile_once(
                 if not cache.is_absent():
                     raise
         try:
-            return found[0].run_once(as_key(key))
+            return run_once(found[0], as_key(key))
         finally:
             if rbac:
                 log.assert_permitted(manager)

@@ -19,7 +19,8 @@ from pysedna.cli.manifests.options import Options
 from pysedna.cli.manifests.reconcilers import Owned
 from pysedna.cli.run import lease_name
 from pysedna.controller import LeaderElection, Manager, Permission
-from pysedna.controller.operator.reconciler import ObjectReconciler, is_custom
+from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.rbac.resources import GroupResource, Resources
 
 
@@ -70,7 +71,7 @@ def _warn_of_missing_crds(manager: Manager, crds: Sequence[Json]) -> None:
 def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
     """Raise Failure if a controller's objects do not depend on the namespaces of its manager."""
     for controller in manager.controllers():
-        follows_manager = resources[controller.kind].namespaced and controller.caches[0].options.namespaces is None
+        follows_manager = resources[controller.kind].namespaced and controller.cache.options.namespaces is None
         if controller.needs_leadership and not follows_manager:
             raise Failure(
                 f"--per-namespace: each shard would run the controller {controller.name} for the same objects, because "

@@ -9,9 +9,10 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 
@@ -19,10 +20,12 @@ from informers import Event, LabelSelector, Object, ObjectKey, ReflectorConfig, 
 from informers.cache.wait_for_sync import by_reason
 from informers.key import as_key
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
-from informers.objects.models import Kind
+from informers.objects.models import Kind, kind_of
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
+from pysedna.controller.children.owned import check_owns
+from pysedna.controller.context import Context
 from pysedna.controller.errors import (
     Cancelled,
     ControllerError,
@@ -36,23 +39,28 @@ from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.controller.events.metrics import EventMetrics
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.manager.catch_up import CatchUpMonitor, WhenCurrent
+from pysedna.controller.manager.declarations import Declarations
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import Runnable, RunnableGroup
 from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.manager.switch_interval import SwitchInterval
-from pysedna.controller.operator.reconciler import ObjectReconciler, default_name
+from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.operator.spec import ReconcilerSpec, default_name
+from pysedna.controller.operator.verdicts import Verdicts
 from pysedna.controller.rbac.declarations import controller_permits, declared_permit, election_permits
-from pysedna.controller.rbac.permission import Permission, without_redundant
-from pysedna.controller.rbac.resources import Definition, Resources
-from pysedna.controller.reconcile.context import Context
-from pysedna.controller.reconcile.controller import Controller, Reconcile, ReconcileResult
+from pysedna.controller.rbac.permission import Permission
+from pysedna.controller.rbac.resources import Definition
+from pysedna.controller.reconcile.caches import Cache
+from pysedna.controller.reconcile.controller import Controller, Handler
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.references import NamedBy
+from pysedna.controller.reconcile.request_pool import RequestPool
 from pysedna.controller.reconcile.shard import Shard, shard_name
 from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, own_key
-from pysedna.controller.webhooks.conversion import Conversion, check_addition
+from pysedna.controller.reconciler import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
+from pysedna.controller.webhooks.conversion import Conversion
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
@@ -73,18 +81,28 @@ _FLUSH_SECONDS = 5.0
 _LAST_EVENT_SECONDS = 0.25  # to record that the lease was lost
 
 
-class ControllerOptions(TypedDict, total=False):
-    """The keywords that `Manager.reconciler` passes on to `Manager.controller`."""
+class WorkerOptions(TypedDict, total=False):
+    """The keywords of `Manager.controller` that say when and where keys are reconciled."""
 
-    watches: Sequence[Watch]
-    predicates: Sequence[Predicate]
-    cache: CacheOptions | None
     workers: int
     timeout: float | None
     rate_limiter: RateLimiter[ObjectKey] | None
     min_interval: float
     event_delay: Callable[[ObjectKey, Event], float] | None
     needs_leadership: bool
+
+
+class ReconcilerOptions(WorkerOptions, total=False):
+    """The keywords of `Manager.reconciler` whose types do not depend on the kind."""
+
+    owns: Sequence[Kind | Owns]
+    name: str | None
+    adopt: bool
+    former_finalizers: Sequence[str]
+    report_status: bool
+    watches: Sequence[Watch]
+    predicates: Sequence[Predicate]
+    cache: CacheOptions | None
 
 
 class _Stop(Exception):
@@ -157,15 +175,13 @@ class Manager:
             reflector_config=reflector_config,
         )
         self._clock = clock if clock is not None else MonotonicClock()
-        self._reconcilers: list[ObjectReconciler] = []
-        self._conversions: list[Conversion] = []
+        self._declarations = Declarations(name, namespaces)
+        self._verdicts = Verdicts()
+        self._requests = RequestPool(name)
         self._graceful_timeout = graceful_timeout
         self._inbox: SimpleQueue[str | BaseException] = SimpleQueue()
         self._lock = threading.Lock()
         self._controllers: dict[str, Controller] = {}
-        self._webhooks: dict[str, Webhook] = {}
-        self._owns: dict[str, list[Owns]] = {}  # by the name of the controller
-        self._permits = [] if leader_election is None else [*election_permits(as_key(leader_election.lock))]
         self._transforms: list[Callable[[Object], Object]] = []
         self._begun = self._caches_started = False
         # Runnables do not declare which caches they read, so they are held until all have synced. None after that.
@@ -178,6 +194,8 @@ class Manager:
         self._campaign: Campaign | None = None
         self._monitor: CatchUpMonitor | None = None
         if leader_election is not None:
+            lease = as_key(leader_election.lock)
+            self._declarations.add_permits(lambda resources: election_permits(lease))
             patience = 2 * leader_election.config.lease_duration
             self._monitor = CatchUpMonitor(
                 self._required_informers, can_work=self._can_lead, patience=patience, clock=self._clock
@@ -224,9 +242,7 @@ class Manager:
         reconcile: Callable[[T, Context], ReconcileResult],
         *,
         finalize: Callable[[T, Context], ReconcileResult] | None = None,
-        owns: Sequence[Kind | Owns] = (),
-        name: str | None = None,
-        **options: Unpack[ControllerOptions],
+        **options: Unpack[ReconcilerOptions],
     ) -> Controller: ...
     @overload
     def reconciler(
@@ -235,9 +251,7 @@ class Manager:
         reconcile: Callable[[dict[str, Any], Context], ReconcileResult],
         *,
         finalize: Callable[[dict[str, Any], Context], ReconcileResult] | None = None,
-        owns: Sequence[Kind | Owns] = (),
-        name: str | None = None,
-        **options: Unpack[ControllerOptions],
+        **options: Unpack[ReconcilerOptions],
     ) -> Controller: ...
     def reconciler(
         self,
@@ -247,13 +261,20 @@ class Manager:
         finalize: Callable[[Any, Context], ReconcileResult] | None = None,
         owns: Sequence[Kind | Owns] = (),
         name: str | None = None,
-        **options: Unpack[ControllerOptions],
+        adopt: bool = False,
+        former_finalizers: Sequence[str] = (),
+        report_status: bool = True,
+        watches: Sequence[Watch] = (),
+        predicates: Sequence[Predicate] = (),
+        cache: CacheOptions | None = None,
+        **options: Unpack[WorkerOptions],
     ) -> Controller:
         """Add a controller that calls ``reconcile(obj, context)`` with a copy of each object that is not being deleted.
 
-        What the function changes in the status is written afterwards; other changes are ignored. An exception is
-        recorded as a Warning event. The status of a custom kind also gets observedGeneration, and Ready=False after an
-        exception. The function may be `async`, and returns and raises as a `Reconciler` does.
+        What the function changes in the status is stored afterwards; other changes are not. An exception is recorded
+        as a Warning event. The status of a custom kind also gets observedGeneration and the condition Ready, which
+        reports an exception, or else follows the children unless the function sets it. The function may be `async`,
+        and returns and raises as a `Reconciler` does.
 
         :param kind: a model class; or (api_version, kind), for which the functions get dicts
         :param reconcile: brings the world into the state that the object asks for, see `Context.apply_children`
@@ -261,30 +282,31 @@ class Manager:
             returned without a ``requeue_after``. It may be called again, and also if `reconcile` has never succeeded
         :param owns: the kinds of the children, or `Owns`. Only the children of this controller are cached
         :param name: also names the field manager, the finalizer and the children's label, so keep it stable. By
-            default such as "app.example.com"; for a built-in kind, the manager's name takes the place of the group
-        :param options: the other keywords of `controller`, such as ``watches``, ``workers`` and ``timeout``
+            default the manager's name, the kind and its group, such as "shop.app.example.com"
+        :param adopt: take over from an earlier operator or Helm. An object without another owner becomes a child when
+            it is named, and one with a reference to the owner is a child already. All objects of `owns` are cached then
+        :param former_finalizers: those of an earlier operator, which count as that of this reconciler
+        :param report_status: False adds nothing to the status, if it belongs to another program or has its own rules
+        :param watches: as for `controller`
+        :param predicates: as for `controller`
+        :param cache: as for `controller`
+        :param options: the other keywords of `controller`, such as ``workers`` and ``timeout``
         :raises DuplicateName: another controller has this name
         :raises ManagerStopped: the manager is stopping or has stopped
         :raises ValueError: `name` is not a label value, or `owns` has a kind twice
         """
-        expect(isinstance(owns, Sequence), "owns", "a list of kinds", owns)
-        name = name or default_name(kind, self.name)
-        owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
         shard = self._shard if options.get("needs_leadership", True) else None
-        adapter = ObjectReconciler(
-            name,
-            kind,
-            reconcile,
-            finalize=finalize,
-            owns=owned,
-            clock=self._clock,
-            peers=self._reconcilers,
-            shard=shard,
-        )
-        options["watches"] = [*adapter.watches(), *options.get("watches", ())]
-        options["predicates"] = [adapter.observe, adapter.is_news, *options.get("predicates", ())]
-        controller = self.controller(name, kind, adapter, **options)
-        self._reconcilers.append(adapter)
+        own, owned = _own_watch(kind, predicates, cache, shard), check_owns(_as_owns(owns))
+        function = reconcile_function(reconcile, "reconcile", "object")
+        cleanup = finalize and reconcile_function(finalize, "finalize", "object")
+        name = name or default_name(kind, self.name)
+        spec = ReconcilerSpec(name, kind, function, cleanup, owned, adopt, former_finalizers, report_status)
+        with self._adding(name, watches, options):
+            handler = ObjectReconciler(
+                spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts, shard=shard
+            )
+            controller = self._add_controller(name, handler, handler, [*handler.watches, *watches], owned, options)
+        self._declarations.add_permits(partial(spec.permits, own))
         return controller
 
     def controller(
@@ -324,50 +346,65 @@ class Manager:
         :raises DuplicateName: another controller has this name
         :raises ManagerStopped: the manager is stopping or has stopped
         """
-        expect(is_kind(kind), "kind", KIND, kind)
-        expect(isinstance(cache, CacheOptions | None), "cache", "CacheOptions or None", cache)
-        valid = is_collection(owns, lambda child: isinstance(child, Owns) or is_kind(child))
-        expect(valid, "owns", "a list of model classes, pairs (api_version, kind) or Owns", owns)
+        options = WorkerOptions(
+            workers=workers,
+            timeout=timeout,
+            rate_limiter=rate_limiter,
+            min_interval=min_interval,
+            event_delay=event_delay,
+            needs_leadership=needs_leadership,
+        )
+        shard = self._shard if needs_leadership else None
+        own, owned = _own_watch(kind, predicates, cache, shard), _as_owns(owns)
+        function = reconcile_function(reconcile)
+        with self._adding(name, watches, options):
+            sources = [own, *(self._watch_children(child, kind) for child in owned), *watches]
+            handler = KeyReconciler(function, self._cache(own), shard)
+            return self._add_controller(name, handler, reconcile, sources, owned, options)
+
+    @contextmanager
+    def _adding(self, name: str, watches: Sequence[Watch], options: WorkerOptions) -> Iterator[None]:
+        """Raise unless a controller of this name can be added. The block adds it, and it is started afterwards."""
         expect(is_collection(watches, lambda watch: isinstance(watch, Watch)), "watches", "a list of Watch", watches)
-        owned = [child if isinstance(child, Owns) else Owns(child) for child in owns]
-        cache, shard = cache or CacheOptions(), self._shard if needs_leadership else None
-        if shard is not None:
-            cache = replace(cache, labels=shard.narrow(cache.labels))
-        sources = [
-            Watch(kind, own_key, predicates, **cache.keywords()),
-            *(self._watch_children(child, kind) for child in owned),
-            *watches,
-        ]
-        group = self._leaders if needs_leadership else self._others
+        group = self._leaders if options.get("needs_leadership", True) else self._others
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
         with self._lock:
             if name in self._controllers:
                 raise DuplicateName(f"manager {self.name!r} already has a controller named {name!r}")
-            controller = Controller(
-                name,
-                reconcile,
-                [(self._bind(watch, sources[0]), self._informer(watch)) for watch in sources],
-                client=self.client,
-                queue=WorkQueue(name, rate_limiter=rate_limiter, clock=self._clock, metrics=self._queue_metrics),
-                clock=self._clock,
-                gate=self._leader_gate if needs_leadership else self._gate,
-                metrics=self._metrics,
-                recorder=self.recorder(name),
-                workers=workers,
-                timeout=timeout,
-                min_interval=min_interval,
-                event_delay=event_delay,
-                shard=None if isinstance(reconcile, ObjectReconciler) else shard,  # that one handles moves itself
-                needs_leadership=needs_leadership,
-            )
-            if isinstance(reconcile, ObjectReconciler):
-                reconcile.bind(controller, self.client)
-            self._controllers[name], self._owns[name] = controller, owned
+            yield
             if self._caches_started:
                 self.informers.start()
-        group.add(controller)
-        return controller
+        group.add(self._controllers[name])
+
+    def _add_controller(
+        self,
+        name: str,
+        handler: Handler,
+        reconciler: object,
+        watches: list[Watch],
+        owns: list[Owns],
+        options: WorkerOptions,
+    ) -> Controller:
+        own, *others = watches
+        keywords: dict[str, Any] = {**options}
+        limiter = keywords.pop("rate_limiter", None)
+        self._controllers[name] = Controller(
+            name,
+            handler,
+            [(self._bind(watch, own), self._informer(watch)) for watch in watches],
+            client=self.client,
+            queue=WorkQueue(name, rate_limiter=limiter, clock=self._clock, metrics=self._queue_metrics),
+            clock=self._clock,
+            gate=self._leader_gate if options.get("needs_leadership", True) else self._gate,
+            metrics=self._metrics,
+            recorder=self.recorder(name),
+            run_all=self._requests.run_all,
+            reconciler=reconciler,
+            **keywords,
+        )
+        self._declarations.add_permits(partial(controller_permits, own, others, owns))
+        return self._controllers[name]
 
     @overload
     def webhook(
@@ -419,16 +456,11 @@ class Manager:
         if not functions:
             raise TypeError("webhook: expected default=, validate= or both")
         added = [Webhook(kind, function, mutating, operations, failure_policy) for function, mutating in functions]
-        with self._lock:
-            for webhook in added:
-                if webhook.path in self._webhooks:
-                    raise DuplicateName(f"manager {self.name!r} already has a webhook at {webhook.path}")
-            self._webhooks |= {webhook.path: webhook for webhook in added}
+        self._declarations.add_webhooks(added)
 
     def webhooks(self) -> list[Webhook]:
         """Return the webhooks declared so far, one per function."""
-        with self._lock:
-            return [*self._webhooks.values()]
+        return self._declarations.webhooks()
 
     def permit(
         self,
@@ -458,8 +490,7 @@ class Manager:
         """
         expect(isinstance(namespace, str | None), "namespace", "a name or None", namespace)
         permit = declared_permit(kind, verbs, namespace, subresource, names)
-        with self._lock:
-            self._permits.append(permit)
+        self._declarations.add_permits(lambda resources: [permit])
 
     def permissions(self, crds: Iterable[Definition] = ()) -> list[Permission]:
         """Return what the controllers, leader election and `permit` need, sorted. Sends no request.
@@ -469,12 +500,7 @@ class Manager:
         :param crds: the CustomResourceDefinitions of custom kinds, or their `informers.ResourceInfo`. A custom kind
             that is not among them is taken to be namespaced, with the regular English plural as its resource name
         """
-        resources = Resources(crds)
-        with self._lock:
-            permits = [*self._permits]
-            for name, controller in self._controllers.items():
-                permits += controller_permits(controller, self._owns[name], resources)
-        return without_redundant(each for permit in permits for each in permit.permissions(resources, self.namespaces))
+        return self._declarations.permissions(crds)
 
     def conversion(self, hub: type[T], spoke: type[S], *, to_hub: Callable[[S], T], from_hub: Callable[[T], S]) -> None:
         """Declare how objects convert between two versions of a kind. `pysedna run` serves the conversion webhook.
@@ -493,15 +519,11 @@ class Manager:
         :raises ValueError: the classes are not two versions of one kind, the kind already has another hub, or the
             spoke already has a conversion
         """
-        conversion = Conversion(hub, spoke, to_hub=to_hub, from_hub=from_hub)
-        with self._lock:
-            check_addition(self._conversions, conversion)
-            self._conversions.append(conversion)
+        self._declarations.add_conversion(Conversion(hub, spoke, to_hub=to_hub, from_hub=from_hub))
 
     def conversions(self) -> list[Conversion]:
         """Return the conversions declared so far."""
-        with self._lock:
-            return [*self._conversions]
+        return self._declarations.conversions()
 
     def recorder(self, component: str) -> EventRecorder:
         """Return a recorder of Kubernetes events. They are written while the manager runs.
@@ -731,6 +753,7 @@ class Manager:
             group.request_stop()
             stuck += group.join(deadline.left())
         self._abandoned.set()  # for the reconciles that are still running
+        self._requests.close(wait=not stuck)
         # The other parts stop within a second, so they get a little time even if none is left.
         extra = 2.0 if wait else 0.0
         self.informers.stop(extra)
@@ -775,6 +798,9 @@ class Manager:
             variant=variant,
         )
 
+    def _cache(self, watch: Watch) -> Cache:
+        return Cache(kind_of(watch.kind), watch, self._informer(watch))
+
     def _bind(self, watch: Watch, own: Watch) -> Watch:
         if not isinstance(watch.map, NamedBy):
             return watch
@@ -792,6 +818,21 @@ class Manager:
             return owners(owner, cluster_scoped=cluster_scoped[0])(obj)
 
         return Watch(child.kind, to_owners, child.predicates, **child.keywords())
+
+
+def _own_watch(kind: Kind, predicates: Sequence[Predicate], cache: CacheOptions | None, shard: Shard | None) -> Watch:
+    expect(is_kind(kind), "kind", KIND, kind)
+    expect(isinstance(cache, CacheOptions | None), "cache", "CacheOptions or None", cache)
+    cache = cache or CacheOptions()
+    if shard is not None:
+        cache = replace(cache, labels=shard.narrow(cache.labels))
+    return Watch(kind, own_key, predicates, **cache.keywords())
+
+
+def _as_owns(owns: Sequence[Kind | Owns]) -> list[Owns]:
+    valid = is_collection(owns, lambda child: isinstance(child, Owns) or is_kind(child))
+    expect(valid, "owns", "a list of model classes, pairs (api_version, kind) or Owns", owns)
+    return [child if isinstance(child, Owns) else Owns(child) for child in owns]
 
 
 def _describe_unsynced(informers: Iterable[SharedInformer]) -> str:

@@ -1,100 +1,156 @@
-"""The status to write after a reconcile. Pure."""
+"""What the library adds to a status: observedGeneration, the dates of conditions, and two conditions. Pure."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from informers.objects.unknown_fields import match_items
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.readiness import Readiness
 
 Json = dict[str, Any]
 
-READY = "Ready"
-RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _REASONS = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")
-REPORTED_FIELDS = frozenset({"conditions", "observedGeneration"})
+READY, CHILDREN_LEFT = "Ready", "ChildrenLeft"
+RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")
+_CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY = "ChildFailed", "ChildNotReady", "ChildrenReady"
+_REASONS = (*_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY)  # the worst first
+CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
+REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION})
+MESSAGE_LIMIT = 1024
+_NAMED = 5  # children in a message
 
 
-class Failure(NamedTuple):
-    """Why a reconcile has failed, as its condition and its event say it."""
+class Verdict(NamedTuple):
+    """The library's reason and message for the condition Ready."""
 
     reason: str
-    message: str
+    message: str = ""
+
+    @property
+    def is_failure(self) -> bool:
+        """Whether it reports an exception."""
+        return self.reason in _FAILURES
 
 
-def with_changes(stored: Any, before: Any, after: Any) -> Any:
-    """Return `stored` with the changes that led from `before` to `after`.
+ALL_READY = Verdict(_CHILDREN_READY)
+INCOMPLETE = Verdict(_CHILD_NOT_READY, "the reconcile has not named all children yet")
 
-    `before` is `stored` as a model sees it. What the model does not know, or spells differently, stays as it is.
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """What the library has to say after a reconcile.
+
+    :param ready: None leaves the condition as it is, unless it reports an earlier failure
+    :param left: the children that are no longer named but stay; None if that is not known
     """
-    if isinstance(after, dict):
-        stored, before = (value if isinstance(value, dict) else {} for value in (stored, before))
-        result = {name: value for name, value in stored.items() if before.get(name) is None}
-        for name, value in after.items():
-            if value is not None and (value not in ([], {}) or name in stored or value != before.get(name)):
-                result[name] = with_changes(stored.get(name), before.get(name), value)
-        return result
-    if isinstance(after, list):
-        if not (isinstance(before, list) and isinstance(stored, list)):
-            stored = before = []
-        if before and after == before:
-            return stored
-        origins = match_items(before, after) if len(stored) == len(before) else {}
-        items = [with_changes(None, None, item) for item in after]
-        for new, old in origins.items():
-            items[new] = (
-                stored[old] if after[new] == before[old] else with_changes(stored[old], before[old], after[new])
-            )
-        return items
-    return stored if after == before and stored is not None else after
+
+    reconciler: str
+    ready: Verdict | None = None
+    left: Sequence[ChildId] | None = None
+
+
+def not_ready(child: ChildId, state: Readiness) -> Verdict:
+    """Return the verdict for an owner with this child."""
+    reason, verb = (_CHILD_FAILED, "has failed") if state.state == "Failed" else (_CHILD_NOT_READY, "is not ready")
+    return Verdict(reason, f"{child} {verb}{': ' if state.message else ''}{state.message}"[:MESSAGE_LIMIT])
+
+
+def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
+    """Return the verdict that counts if several reconcilers share the condition."""
+    return min(verdicts, key=lambda verdict: (_REASONS.index(verdict.reason), verdict.message), default=None)
+
+
+def describe_left(children: Sequence[ChildId]) -> str:
+    """Return the message about children that are left."""
+    more = f" and {len(children) - _NAMED} more" if len(children) > _NAMED else ""
+    return f"no longer named, but not deleted: {', '.join(map(str, children[:_NAMED]))}{more}"
 
 
 def with_report(
-    status: Json,
-    stored: Json,
-    failure: Failure | None,
-    *,
-    fields: Collection[str],
-    generation: int,
-    now: str,
-    keep_failure: bool = False,
+    status: Json, stored: Json, report: Report | None, *, fields: Collection[str], generation: int, now: str
 ) -> Json:
-    """Return `status` with observedGeneration, with `failure` in place of an earlier one, and with dated conditions.
+    """Return `status` with the report. `stored` is on the server, and the kind has `fields` of `REPORTED_FIELDS`.
 
-    `stored` is the status on the server, and `fields` are those of `REPORTED_FIELDS` that the kind has. With
-    `keep_failure`, a success does not remove an earlier failure.
+    Conditions are never reordered. If a type occurs twice they are a history, to which the report adds nothing.
     """
-    result = dict(status)
-    if "observedGeneration" in fields:
-        result["observedGeneration"] = generation
-    if "conditions" in fields:
-        previous, conditions = _by_type(stored), _by_type(status)
-        ready = conditions.get(READY, {})
-        if failure is not None:
-            conditions[READY] = {"type": READY, "status": "False", **failure._asdict()}
-        elif ready.get("reason") in _REASONS and ready == previous.get(READY) and not keep_failure:
-            del conditions[READY]
-        if conditions != previous:
-            result["conditions"] = [
-                _dated(condition, previous.get(type, {}), generation, now) for type, condition in conditions.items()
-            ]
-    return result
+    result = status | ({GENERATION: generation} if GENERATION in fields else {})
+    conditions, previous = _conditions(status), _conditions(stored)
+    if CONDITIONS not in fields or conditions is None:
+        return result
+    stamp = {GENERATION: generation} if CONDITION_GENERATION in fields else {}
+    if len({condition["type"] for condition in conditions}) < len(conditions):
+        dated = [each if each in (previous or ()) else _dated(each, {}, stamp, now) for each in conditions]
+    else:
+        last = {condition["type"]: condition for condition in previous or ()}
+        if report is not None:
+            conditions = _with_left(_with_ready(conditions, last.get(READY), report.ready), report)
+        dated = [_dated(condition, last.get(condition["type"], {}), stamp, now) for condition in conditions]
+    return result | {CONDITIONS: dated} if dated or CONDITIONS in status else result
 
 
-def only_replaces_failure(old: Json, new: Json) -> bool:
-    """Whether `old` reports a failure, and `new` differs from it in that condition alone."""
-    before, after = _by_type(old), _by_type(new)
-    failure, replacement = before.pop(READY, {}), after.pop(READY, {})
-    same_otherwise = old | {"conditions": before} == new | {"conditions": after}
-    return failure.get("reason") in _REASONS and failure != replacement and same_otherwise
+def ready_of(status: Json) -> Json | None:
+    """Return the condition Ready, if there is one."""
+    return next((condition for condition in _conditions(status) or () if condition["type"] == READY), None)
 
 
-def _by_type(status: Json) -> dict[str, Json]:
-    conditions = status.get("conditions") or ()
-    return {condition.get("type", ""): condition for condition in conditions if isinstance(condition, dict)}
+def is_ours(ready: Json | None) -> bool:
+    """Whether the library has written this condition Ready."""
+    return ready is not None and ready.get("reason") in _REASONS
 
 
-def _dated(condition: Json, previous: Json, generation: int, now: str) -> Json:
-    since = previous.get("lastTransitionTime") if condition.get("status") == previous.get("status") else None
-    if previous in (condition, {**condition, "lastTransitionTime": since}):
+def only_replaces_verdict(old: Json, new: Json) -> bool:
+    """Whether `new` differs from `old` only in that another writer has replaced our verdict, or removed our failure."""
+    before, after = ready_of(old), ready_of(new)
+    if (
+        before is None
+        or not is_ours(before)
+        or before == after
+        or (after is None and before["reason"] not in _FAILURES)
+    ):
+        return False
+    rest = [
+        status | {CONDITIONS: [c for c in _conditions(status) or () if c["type"] != READY]} for status in (old, new)
+    ]
+    return rest[0] == rest[1]
+
+
+def _conditions(status: Json) -> list[Json] | None:
+    """Return the conditions; None if the field holds something else."""
+    conditions = status.get(CONDITIONS) or []
+    valid = isinstance(conditions, list) and all(
+        isinstance(c, dict) and isinstance(c.get("type"), str) for c in conditions
+    )
+    return conditions if valid and not isinstance(status.get(CONDITIONS), dict) else None
+
+
+def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | None) -> list[Json]:
+    if verdict is not None:
+        return _with(conditions, {"type": READY, "status": str(verdict == ALL_READY), **verdict._asdict()})
+    return [condition for condition in conditions if condition != stored or condition.get("reason") not in _FAILURES]
+
+
+def _with_left(conditions: list[Json], report: Report) -> list[Json]:
+    """The message is signed, so that reconcilers of the same kind do not remove each other's condition."""
+    signature = f" ({report.reconciler})"
+    present = next((condition for condition in conditions if condition["type"] == CHILDREN_LEFT), None)
+    if report.left is None or (present is not None and not str(present.get("message")).endswith(signature)):
+        return conditions
+    if not report.left:
+        return [condition for condition in conditions if condition is not present]
+    message = describe_left(report.left) + signature
+    return _with(conditions, {"type": CHILDREN_LEFT, "status": "True", "reason": "NoLongerNamed", "message": message})
+
+
+def _with(conditions: list[Json], new: Json) -> list[Json]:
+    replaced = [new if condition["type"] == new["type"] else condition for condition in conditions]
+    return replaced if new in replaced else [*conditions, new]
+
+
+def _dated(condition: Json, previous: Json, stamp: Json, now: str) -> Json:
+    if condition == previous:
         return previous  # it may be that of another controller
-    return {**condition, "observedGeneration": generation, "lastTransitionTime": since or now}
+    given, since = condition.get("lastTransitionTime"), previous.get("lastTransitionTime")
+    if condition.get("status") != previous.get("status"):
+        since = given if given != since else None
+    return {**condition, **stamp, "lastTransitionTime": since or now}

@@ -14,12 +14,10 @@ from typing import Any
 from informers import FieldSelector, ObjectKey
 from informers.objects.models import Kind
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
-from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.rbac.permission import VERBS, Permission
 from pysedna.controller.rbac.resources import Resources
 from pysedna.controller.rbac.roles import RolePermit, role_permit
-from pysedna.controller.reconcile.controller import Controller
-from pysedna.controller.reconcile.watches import CacheOptions, Owns
+from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch
 
 _EVENT = ("v1", "Event")
 _LEASE = ("coordination.k8s.io/v1", "Lease")
@@ -71,45 +69,29 @@ def declared_permit(
     return role_permit(target, namespace)
 
 
-def election_permits(lease: ObjectKey) -> Iterator[Permit | RolePermit]:
+def election_permits(lease: ObjectKey) -> Iterator[Permit]:
     """Yield what leader election needs."""
     yield Permit(_LEASE, ["create"], lease.namespace)  # RBAC cannot limit it to a name, which is only in the body
     yield Permit(_LEASE, ["get", "watch", "update"], lease.namespace, names=[lease.name])
     yield Permit(_EVENT, _RECORD, lease.namespace)
 
 
-def controller_permits(controller: Controller, owns: Sequence[Owns], resources: Resources) -> Iterator[Permit]:
-    """Yield what a controller needs. `owns` are those of `Manager.controller`, whose reconcile writes them itself."""
-    for cache in controller.caches:
+def controller_permits(
+    own: Watch, watches: Sequence[Watch], owns: Sequence[Owns], resources: Resources
+) -> Iterator[Permit]:
+    """Yield what a controller needs that has these watches, apart from the writes of its reconcile."""
+    for watch in (own, *watches):
         # `Context.get` asks the server what a cache cannot answer, and reveals no more than `list` does.
-        verbs = ["list", "watch"] if cache.options.metadata_only else ["get", "list", "watch"]
-        yield _for_selected(cache.kind, cache.options, verbs)
-    kind, options = controller.kind, controller.caches[0].options
-    namespaced = resources[kind].namespaced
-    yield _for_selected(kind, options, ["get"])  # after a conflict, and to tell a move to another shard from a deletion
-    yield Permit(_EVENT, _RECORD, options.namespaces if namespaced else "default")
-    if isinstance(controller.reconciler, ObjectReconciler):
-        yield from _reconciler_permits(controller.reconciler, options, resources)
-        owns = controller.reconciler.owns
+        yield for_selected(watch.kind, watch, ["list", "watch"] if watch.metadata_only else ["get", "list", "watch"])
+    namespaced = resources[own.kind].namespaced
+    yield for_selected(own.kind, own, ["get"])  # after a conflict, and to tell a move to another shard from a deletion
+    yield Permit(_EVENT, _RECORD, own.namespaces if namespaced else "default")
     if any(resources[child.kind].namespaced or not namespaced for child in owns):
         # The admission plugin OwnerReferencesPermissionEnforcement requires it for blockOwnerDeletion.
-        yield _for_selected(kind, options, ["update"], "finalizers")
+        yield for_selected(own.kind, own, ["update"], "finalizers")
 
 
-def _reconciler_permits(reconciler: ObjectReconciler, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
-    kind = reconciler.kind
-    if reconciler.reports_status:
-        yield _for_selected(kind, options, ["update"], "status")
-    # A child outside its owner's namespace cannot have an owner reference, so the owner gets a finalizer.
-    outside = (child.namespaces is not None or not resources[child.kind].namespaced for child in reconciler.owns)
-    if reconciler.finalize is not None or (resources[kind].namespaced and any(outside)):
-        yield _for_selected(kind, options, ["patch"])
-    for child in reconciler.owns:
-        # A server-side apply is a patch, and is also authorized as a create if the object is new.
-        yield _for_selected(child.kind, child, ["get", "create", "patch", "delete"])
-
-
-def _for_selected(kind: Kind, options: CacheOptions, verbs: Sequence[str], subresource: str = "") -> Permit:
+def for_selected(kind: Kind, options: CacheOptions, verbs: Sequence[str], subresource: str = "") -> Permit:
     """Return a permit for the objects that `options` select, as far as RBAC can express it."""
     name = FieldSelector.parse(str(options.fields or "")).exact("metadata.name")
     return Permit(kind, verbs, options.namespaces, subresource, [name] if name else ())

@@ -32,12 +32,26 @@ class Resources:
     """The built-in kinds and those of `definitions`. Any other kind counts as namespaced, with a regular plural."""
 
     def __init__(self, definitions: Iterable[Definition]) -> None:
+        definitions = [*definitions]
         self._defined = dict(map(_entry, definitions))
+        self._without_status = {kind for definition in definitions for kind in _without_status(definition)}
+
+    def has_status(self, kind: Kind) -> bool:
+        """Whether a custom kind has the subresource status. One that is not among the definitions is taken to."""
+        return kind_of(kind) not in self._without_status
 
     def __getitem__(self, kind: Kind) -> GroupResource:
         group, name = kind_of(kind).group, kind_of(kind).kind
         regular = GroupResource(group, plural_of(name), (group, name) not in _CLUSTER_SCOPED)
         return self._defined.get((group, name), regular)
+
+
+def _without_status(definition: Definition) -> list[tuple[str, str]]:
+    if isinstance(definition, ResourceInfo):
+        return [] if "status" in definition.subresources else [(definition.api_version, definition.kind)]
+    spec = definition["spec"]
+    versions = [version for version in spec.get("versions", ()) if "status" not in (version.get("subresources") or {})]
+    return [(f"{spec['group']}/{version['name']}", spec["names"]["kind"]) for version in versions]
 
 
 def _entry(definition: Definition) -> tuple[tuple[str, str], GroupResource]:

@@ -160,19 +160,16 @@ def get_live(resource: Resource, key: ObjectKey) -> Object | None:
         return None
 
 
-def list_metadata(client: Client, cache: Cache, labels: str, *, namespace: str | None = None) -> Iterator[Object]:
+def list_metadata(client: Client, cache: Cache, labels: str) -> Iterator[Object]:
     """Ask the server for the metadata of the objects that `cache` would have if its label selector were `labels`.
 
-    Only the namespaces that it has synced are listed; with `namespace`, only that one.
+    Only the namespaces that it has synced are listed.
     """
     if cache.is_absent():
         return
     resource = client.resource(cache.kind)
-    namespaced = resource.info().namespaced
-    if namespace and not namespaced:
-        return
-    watched = cache.informer.namespaces if namespaced else ()
-    names: Sequence[str | None] = watched if watched and not namespace else [namespace]
+    watched = cache.informer.namespaces if resource.info().namespaced else ()
+    names: Sequence[str | None] = watched or [None]
     fields = cache.options.fields  # RBAC may allow only the name in it
     for name in filter(cache.informer.has_synced, names):
         source = resource.list_watch(

@@ -10,6 +10,7 @@ from __future__ import annotations
 import inspect
 import logging
 import math
+import re
 import threading
 import traceback
 import uuid
@@ -18,7 +19,9 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol, cast
+from typing import TYPE_CHECKING
+
+from cachetools import TTLCache
 
 from informers import Event, InformersError, InformerStopped, ObjectKey, Registration, SharedInformer, Timeout
 from informers.cache.shared_informer import on_unsynced_read
@@ -27,15 +30,15 @@ from informers.objects.models import kind_of
 from informers.redaction import redact, redact_record
 from informers.tracing import configured_tracer
 from leaderelection import NotLeading
-from pysedna.controller.arguments import expect, takes_two_arguments
+from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.events.recorder import EventRecorder
-from pysedna.controller.reconcile.caches import Cache, get_live
-from pysedna.controller.reconcile.context import Context, Gate, ReconcileLog
+from pysedna.controller.reconcile.attempt import Attempt, Gate, ReconcileLog
+from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
+from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
 from pysedna.controller.reconcile.result import Decision, Requeue, Result, Verdict, decide
-from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 
@@ -49,37 +52,13 @@ _CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last wri
 _SYNC_SECONDS = 10.0  # how long a reconcile waits for the first list of a cache that the controller does not watch
 _ABANDONED = Decision(Verdict.ABANDONED)
 _TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
+_FAILURES = 10_000  # how many keys it remembers the last failure of
+_REMINDER_SECONDS = 600.0  # until the same failure is logged again
 _REQUESTS = 32  # requests of async reconciles that can be under way, besides one per worker
 
 
-ReconcileResult = Result | None | Awaitable[Result | None]
-ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]
-
-
-class Reconciler(Protocol):
-    """Brings the world into the state that an object asks for, like controller-runtime's ``reconcile.Reconciler``.
-
-    A reconcile gets a key, not an event: several changes may lead to one call, and a call may come without a change. So
-    read the current state, compare it with the desired one, and write the difference. Running it twice must do no harm.
-
-    A key is never reconciled twice at once; a change during a reconcile leads to another one. With several workers,
-    different keys are reconciled at the same time. A plain function of (key, context) works as well as this protocol,
-    and either may be `async`.
-    """
-
-    def reconcile(self, key: ObjectKey, context: Context, /) -> ReconcileResult:
-        """Reconcile one object. Return None to wait for its next change, or a `Result` to be called again earlier.
-
-        After an exception, the key is retried with backoff.
-
-        :param key: namespace and name of the object, which may no longer exist
-        :param context: the client, deadline and log for this call
-        :raises TemporaryError: to be retried without a traceback in the log
-        :raises TerminalError: not to be retried before the object changes
-        """
-
-
-Reconcile = ReconcileFunction | Reconciler
+Handler = Callable[[ObjectKey, Attempt], object]
+"""Reconciles a key, and returns a `Result`, None, or an awaitable of either."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,8 +82,8 @@ class Controller:
     """Reconciles the objects of one kind. Created by `Manager.controller` and run by the manager.
 
     :param name: labels logs, metrics and threads
-    :param reconcile: see `Reconciler`; kept as the attribute `reconciler`
-    :param sources: each watch with its informer; the first one is that of the controller's own kind
+    :param handler: called for each key
+    :param sources: each watch with its informer, starting with that of the controller's own kind
     :param client: the client behind `Context.client`
     :param queue: holds the keys; the controller shuts it down
     :param clock: measures deadlines and durations
@@ -115,7 +94,8 @@ class Controller:
     :param timeout: seconds that a reconcile may take; None means no limit
     :param min_interval: the least seconds between the starts of two reconciles of a key
     :param event_delay: returns the seconds that a key may wait after an event
-    :param shard: `reconcile` is not called for an object that exists outside it, which it might take for deleted
+    :param run_all: sends the independent requests of a reconcile
+    :param reconciler: what `handler` stands for; kept as an attribute
     :param needs_leadership: whether the manager runs it only on the leader; kept as an attribute
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
     """
@@ -123,7 +103,7 @@ class Controller:
     def __init__(
         self,
         name: str,
-        reconcile: Reconcile,
+        handler: Handler,
         sources: Sequence[tuple[Watch, SharedInformer]],
         *,
         client: Client,
@@ -136,7 +116,8 @@ class Controller:
         timeout: float | None = None,
         min_interval: float = 0.0,
         event_delay: Callable[[ObjectKey, Event], float] | None = None,
-        shard: Shard | None = None,
+        run_all: RunAll = one_by_one,
+        reconciler: object = None,
         needs_leadership: bool = True,
     ) -> None:
         expect(isinstance(workers, int), "workers", "a whole number", workers)
@@ -152,14 +133,16 @@ class Controller:
         self.name = name
         self.needs_leadership = needs_leadership
         self.queue = queue
-        self.reconciler = reconcile
-        self._reconcile = reconcile_function(reconcile)
+        self.reconciler = reconciler
+        self._reconcile = handler
         self._sources = list(sources)
         self.caches = [Cache(kind_of(watch.kind), watch, informer) for watch, informer in sources]
+        self.cache = self.caches[0]
+        """The cache of its own kind."""
         self._client = client
         self._clock = clock
         self._gate = gate
-        self._shard = shard
+        self._run_all = run_all
         self._workers = workers
         self._request_threads = _REQUESTS + workers
         self._cache_timeout = _CACHE_SECONDS
@@ -172,17 +155,18 @@ class Controller:
         self._seconds = 0.0
         self._last_error = ""
         self._tracebacks = TracebackLog()
+        self._logged: TTLCache[ObjectKey, str] = TTLCache(_FAILURES, _REMINDER_SECONDS, clock.now)
         self._fatal: BaseException | None = None
         self._event_loop: EventLoop | None = None
         # IDs count up from a random one. Reading random bytes each time would hand the interpreter to other threads.
         self._id_prefix = str(uuid.uuid4())[:-12]
         self._metrics = metrics.register(name, workers, lambda: self._active)
-        self._recorder = recorder
+        self._recorder = recorder or EventRecorder(name, lambda event: None)
 
     @property
     def kind(self) -> tuple[str, str]:
         """API version and kind of the objects that it reconciles."""
-        return self.caches[0].kind
+        return self.cache.kind
 
     def enqueue(self, key: ObjectKey, *, after: float = 0.0, priority: int | None = None) -> None:
         """Queue a key, for example after an event outside the cluster. Thread-safe; never blocks.
@@ -211,8 +195,7 @@ class Controller:
 
     def is_ready(self) -> bool:
         """Whether its caches have synced, apart from forbidden namespaces and optional kinds that are not served."""
-        own, *others = self.caches
-        return own.is_ready() and all(cache.is_ready() or cache.is_absent() for cache in others)
+        return self.cache.is_ready() and all(cache.is_ready() or cache.is_absent() for cache in self.caches)
 
     def run(self, stop: threading.Event) -> None:
         """Watch and reconcile until `stop` is set; returns when running reconciles have finished. Call it only once.
@@ -241,7 +224,7 @@ class Controller:
                     raise self._fatal
                 before, missing = missing, self._missing_kinds()
                 if before != missing:  # no event tells of a kind without objects
-                    keys = self.caches[0].informer.lister.keys()
+                    keys = self.cache.informer.lister.keys()
                     for key in keys:
                         self.enqueue(key, priority=LOW_PRIORITY)
         finally:
@@ -251,38 +234,6 @@ class Controller:
             for worker in workers:
                 worker.join()
             self._close_event_loop()
-
-    def run_once(self, key: ObjectKey) -> Result | None:
-        """Instead of `run`, reconcile one key on this thread, and return or raise the outcome. For tests.
-
-        :param key: the object to reconcile; the caches must have synced
-        """
-        self.queue.add(key)  # the context asks it for the priority
-        context = self._context(key, threading.Event(), str(uuid.uuid4()))
-        try:
-            outcome = self._call(key, context)
-        finally:
-            context.close()
-            self.queue.shut_down()
-            if self._event_loop is not None:
-                self._event_loop.close()
-        if isinstance(outcome, Exception):
-            raise outcome
-        return outcome
-
-    @contextmanager
-    def stepping(self) -> Iterator[Callable[[ObjectKey], Result | Exception | None]]:
-        """Watch without workers, instead of `run`. For simulations, which also call `SharedInformer.step`.
-
-        Yields a function that processes a key from `queue` as a worker does, and returns the outcome of the reconcile.
-        It does not wait for caches, and the requests of a coroutine are sent one at a time.
-        """
-        self._cache_timeout, self._request_threads = 0.0, 1
-        with ExitStack() as stack:
-            stack.callback(self._close_event_loop)
-            for watch, informer in self._sources:
-                stack.callback(informer.add_event_handler(on_event=self._handler(watch)).remove)
-            yield partial(self._process, stop=threading.Event())
 
     def _close_event_loop(self) -> None:
         if self._event_loop is not None:
@@ -298,7 +249,7 @@ class Controller:
             informer.wait_for_sync(min(_SYNC_SECONDS, self._timeout or math.inf), fail_fast=True)
 
     def _handler(self, watch: Watch) -> Callable[[Event], None]:
-        own = self.caches[0]
+        own = self.cache
         # An object that the controller does not select is not its business, even if a child of it changes.
         mapped = watch.map is not own_key
         selective = own.options.labels or own.options.fields or own.options.namespaces
@@ -342,23 +293,23 @@ class Controller:
         with self._lock:
             self._active += 1
             number = self._runs + self._active
-        context = self._context(key, stop, f"{self._id_prefix}{number:012x}")
+        attempt = self._attempt(key, stop, f"{self._id_prefix}{number:012x}")
         if (tracer := configured_tracer()) is None:
-            return self._run_and_requeue(key, context)
+            return self._run_and_requeue(key, attempt)
         from pysedna.controller.reconcile.tracing import traced
 
-        return traced(tracer, self._run_and_requeue, key, context, controller=self.name, kind=self.kind[1])
+        return traced(tracer, self._run_and_requeue, key, attempt, controller=self.name, kind=self.kind[1])
 
-    def _run_and_requeue(self, key: ObjectKey, context: Context) -> Result | Exception | None:
+    def _run_and_requeue(self, key: ObjectKey, attempt: Attempt) -> Result | Exception | None:
         if debug := _log.isEnabledFor(logging.DEBUG):
-            context.log.debug("reconcile started")
+            attempt.log.debug("reconcile started")
         began = self._clock.now()
         decision = _ABANDONED
         try:
-            outcome = self._call(key, context)
+            outcome = self._call(key, attempt)
             decision = decide(outcome)
         finally:
-            context.close()
+            attempt.close()
             took = self._clock.now() - began
             timed_out = decision.timed_out or (self._timeout is not None and took > self._timeout)
             self._metrics.observe(decision, took, timed_out=timed_out)
@@ -367,11 +318,14 @@ class Controller:
                 self._runs += 1
                 self._seconds += took
         if timed_out:
-            context.log.warning("reconcile took %.3f s, more than its timeout of %s s", took, self._timeout)
+            attempt.log.warning("reconcile took %.3f s, more than its timeout of %s s", took, self._timeout)
         if isinstance(outcome, Exception):
-            self._report(context, outcome, decision)
+            self._report(key, attempt, outcome, decision)
+        elif self._failures:
+            with self._lock:
+                self._logged.pop(key, None)
         if debug:
-            context.log.debug("reconcile took %.3f s: %s", took, decision)
+            attempt.log.debug("reconcile took %.3f s: %s", took, decision)
         self._requeue(key, decision)
         return outcome
 
@@ -398,9 +352,9 @@ class Controller:
             self.queue.add_after(key, left)
         return left <= 0
 
-    def _context(self, key: ObjectKey, stop: threading.Event, reconcile_id: str) -> Context:
-        return Context(
-            client=self._client,
+    def _attempt(self, key: ObjectKey, stop: threading.Event, reconcile_id: str) -> Attempt:
+        return Attempt(
+            self._client,
             stop=stop,
             clock=self._clock,
             gate=self._gate,
@@ -411,14 +365,16 @@ class Controller:
             recorder=self._recorder,
             on_write=partial(self._own_writes.record, key),
             caches=self.caches,
+            run_all=self._run_all,
+            run_coroutine=self._run_coroutine,
         )
 
-    def _call(self, key: ObjectKey, context: Context) -> Result | Exception | None:
+    def _call(self, key: ObjectKey, attempt: Attempt) -> Result | Exception | None:
         token = on_unsynced_read.set(self._require_sync)
         try:
-            result: object = None if self._has_moved(key, context) else self._reconcile(key, context)
+            result: object = self._reconcile(key, attempt)
             if result is not None and inspect.isawaitable(result):
-                result = self.wait_for(result, context)
+                result = self._run_coroutine(result, attempt)
         except Exception as error:  # noqa: BLE001 - any failure of a reconcile is an outcome: counted, logged, retried
             return error
         finally:
@@ -427,36 +383,29 @@ class Controller:
             return result
         return TypeError(f"reconcile must return a Result or None, not {type(result).__name__}")
 
-    def _has_moved(self, key: ObjectKey, context: Context) -> bool:
-        """Whether the object is missing from the cache because it is in another shard, or has only just come back."""
-        own = self.caches[0]
-        if self._shard is None or key in own.informer.lister:
-            return False
-        obj = get_live(context.client.resource(own.kind), key)
-        return obj is not None and (not self._shard.has(obj) or own.selects(obj))
-
-    def wait_for(self, result: Awaitable[object], context: Context) -> object:
-        """Run a coroutine on the controller's event loop and return its result. For a plain reconcile; blocks.
-
-        :param result: what an `async` function has returned
-        :param context: that of the reconcile; the coroutine is cancelled when its `check` raises
-        """
+    def _run_coroutine(self, result: Awaitable[object], attempt: Attempt) -> object:
         from pysedna.controller.reconcile.event_loop import EventLoop  # here, because few controllers need asyncio
 
         with self._lock:
             if self._event_loop is None:
                 self._event_loop = EventLoop(self.name, self._request_threads)
-        return self._event_loop.run(result, context)
+        return self._event_loop.run(result, attempt)
 
-    def _report(self, context: Context, error: Exception, decision: Decision) -> None:
+    def _report(self, key: ObjectKey, attempt: Attempt, error: Exception, decision: Decision) -> None:
         if decision.verdict is Verdict.ABANDONED:
-            context.log.info("reconcile interrupted: %s", error)
+            attempt.log.info("reconcile interrupted: %s", error)
             return
-        secrets = context.seen_secrets.values()
+        secrets = attempt.seen_secrets.values()
         message = redact(describe_exception(error), secrets).encode(errors="backslashreplace").decode()
         with self._lock:
             self._failures += 1
             self._last_error = message
+            gist = re.sub(r"\d+", "", message)  # without times, versions and counts
+            if not (repeated := self._logged.get(key) == gist):
+                self._logged[key] = gist
+        if repeated:
+            attempt.log.debug("reconcile failed again: %s", message)
+            return
         expected = isinstance(error, InformersError | TemporaryError | TerminalError) or decision.timed_out
         reference = "" if expected else self._tracebacks.reference(error)
         what = "failed and will not be retried" if decision.terminal else "failed and will be retried"
@@ -465,7 +414,7 @@ class Controller:
             if (safe := redact(text, secrets)) != text:
                 reference = f"\n{safe}"  # handlers must not get the exception
         exc_info = error if reference is None else None
-        context.log.error("reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)
+        attempt.log.error("reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)
 
     def _requeue(self, key: ObjectKey, decision: Decision) -> None:
         if decision.forget:
@@ -476,6 +425,39 @@ class Controller:
             self.queue.add_after(key, decision.delay, priority=decision.priority)
 
 
+def run_once(controller: Controller, key: ObjectKey) -> Result | None:
+    """Instead of running `controller`, reconcile one key on this thread, and return or raise the outcome. For tests."""
+    controller._run_all = one_by_one
+    controller.queue.add(key)  # the attempt asks it for the priority
+    attempt = controller._attempt(key, threading.Event(), str(uuid.uuid4()))
+    try:
+        outcome = controller._call(key, attempt)
+    finally:
+        attempt.close()
+        controller.queue.shut_down()
+        controller._close_event_loop()
+    if isinstance(outcome, Exception):
+        raise outcome
+    return outcome
+
+
+@contextmanager
+def stepping(
+    controller: Controller, run_all: RunAll = one_by_one
+) -> Iterator[Callable[[ObjectKey], Result | Exception | None]]:
+    """Let `controller` watch without workers. For simulations, which also call `SharedInformer.step`.
+
+    Yields a function that processes a key from its queue as a worker does, and returns the outcome of the reconcile.
+    It does not wait for caches, and the requests of a coroutine are sent one at a time.
+    """
+    controller._cache_timeout, controller._request_threads, controller._run_all = 0.0, 1, run_all
+    with ExitStack() as stack:
+        stack.callback(controller._close_event_loop)
+        for watch, informer in controller._sources:
+            stack.callback(informer.add_event_handler(on_event=controller._handler(watch)).remove)
+        yield partial(controller._process, stop=threading.Event())
+
+
 def _poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:
     """Wait until `condition` holds, checking less and less often. Return False if `stop` is set first."""
     seconds = 0.005
@@ -484,17 +466,6 @@ def _poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:
             return False
         seconds = min(seconds * 1.1, 0.25)
     return True
-
-
-def reconcile_function(reconcile: Reconcile, argument: str = "reconcile", first: str = "key") -> ReconcileFunction:
-    """Return the function to call for each key. Raises TypeError if every call of it would fail."""
-    expect(not inspect.isclass(reconcile), argument, "an instance", reconcile)
-    function: Any = getattr(reconcile, "reconcile", reconcile)
-    expect(callable(function), argument, "a function or an object with a method reconcile", reconcile)
-    has_yield = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
-    expect(not has_yield, argument, "a function without yield", reconcile)
-    expect(takes_two_arguments(function), argument, f"a function of ({first}, context)", reconcile)
-    return cast(ReconcileFunction, function)
 
 
 class Throttle:

@@ -14,7 +14,7 @@ from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled
-from pysedna.controller.reconcile.context import Context
+from pysedna.controller.reconcile.attempt import Attempt
 
 _CHECK_SECONDS = 0.25  # how often to check whether a coroutine may go on
 _CANCELLED_BY_OTHERS = "something other than the controller cancelled the reconcile"
@@ -33,13 +33,13 @@ class EventLoop:
         self._thread.start()
         self._loop = started.result()
 
-    def run(self, awaitable: Awaitable[object], context: Context) -> object:
+    def run(self, awaitable: Awaitable[object], attempt: Attempt) -> object:
         """Run `awaitable` on the loop and block until it has ended; returns its result or raises its exception.
 
-        It is cancelled when `context.check` raises, and that exception is raised instead of CancelledError.
+        It is cancelled when `attempt.check` raises, and that exception is raised instead of CancelledError.
         """
         try:
-            return asyncio.run_coroutine_threadsafe(_supervise(awaitable, context), self._loop).result()
+            return asyncio.run_coroutine_threadsafe(_supervise(awaitable, attempt), self._loop).result()
         except _Exit as error:
             raise error.reason from None
         except CancelledError as error:  # the task was cancelled after its last `await`
@@ -66,21 +66,21 @@ def _serve(started: Future[asyncio.AbstractEventLoop], pool: ThreadPoolExecutor)
         loop.run_forever()
 
 
-async def _supervise(awaitable: Awaitable[object], context: Context) -> object:
-    """Await `awaitable`, and cancel it once `context.check` raises. A second task would cost more turns of the loop."""
+async def _supervise(awaitable: Awaitable[object], attempt: Attempt) -> object:
+    """Await `awaitable`, and cancel it once `attempt.check` raises. A second task would cost more turns of the loop."""
     task = asyncio.current_task()
     assert task is not None
     reason: Cancelled | NotLeading | None = None
     timer: asyncio.TimerHandle
 
     def check_later() -> asyncio.TimerHandle:
-        left = context.remaining()
+        left = attempt.remaining()
         return task.get_loop().call_later(_CHECK_SECONDS if left is None else min(left, _CHECK_SECONDS), check)
 
     def check() -> None:
         nonlocal reason, timer
         try:
-            context.check()
+            attempt.check()
         except (Cancelled, NotLeading) as error:
             reason = error
             task.cancel()

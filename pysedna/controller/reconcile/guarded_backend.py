@@ -27,7 +27,7 @@ class OnWrite(Protocol):
 
 
 class Guard(Protocol):
-    """What the backend needs of a `Context`."""
+    """What the backend needs of an `Attempt`."""
 
     log: logging.Logger | logging.LoggerAdapter[Any]
 
@@ -57,7 +57,7 @@ class WritesInFlight:
                 self._answered.set()
 
     def close(self) -> None:
-        """See `Context.close`."""
+        """See `Attempt.close`."""
         with self._lock:
             self._closed = True
             if not self._sent:
@@ -152,7 +152,7 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
     if "dryRun" in request.query or "dryRun" in options or request.verb == "deletecollection":
         return
     kind, stored = (request.info.api_version, request.info.kind), _decode(response)
-    gone = request.verb == "delete" if stored.deletion_timestamp is None else not _is_held(stored)
+    gone = request.verb == "delete" if stored.deletion_timestamp is None else not is_held(stored)
     if gone:  # the response is the last state of the object, or a Status
         uid = options.get("preconditions", {}).get("uid") or stored.uid
         on_write(kind, ObjectKey(request.namespace, request.name), None, uid=uid)
@@ -160,7 +160,7 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
         on_write(kind, stored.key, stored)
 
 
-def _is_held(obj: Object) -> bool:
+def is_held(obj: Object) -> bool:
     """Whether the server keeps an object that is being deleted, as in its ``ShouldDeleteDuringUpdate``.
 
     An update that removes the last finalizer deletes the object. Its response has the version from before the update.

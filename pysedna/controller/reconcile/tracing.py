@@ -13,7 +13,7 @@ from opentelemetry.trace import Span, StatusCode, Tracer
 from informers import ObjectKey
 from informers.errors import describe_exception
 from informers.redaction import redact
-from pysedna.controller.reconcile.context import Context
+from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.result import Result, Verdict, decide
 
 Outcome = Result | Exception | None
@@ -21,9 +21,9 @@ Outcome = Result | Exception | None
 
 def traced(
     tracer: Tracer,
-    reconcile: Callable[[ObjectKey, Context], Outcome],
+    reconcile: Callable[[ObjectKey, Attempt], Outcome],
     key: ObjectKey,
-    context: Context,
+    attempt: Attempt,
     *,
     controller: str,
     kind: str,
@@ -31,7 +31,7 @@ def traced(
     """Call `reconcile` in a new trace, and record its outcome."""
     attributes = {
         "pysedna.controller": controller,
-        "pysedna.reconcile.id": context.reconcile_id,
+        "pysedna.reconcile.id": attempt.reconcile_id,
         "k8s.object.kind": kind,
         "k8s.object.name": key.name,
         **({"k8s.namespace.name": key.namespace} if key.namespace else {}),
@@ -43,17 +43,17 @@ def traced(
         record_exception=False,  # OpenTelemetry would not redact it
         set_status_on_exception=False,
     ) as span:
-        outcome = reconcile(key, context)
+        outcome = reconcile(key, attempt)
         verdict = decide(outcome).verdict
         span.set_attribute("pysedna.reconcile.result", verdict.value)
         if isinstance(outcome, Exception) and verdict is Verdict.ERROR and span.is_recording():
-            _record(span, outcome, context)
+            _record(span, outcome, attempt)
     return outcome
 
 
-def _record(span: Span, error: Exception, context: Context) -> None:
+def _record(span: Span, error: Exception, attempt: Attempt) -> None:
     def safe(text: str) -> str:
-        return redact(text, context.seen_secrets.values()).encode(errors="backslashreplace").decode()
+        return redact(text, attempt.seen_secrets.values()).encode(errors="backslashreplace").decode()
 
     name, message = type(error).__name__, safe(describe_exception(error))
     stack = safe("".join(traceback.format_exception(error)))

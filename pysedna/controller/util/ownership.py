@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 
 from informers import AlreadyExistsError, ConflictError, GroupVersionKind, NotFoundError, Object, ObjectKey, Resource
 from pysedna.controller.arguments import expect
@@ -18,6 +18,9 @@ from pysedna.controller.reconcile.caches import CacheMiss, get_live
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend
 from pysedna.controller.reconcile.predicates import api_group
 
+T = TypeVar("T")
+
+_RETRIES = 3
 Outcome = Literal["created", "updated", "unchanged"]
 
 
@@ -201,7 +204,7 @@ def add_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object:
     _expect_finalizer(resource, obj, finalizer)
     if finalizer in obj.finalizers:
         return obj
-    return _write_finalizers(resource, obj, [*obj.finalizers, finalizer])
+    return write_finalizers(resource, obj, [*obj.finalizers, finalizer])
 
 
 def remove_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object | None:
@@ -218,13 +221,24 @@ def remove_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object 
     if finalizer not in obj.finalizers:
         return obj
     try:
-        return _write_finalizers(resource, obj, [name for name in obj.finalizers if name != finalizer])
+        return write_finalizers(resource, obj, [name for name in obj.finalizers if name != finalizer])
     except NotFoundError:
         return None
 
 
-def _write_finalizers(resource: Resource, obj: Object, finalizers: list[str]) -> Object:
+def write_finalizers(resource: Resource, obj: Object, finalizers: list[str]) -> Object:
+    """Set the finalizers of this version of `obj`. Raises ConflictError."""
     return resource.patch(obj.key, {"metadata": {"resourceVersion": obj.resource_version, "finalizers": finalizers}})
+
+
+def write_checked(resource: Resource, key: ObjectKey, known: Object | None, write: Callable[[Object | None], T]) -> T:
+    """Call `write` with the `known` state of an object; if that was stale, with the live one. None means absent."""
+    for _ in range(_RETRIES):
+        stale = (ConflictError,) if known is None else (ConflictError, NotFoundError)
+        with suppress(*stale):
+            return write(known)
+        known = get_live(resource, key)
+    return write(known)
 
 
 def _expect_resource(resource: object) -> None:

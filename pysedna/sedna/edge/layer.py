@@ -128,7 +128,7 @@ class EdgeLayer:
         """
         for controller in self._controllers():
             if controller.kind[1] in KINDS:
-                while not (controller.is_ready() or controller.caches[0].is_unserved() or stop.is_set()):
+                while not (controller.is_ready() or controller.cache.is_unserved() or stop.is_set()):
                     stop.wait(_POLL)
 
     def _wait_for_claims(self, stop: threading.Event) -> None:

@@ -65,8 +65,8 @@ def assert_converges(
     :param external: returns the state of an outside system as plain data, which is checked like the cluster's
     :param reset: called before each run, to put the outside system back into its initial state
     :param ignore: kinds and fields that may differ or remain, such as "App.status.restarts"; ``*`` matches anything
-    :param skip: faults to leave out: crash, lost-response, refused, conflict, down, lag, recreate, delete-child,
-        edit-child, old-leader; or patterns for the faults in reports, such as ``"delete-child:*:Pod/*"``
+    :param skip: faults to leave out: crash, overtake, lost-response, refused, conflict, down, lag, recreate,
+        delete-child, edit-child, old-leader; or patterns for the faults in reports, such as ``"delete-child:*:Pod/*"``
     :param quiet: simulated seconds without a change that count as rest; later timers are not waited for
     :param combinations: how many further runs Hypothesis plays with several faults each; it must be installed
     :param replay: the faults from a report. Only that run is checked; it is played first, and with logging

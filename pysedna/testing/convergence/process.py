@@ -20,6 +20,8 @@ from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.reconcile.async_client import awaiting_stack
+from pysedna.controller.reconcile.controller import stepping
+from pysedna.controller.reconcile.request_pool import RunAll
 from pysedna.testing.convergence.scenario import Scenario, Violation
 from pysedna.testing.fake_backend import FakeBackend, FakeStream
 from workqueue import Clock
@@ -79,7 +81,7 @@ class _PolledStream(WatchStream):
 class Process:
     """A manager on which the `setup` of a scenario has run, with synced caches. Close it after use."""
 
-    def __init__(self, scenario: Scenario, connection: Connection, clock: Clock) -> None:
+    def __init__(self, scenario: Scenario, connection: Connection, clock: Clock, run_all: RunAll) -> None:
         self.connection = connection
         self.errors: dict[tuple[str, ObjectKey], Exception] = {}
         """By controller and key, what the last reconcile has raised."""
@@ -90,7 +92,7 @@ class Process:
         self._deliver()
         self._stack = ExitStack()
         self._workers = {
-            controller: self._stack.enter_context(controller.stepping()) for controller in self.controllers
+            controller: self._stack.enter_context(stepping(controller, run_all)) for controller in self.controllers
         }
         self._deliver()
 
@@ -153,7 +155,7 @@ def user_line(controller: Controller, error: BaseException | None = None) -> str
     if lines:
         return _location(*lines[0])
     reconciler = controller.reconciler
-    function = reconciler.function if isinstance(reconciler, ObjectReconciler) else reconciler
+    function = reconciler.spec.reconcile if isinstance(reconciler, ObjectReconciler) else reconciler
     code = getattr(getattr(function, "reconcile", function), "__code__", None)
     return f"for {_location(code, code.co_firstlineno)}" if code else f"for {controller.name}"
 

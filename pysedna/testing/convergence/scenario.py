@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 FAULTS = {
     "crash": "the controller crashes after write {}",
+    "overtake": "write {} overtakes the others of its wave, and the controller crashes",
     "refused": "the server refuses write {}",
     "lost-response": "write {} is applied, but its response is lost and its event is late",
     "conflict": "somebody else changes the object just before write {}",

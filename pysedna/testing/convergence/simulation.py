@@ -19,6 +19,7 @@ from informers.objects.models import kind_of
 from informers.rest.request import Request
 from pysedna.controller import Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
 from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.reconcile.request_pool import Task, one_by_one
 from pysedna.testing.convergence import states
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
 from pysedna.testing.convergence.scenario import Chapter, Fault, Run, Scenario, Violation
@@ -77,6 +78,7 @@ class _Simulation:
         external = states.snapshot([], scenario.external and scenario.external(), scenario.ignore)
         self._run = Run(faults, external, [Chapter("Start")])
         self._step = self._writes = 0
+        self._alone = False  # whether the process dies after its next write, see `_run_wave`
         self._controller: Controller | None = None  # the one that is reconciling
         self._heading = ""  # of that reconcile, until there is something to tell about it
         self._late: list[tuple[int, Controller | None, Request]] = []  # with the step after which they arrive
@@ -236,7 +238,7 @@ class _Simulation:
     # The controller
 
     def _start(self) -> Process:
-        return Process(self._scenario, Connection(self._world.server, self._write), self._clock)
+        return Process(self._scenario, Connection(self._world.server, self._write), self._clock, self._run_wave)
 
     def _restart(self) -> None:
         self._process.close()
@@ -287,6 +289,18 @@ class _Simulation:
         if self._process.connection.fatal is not None:
             self._restart()
 
+    def _run_wave(self, tasks: Sequence[Task]) -> None:
+        """Send writes that production sends side by side. Any one of them may be the only one to arrive."""
+        for number, task in enumerate(tasks[1:], start=self._writes + 2):
+            if self._inject("overtake", number):
+                self._alone = True
+                try:
+                    task()
+                finally:
+                    self._alone = False
+                raise Crash
+        one_by_one(tasks)
+
     def _write(self, request: Request) -> bytes:
         if self._controller is None:  # a write of `setup`
             return self._world.server.call(request, None)
@@ -301,7 +315,7 @@ class _Simulation:
         if request.name and b'resourceVersion"' in (request.body or b"") and self._inject("conflict", number):
             self._world.touch((request.info.api_version, kind), ObjectKey(request.namespace, request.name))
         response = self._send(request, self._controller)
-        if self._inject("crash", number):
+        if self._inject("crash", number) or self._alone:
             raise Crash
         if self._inject("lost-response", number):
             self._process.connection.lag.setdefault(kind, version)

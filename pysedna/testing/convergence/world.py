@@ -10,14 +10,14 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 from informers import ApiError, ObjectKey
-from informers.kinds import NAMESPACE
+from informers.kinds import JOB, NAMESPACE
 from informers.objects.views import Json
 from pysedna.apiserver.builtin.kinds import BUILT_IN
 from pysedna.apiserver.garbage.collector import GarbageCollector
 from pysedna.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.apiserver.store import Event
 from pysedna.controller import Controller
-from pysedna.controller.operator.manifests import OWNER_UID
+from pysedna.controller.children.marks import OWNER_UID
 from pysedna.testing.convergence.scenario import Scenario
 from pysedna.testing.convergence.states import title
 from pysedna.testing.fake_client import FakeClient, backend_of
@@ -195,6 +195,7 @@ class World:
             record
             for record in self.records.values()
             if record.creator and not record.manifest and "deletionTimestamp" not in record.metadata
+            if not (record.kind == JOB and record.obj.get("status", {}).get("succeeded"))  # it does not run again
             if record.metadata.get("ownerReferences")
             or record.metadata.get("annotations", {}).get(OWNER_UID) in self.records
         ]

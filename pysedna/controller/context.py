@@ -1,16 +1,12 @@
-"""`Context`, the second argument of a reconcile: its client, caches, deadline, priority and log for one reconcile.
-
-The context's client limits each request to the time left and refuses to send any once the reconcile may no longer act:
-after its deadline, or when the manager no longer leads.
-"""
+"""`Context`, the second argument of a reconcile: its client, caches, children, deadline and log."""
 
 from __future__ import annotations
 
 import builtins
-import copy
+import inspect
 import logging
 import threading
-from collections.abc import Callable, Iterable, MutableMapping, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar, overload
@@ -18,34 +14,39 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 from informers import KindNotFoundError, LabelSelector, Lister, Object, ObjectKey
 from informers.key import as_key
 from informers.objects.models import Kind, from_object, kind_of
-from pysedna.controller.errors import Cancelled, ControllerError
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.result import Child, Children
+from pysedna.controller.errors import ControllerError
 from pysedna.controller.events.recorder import EventRecorder
-from pysedna.controller.operator.children import Child, Children, ChildSet
 from pysedna.controller.reconcile.async_client import AsyncClient, on_thread
-from pysedna.controller.reconcile.caches import Cache, CachedReader, CacheMiss, get_live
-from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
+from pysedna.controller.reconcile.attempt import Attempt, Gate
+from pysedna.controller.reconcile.caches import CacheMiss, get_live
 from pysedna.controller.reconcile.seen_secrets import SECRET
-from workqueue import Clock, MonotonicClock
+from workqueue import Clock
 
 if TYPE_CHECKING:
     from informers import Client
 
 T = TypeVar("T")
 Labels = LabelSelector | str | None
-Gate = Callable[[], None]
 
 
-class ReconcileLog(logging.LoggerAdapter[logging.Logger]):
-    """The log of one reconcile: adds the controller and the key to each message, and to the record as attributes."""
+class Reconciling:
+    """What a context has in a reconcile of `Manager.reconciler`, besides the attempt."""
 
-    def __init__(self, logger: logging.Logger, controller: str, key: ObjectKey, reconcile_id: str) -> None:
-        super().__init__(logger, {"controller": controller, "key": str(key), "reconcile_id": reconcile_id})
-        self._controller, self._key = controller, key
+    def __init__(self, children: ChildSet, save_status: Callable[[], None]) -> None:
+        self.children, self.save_status = children, save_status
+        self.coroutines: list[tuple[str, Coroutine[Any, Any, Any]]] = []
 
-    def process(self, msg: Any, kwargs: MutableMapping[str, Any]) -> tuple[str, MutableMapping[str, Any]]:
-        """See `logging.LoggerAdapter`."""
-        prefix = f"{self._controller} {self._key}: ".replace("%", "%%")
-        return super().process(f"{prefix}{msg}", kwargs)
+    def check_awaited(self) -> None:
+        """Raise TypeError if the reconcile has not awaited a method. It would report children that do not exist."""
+        unstarted = [
+            (name, each) for name, each in self.coroutines if inspect.getcoroutinestate(each) == "CORO_CREATED"
+        ]
+        for _, coroutine in unstarted:
+            coroutine.close()
+        if unstarted:
+            raise TypeError(f"context.{unstarted[0][0]} was not awaited, so it has done nothing")
 
 
 class Context:
@@ -69,8 +70,6 @@ class Context:
     :param reconcile_id: unique for each reconcile
     :param log: the controller's logger adds controller, key and reconcile_id to each record
     :param recorder: records events under the name of the controller; by default they are dropped
-    :param on_write: called after each write of a single object
-    :param caches: those of the controller; without them, all reads go to the server
     """
 
     def __init__(
@@ -85,26 +84,23 @@ class Context:
         reconcile_id: str = "",
         log: logging.Logger | logging.LoggerAdapter[Any] | None = None,
         recorder: EventRecorder | None = None,
-        on_write: OnWrite | None = None,
-        caches: Sequence[Cache] = (),
     ) -> None:
-        self.stop = stop if stop is not None else threading.Event()
-        self.deadline = deadline
-        self.priority = priority
-        self.reconcile_id = reconcile_id
-        self.log = log if log is not None else logging.getLogger(__name__)
-        self.recorder = recorder if recorder is not None else EventRecorder("", lambda event: None)
-        self._clock = clock if clock is not None else MonotonicClock()
-        self._gate = gate
-        self.child_set: ChildSet | None = None
-        self._client = client
-        self._on_write = on_write
-        self._writes = WritesInFlight()
-        self._reader = CachedReader(caches, client)
-        self.seen_secrets = self._reader.seen_secrets
+        given = {"stop": stop, "clock": clock, "log": log, "recorder": recorder}
+        options: dict[str, Any] = {name: value for name, value in given.items() if value is not None}
+        self._bind(
+            Attempt(client, gate=gate, deadline=deadline, priority=priority, reconcile_id=reconcile_id, **options)
+        )
 
-    # Created on first use: many reconciles need no client, and it forms a reference cycle with the context.
-    @cached_property
+    def _bind(self, attempt: Attempt, reconciling: Reconciling | None = None) -> None:
+        self.stop = attempt.stop
+        self.deadline = attempt.deadline
+        self.priority = attempt.priority
+        self.reconcile_id = attempt.reconcile_id
+        self.log = attempt.log
+        self.recorder = attempt.recorder
+        self._attempt, self._reader, self._reconciling = attempt, attempt.reader, reconciling
+
+    @property
     def client(self) -> Client:
         """The manager's client, restricted to this reconcile.
 
@@ -112,9 +108,7 @@ class Context:
         `NotLeading` and send nothing. The next reconcile of the key waits until the controller's caches show what this
         client wrote, except with `delete_collection` and `raw`. Closing it has no effect.
         """
-        return self._client.wrap(
-            lambda backend: GuardedBackend(backend, self, self._writes, self._on_write, self._reader)
-        )
+        return self._attempt.client
 
     @cached_property
     def async_client(self) -> AsyncClient:
@@ -201,7 +195,7 @@ class Context:
         """
         lister = self._reader.cache(kind_of(kind)).informer.lister
         if kind_of(kind) == SECRET:
-            lister = lister.with_observer(lambda objects: self.seen_secrets.add(SECRET, *objects))
+            lister = lister.with_observer(lambda objects: self._reader.seen_secrets.add(SECRET, *objects))
         return lister.typed(kind) if isinstance(kind, type) else lister
 
     def serves(self, kind: Kind) -> bool:
@@ -223,63 +217,59 @@ class Context:
     @overload
     def children(self, kind: tuple[str, str]) -> builtins.list[Object]: ...
     def children(self, kind: Kind) -> builtins.list[Any]:
-        """Return the cached children of the object that is reconciled, sorted by namespace and name.
+        """Return the children of the object that is reconciled, from the cache, sorted by namespace and name.
 
-        To keep one, pass it to `apply_children`. With ``Owns(..., update=False)`` it is then not created again if it
-        has been deleted in the meantime.
+        They include those that were restored from a backup or handed over. To keep one as it is, pass it to
+        `apply_children`; it is then not created again if it has been deleted meanwhile. Changes to it are written.
 
         :param kind: a model class or (api_version, kind), from the ``owns`` of `Manager.reconciler`
         :raises ValueError: the kind is not among them
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
-        return [_decode(child, kind) for child in self._child_set("children").current(kind_of(kind))]
+        return [_decode(child, kind) for child in self._require("children").children.current(kind_of(kind))]
 
-    def apply_children(self, children: Iterable[Child]) -> Children:
-        """Create or update the children of the object that is reconciled, and return them as stored.
+    def apply_children(self, *stages: Iterable[Child], prune: bool = True) -> Children:
+        """Name all children of the object that is reconciled: create or update them, and return them as stored.
 
         Each gets its owner and, by default, the owner's name and namespace. It is written with a forced server-side
-        apply, unless it is up to date. If one fails, the next ones of the same kind are still tried, but no others.
+        apply, unless it is up to date. If one is refused, the others are still written, except those that refer to it.
+        When the reconcile has returned, the children that were not named are deleted, as far as `Owns` allows.
 
-        It may be called more than once. When the reconcile has returned and all calls have succeeded, the children that
-        none of them named are deleted. A reconcile that does not call it deletes nothing.
-
-        :param children: models or dicts, of kinds in the ``owns`` of `Manager.reconciler`; they are not modified
+        :param stages: each a list or generator of models or dicts, of kinds in the ``owns`` of `Manager.reconciler`.
+            A stage is applied when all children of the one before are ready (`readiness`); this call does not wait
+            for that. Within a stage, the library finds the order and writes independent children side by side
+        :param prune: False if another call follows, for children that depend on the result of this one. Nothing is
+            deleted unless that last call is reached
         :raises OwnershipConflict: an object of that name exists and does not belong to the owner
         :raises TemporaryError: an immutable field would change
-        :raises ValueError: a child is named twice, or its kind or namespace is not watched
+        :raises ValueError: a child is named twice, its kind or namespace is not watched, or its metadata has an unknown
+            field; or all children have been named already
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
-        return self._child_set("apply_children").apply(children)
+        return self._require("apply_children").children.apply(stages, prune=prune)
 
-    async def apply_children_async(self, children: Iterable[Child]) -> Children:
-        """Like `apply_children`, for `async` reconciles.
+    def apply_children_async(self, *stages: Iterable[Child], prune: bool = True) -> Coroutine[Any, Any, Children]:
+        """Like `apply_children`, for `async` reconciles. If it is not awaited, the reconcile fails.
 
-        :param children: iterated on another thread
+        :param stages: iterated on another thread
+        :param prune: False if another call follows
         """
-        return await on_thread(self.apply_children)(children)
+        return self._on_thread("apply_children_async", lambda: self.apply_children(*stages, prune=prune))
 
-    def client_for(self, seconds: float) -> Client:
-        """Return `client` with some time left even after the deadline, to report that the reconcile has timed out.
+    def save_status(self) -> None:
+        """Store what the reconcile has changed in the status so far, for example before a long step.
 
-        :param seconds: the least time from now until its requests are refused
+        :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
-        if self.deadline is None:
-            return self.client
-        extended = copy.copy(self)
-        extended.deadline = max(self.deadline, self._clock.now() + seconds)
-        vars(extended).pop("client", None)
-        return extended.client
+        self._require("save_status").save_status()
 
-    def close(self) -> None:
-        """Refuse further writes, and block until those under way have returned. Called after the reconcile.
-
-        A cancelled coroutine may leave a write behind on a thread. The next reconcile of the key must not overtake it.
-        """
-        self._writes.close()
+    def save_status_async(self) -> Coroutine[Any, Any, None]:
+        """Like `save_status`, for `async` reconciles. If it is not awaited, the reconcile fails."""
+        return self._on_thread("save_status_async", self.save_status)
 
     def remaining(self) -> float | None:
         """Return the seconds until the deadline, at least 0, or None if there is no deadline."""
-        return None if self.deadline is None else max(0.0, self.deadline - self._clock.now())
+        return self._attempt.remaining()
 
     def check(self) -> None:
         """Raise if the reconcile should end. Call it in long loops.
@@ -287,26 +277,25 @@ class Context:
         :raises Cancelled: the manager is stopping, or the deadline has passed
         :raises NotLeading: the manager is no longer the leader
         """
-        if self.stop.is_set():
-            raise Cancelled("the manager is stopping")
-        self.check_may_act()
+        self._attempt.check()
 
-    def check_may_act(self) -> None:
-        """Like `check`, but ignore that the manager is stopping, since a reconcile may finish what it began.
-
-        The context's client calls this before each request.
-
-        :raises Cancelled: the deadline has passed, or the manager no longer waits for this reconcile
-        :raises NotLeading: the manager is no longer the leader
-        """
-        if self.remaining() == 0.0:
-            raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)
-        self._gate()
-
-    def _child_set(self, method: str) -> ChildSet:
-        if self.child_set is None:
+    def _require(self, method: str) -> Reconciling:
+        if self._reconciling is None:
             raise ControllerError(f"{method} needs manager.reconciler; in a test, use pysedna.testing.reconcile_once")
-        return self.child_set
+        return self._reconciling
+
+    def _on_thread(self, method: str, function: Callable[[], T]) -> Coroutine[Any, Any, T]:
+        coroutines = self._require(method).coroutines
+        coroutine = on_thread(function)()
+        coroutines.append((method, coroutine))
+        return coroutine
+
+
+def context_of(attempt: Attempt, reconciling: Reconciling | None = None) -> Context:
+    """Return the context for a reconcile of a controller."""
+    context = Context.__new__(Context)
+    context._bind(attempt, reconciling)
+    return context
 
 
 def _decode(obj: Object | None, kind: Kind) -> Any:

@@ -1,0 +1,248 @@
+"""`ChildSet`: the children of one owner during one reconcile. It walks through their stages and waves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import chain
+
+from informers import ApiError, KindNotFoundError, Object
+from informers.objects.models import from_object, to_json
+from pysedna.controller.arguments import expect
+from pysedna.controller.children import jobs, marks, plan, retention
+from pysedna.controller.children.marks import ChildId, Json, Owner, Relation
+from pysedna.controller.children.order import CRD, defined_kind, waves
+from pysedna.controller.children.pruner import Pruner
+from pysedna.controller.children.readiness import readiness
+from pysedna.controller.children.result import Child, Children, Outcome, first_unready
+from pysedna.controller.children.wanted import Wanted, refers_to, wanted
+from pysedna.controller.children.writer import ChildWriter, Engine
+from pysedna.controller.errors import TemporaryError
+from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.reconcile.caches import get_live
+from pysedna.controller.util.changes import merge_patch, with_changes
+
+_DISCOVERY_SECONDS = 0.5  # until a kind whose CRD is established is served
+
+
+class ChildSet:
+    """See the methods of `Context` of the same purpose. `outcomes` has an entry for each child that was named."""
+
+    def __init__(self, engine: Engine, owner: Object, attempt: Attempt) -> None:
+        self.writer = ChildWriter(engine, owner, attempt)
+        self.pruner = Pruner(engine, self.writer, attempt)
+        self.outcomes: dict[ChildId, Outcome] = {}
+        self.is_applied = False
+        """Whether `apply` has been called."""
+        self.is_complete = False
+        """Whether all children have been named."""
+        self.error: Exception | None = None
+        """What `apply` has raised for a child that could not be written."""
+        self._engine, self._attempt = engine, attempt
+        self._read: dict[tuple[str, str], Object] = {}  # what the reconcile may pass back, by uid and version
+        self._definitions: dict[tuple[str, str], Wanted] = {}  # the CRDs among the children, by what they define
+        self._has_final_call = self._has_failed = self._has_waiting_stage = False
+
+    @property
+    def owner(self) -> Owner:
+        """The owner, with the changes that were made to it for its children."""
+        return self.writer.owner
+
+    def current(self, kind: tuple[str, str]) -> list[Object]:
+        """See `Context.children`."""
+        self._engine.kinds.search(self._attempt.unguarded, kind)
+        stored = self._engine.kinds.stored(self.owner, self.writer.resource, kind)
+        children = [child.obj for child in stored if marks.relation(child.obj, self.owner) in marks.LISTED]
+        self._hand_out(children)
+        return sorted(children, key=lambda child: child.key)
+
+    def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
+        """See `Context.apply_children`."""
+        failed_before, self._has_failed = self._has_failed, True  # until every child has had its turn
+        if self._has_final_call:
+            raise ValueError(
+                "apply_children was called again after a call that names all children. Pass the lists to one call as "
+                "stages, or add prune=False to all calls but the last"
+            )
+        self.is_applied, self._has_final_call = True, prune
+        named = self._name(stages)
+        blocked = ""
+        for stage in named:
+            outcomes = [self.outcomes[child.id] for child in stage]
+            if blocked:
+                self._put_off(stage, blocked)
+                continue
+            self._apply_stage(stage)
+            if stage is not named[-1] and (unready := first_unready(outcomes)):
+                blocked = f"its stage waits for {unready[0]}"
+        outcomes = [self.outcomes[child.id] for stage in named for child in stage]
+        self._has_failed, self.is_complete = failed_before, prune and not failed_before
+        self._has_waiting_stage |= bool(blocked)
+        self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
+        if errors := [outcome.error for outcome in outcomes if outcome.error is not None]:
+            self.error = errors[0]
+            raise self.error
+        return Children(outcomes)
+
+    def prune(self) -> None:
+        """Delete the children that were not named, if all have been. Call it when the reconcile has ended."""
+        if self.is_complete and not self._has_failed:
+            self.pruner.prune(self.outcomes, only_obstacles=self._has_waiting_stage)
+            if not self._has_waiting_stage:
+                named = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
+                self._record({key: run for key, run in jobs.record(self.owner).items() if key in named})
+
+    def _hand_out(self, children: Sequence[Object]) -> None:
+        for child in children:
+            self._read[child.uid, child.resource_version] = child
+            self._attempt.seen_secrets.add((child.api_version, child.kind), child)
+
+    # Naming
+
+    def _name(self, stages: Sequence[Iterable[Child]]) -> list[list[Wanted]]:
+        """Check all children before the first is written."""
+        expect(stages, "children", "a list or a generator of objects", stages)
+        for stage in stages:
+            valid = isinstance(stage, Iterable) and not isinstance(stage, Mapping)
+            expect(valid, "children", "a list or a generator of objects", type(stage))
+        given = [[(child, self._to_json(child)) for child in stage] for stage in stages]
+        for child, data in chain(*given):
+            if data["kind"] == CRD[1] and (kind := defined_kind(data)):
+                self._definitions[kind] = self._wanted(child, data)
+        named = [[self._wanted(child, data) for child, data in stage] for stage in given]
+        named = retention.keep_namespaces(named)
+        for each in chain(*named):
+            if each.id in self.outcomes:
+                raise ValueError(f"{each.id} is named twice: give each child of a kind its own metadata.name")
+            self.outcomes[each.id] = Outcome(each.id, each.owns)
+        return named
+
+    def _to_json(self, child: Child) -> Json:
+        data = to_json(child)
+        expect(data.get("apiVersion") and data.get("kind"), "children", "objects with apiVersion and kind", data)
+        self._attempt.seen_secrets.add((data["apiVersion"], data["kind"]), data)
+        return data
+
+    def _wanted(self, child: Child, data: Json) -> Wanted:
+        kind = data["apiVersion"], data["kind"]
+        owned = self._engine.kinds[kind]
+        namespaced, scalable = self._traits(kind, data)
+        result = wanted(data, self.owner, owned.owns, namespaced=namespaced, scalable=scalable)
+        if not owned.cache.covers(result.id.key):
+            raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
+        if (read := self._origin(result, data.get("metadata") or {})) is not None:
+            return replace(result, read=read, edit=_edit(read, child, data))
+        labels = result.manifest["metadata"].get("labels", {}) | {marks.CONTROLLER: self._engine.name}
+        if owned.owns.labels and not owned.cache.label_selector.matches(labels):
+            raise ValueError(f"{result.id} would not be watched: its labels must match {owned.owns.labels}")
+        return result
+
+    def _traits(self, kind: tuple[str, str], child: Json) -> tuple[bool, bool]:
+        """Return whether a kind is namespaced, and whether it can be scaled."""
+        try:
+            info = self.writer.resource(kind).info()
+        except KindNotFoundError:  # reported when it is the turn of the child
+            if definition := self._definitions.get((kind[0].rpartition("/")[0], kind[1])):
+                return definition.manifest["spec"].get("scope") == "Namespaced", False
+            return bool((child.get("metadata") or {}).get("namespace") or self.owner.obj.namespace), False
+        return info.namespaced, "scale" in info.subresources
+
+    def _origin(self, child: Wanted, metadata: Json) -> Object | None:
+        """Return the stored child that the reconcile has passed back; None for a manifest or a copy of another one."""
+        if not (uid := metadata.get("uid")):
+            return None
+        version = metadata.get("resourceVersion", "")
+        read = self._read.get((uid, version)) or get_live(self.writer.resource(child.kind), child.id.key)
+        if read is None or (read.uid, read.key) != (uid, child.id.key):
+            return None
+        if read.resource_version != version:
+            raise TemporaryError(f"{child.id} has changed since the reconcile read it")
+        return read
+
+    # Writing
+
+    def _apply_stage(self, stage: Sequence[Wanted]) -> None:
+        for child in stage:
+            self.outcomes[child.id].stored = self._cached(child)
+        self._record_completed(stage)
+        for wave in waves(stage, lambda child: child.id):
+            unwritten = [each for each in self.outcomes.values() if each.error is not None or each.waiting]
+            due = [child for child in wave if self._is_due(child, unwritten)]
+            self._attempt.run_all([partial(self._converge, child) for child in due])
+        for child in stage:
+            outcome = self.outcomes[child.id]
+            if outcome.stored is not None and marks.relation(outcome.stored, self.owner) not in marks.LISTED:
+                outcome.stored = None
+            elif outcome.stored is None and outcome.error is None and not outcome.waiting:
+                run = plan.completed_run(self.owner, child)
+                outcome.stored = jobs.stand_in(child.manifest, run) if run else child.read
+
+    def _put_off(self, stage: Sequence[Wanted], reason: str) -> None:
+        for child in stage:
+            stored = self._cached(child)
+            listed = stored is not None and marks.relation(stored, self.owner) in marks.LISTED
+            self.outcomes[child.id] = Outcome(child.id, child.owns, stored if listed else None, reason)
+
+    def _cached(self, child: Wanted) -> Object | None:
+        """Return the child as far as it is known. If it is missing by mistake, its creation meets a conflict."""
+        owned = self._engine.kinds[child.kind]
+        informer, key = owned.cache.informer, child.id.key
+        stored = informer.lister.get(key) if informer.has_synced(key.namespace) else None
+        if stored is not None and owned.is_partial:
+            return get_live(self.writer.resource(child.kind), key)
+        return child.read if stored is None else stored
+
+    def _is_due(self, child: Wanted, unwritten: Sequence[Outcome]) -> bool:
+        """Whether `child` needs a request, and can have it now."""
+        outcome = self.outcomes[child.id]
+        stored, owner = outcome.stored, self.owner
+        if stored is not None and marks.relation(stored, owner) is Relation.FOREIGN:
+            return True  # the cache may be stale
+        lacks_finalizer = self._engine.finalizer not in owner.obj.finalizers and plan.needs_finalizer(owner, child)
+        if stored is not None and not lacks_finalizer and plan.next_write(owner, child, stored) is None:
+            self._engine.fights.rest(owner, child.id)
+            return False
+        # A pod must not mount the Secret that has just turned out to be another owner's.
+        for other in unwritten:
+            if (other.error is not None or other.stored is None) and refers_to(child.manifest, other.id):
+                outcome.waiting = f"it depends on {other.id}"
+        definition = self._definitions.get(child.id[:2])
+        if definition and not ((crd := self.outcomes[definition.id].stored) and readiness(crd).ready):
+            outcome.waiting = f"it waits for {definition.id}"
+        return not outcome.waiting
+
+    def _converge(self, child: Wanted) -> None:
+        outcome = self.outcomes[child.id]
+        try:
+            if outcome.stored is not None and marks.relation(outcome.stored, self.owner) is Relation.FOREIGN:
+                outcome.stored = get_live(self.writer.resource(child.kind), child.id.key)
+            self.writer.converge(child, outcome)
+        except (ApiError, TemporaryError) as error:
+            if isinstance(error, KindNotFoundError) and child.id[:2] in self._definitions:
+                self.writer.delays.append(_DISCOVERY_SECONDS)
+                outcome.waiting = "its kind is not served yet"
+            else:
+                outcome.error = error
+
+    def _record_completed(self, stage: Sequence[Wanted]) -> None:
+        stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]
+        if runs := {str(obj.key): run for child, obj in stored if (run := plan.new_run(self.owner, child, obj))}:
+            self._record(jobs.record(self.owner) | runs)
+
+    def _record(self, runs: dict[str, jobs.Run]) -> None:
+        if runs != jobs.record(self.owner):
+            metadata = {"uid": self.owner.obj.uid, "annotations": {jobs.annotation(self.owner): jobs.encode(runs)}}
+            self.writer.change_owner(lambda resource, owner: resource.patch(owner.key, {"metadata": metadata}))
+
+
+def _edit(read: Object, child: Child, data: Json) -> Json:
+    """Return a merge patch with what the reconcile has changed in `child`, which it got as `read`."""
+    stored = read.to_dict()
+    before = stored if isinstance(child, Mapping) else to_json(from_object(read, type(child)))
+    if before == data:
+        return {}
+    patch = merge_patch(with_changes(stored, before, before), with_changes(stored, before, data))
+    patch.pop("status", None)
+    metadata = {name: value for name, value in patch.pop("metadata", {}).items() if name in ("labels", "annotations")}
+    return patch | ({"metadata": metadata} if metadata else {})

@@ -1,0 +1,125 @@
+"""`Pruner` deletes the children that `retention` has selected, wave by wave."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from functools import partial
+
+from informers import ApiError, Object
+from pysedna.controller.children import fields, plan, retention
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.order import CRD, defined_kind
+from pysedna.controller.children.plan import Write
+from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.retention import Retention, Stored, Unwritten
+from pysedna.controller.children.writer import ChildWriter, Engine
+from pysedna.controller.errors import Cancelled
+from pysedna.controller.reconcile.attempt import Attempt
+
+_UNNAMED, _OWNER_DELETED = "it is no longer named", "its owner is being deleted"
+
+
+class Pruner:
+    """Deletes the children of one owner during one reconcile. One that is refused does not hold up the others."""
+
+    def __init__(self, engine: Engine, writer: ChildWriter, attempt: Attempt) -> None:
+        self.left: list[ChildId] | None = None
+        """The children that are no longer named but stay. None until `prune` has found out."""
+        self.waits_for: ChildId | None = None
+        """A child that has to be gone before the others are deleted."""
+        self._engine, self._writer, self._attempt = engine, writer, attempt
+
+    def prune(self, named: Mapping[ChildId, Outcome], *, only_obstacles: bool) -> None:
+        """Delete the children that are not `named`, or only those that keep a named one from being written."""
+        owner = self._writer.owner
+        stored = self._engine.kinds.stored(owner, self._writer.resource, known=named)
+        uids = {outcome.stored.uid for outcome in named.values() if outcome.stored is not None}
+        unnamed = [child for child in stored if child.id not in named and child.obj.uid not in uids]
+        if not unnamed:
+            self.left = []
+            return
+        obsolete, left = retention.prunable(owner, unnamed, [child for child in stored if child.id in named])
+        unwritten = [
+            Unwritten(each.id, each.stored, each.error) for each in named.values() if each.error or each.waiting
+        ]
+        doomed = [
+            child
+            for child in obsolete
+            if retention.is_in_the_way(child, unwritten)
+            or not (only_obstacles or retention.is_still_needed(child, unwritten))
+        ]
+        self.left = sorted(child.id for child in left)
+        self._release(left)
+        self._delete(doomed, stored, _UNNAMED)
+
+    def finalize(self, applied: Collection[Outcome] = ()) -> bool:
+        """Delete the children that the garbage collector does not know, or would delete in the wrong order.
+
+        Return False if it has orphaned the others, so that these stay too.
+        """
+        owner = self._writer.owner
+        stored = {child.id: child for child in self._engine.kinds.stored(owner, self._writer.resource)}
+        stored |= {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
+        children = [*stored.values()]
+        self._release(children)
+        doomed = retention.to_finalize(owner, children)
+        self._delete(doomed or (), children, _OWNER_DELETED)
+        return doomed is not None
+
+    def delete_latecomers(self) -> None:
+        """Delete the children that were created after their owner was finalized, by a write that had timed out."""
+        owner = self._writer.owner
+        stored = self._engine.kinds.stored(owner, self._writer.resource)
+        late = [
+            child
+            for child in stored
+            if child.retention is Retention.PRUNE and retention.is_deletable(child.obj, owner)
+            if not owner.can_be_referenced(child.obj.namespace)
+            if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # and not restored from a backup
+        ]
+        self._delete(late, stored, "its owner has been deleted")
+
+    def _release(self, children: Sequence[Stored]) -> None:
+        owner = self._writer.owner
+        for child in children:
+            if child.retention is Retention.KEEP and retention.is_deletable(child.obj, owner):
+                self._writer.remove(child.obj, partial(plan.release, owner))
+
+    def _delete(self, doomed: Sequence[Stored], children: Sequence[Stored], cause: str) -> None:
+        definitions = [child.obj for child in children if doomed and child.id[:2] == CRD]
+        defined = {kind for crd in definitions if (kind := defined_kind(crd))}
+        errors: list[ApiError] = []
+
+        def delete(child: Stored) -> None:
+            try:
+                left = self._writer.remove(child.obj, partial(self._deletion, child, cause))
+            except ApiError as error:
+                errors.append(error)
+                left = child.obj
+            if left is not None and child.id[:2] in defined:
+                self.waits_for = min(child.id, self.waits_for or child.id)
+
+        order = retention.deletion_order(doomed, defined)
+        for number, wave in enumerate(order, start=1):
+            self._attempt.run_all([partial(delete, child) for child in wave])
+            if not any(retention.runs_pods(child.id) for later in order[number:] for child in later):
+                self.waits_for = None  # its controller is not about to be deleted
+            elif self.waits_for is not None:
+                break
+        if errors:
+            raise errors[0]
+
+    def _deletion(self, child: Stored, cause: str, current: Object) -> Write | None:
+        """Decide again for the state that the server has: it may have been marked, handed over or orphaned since."""
+        owner = self._writer.owner
+        if current.deletion_timestamp is not None or not retention.is_deletable(current, owner):
+            return None
+        if Stored(current, child.owns).retention is not child.retention:
+            return None
+        if owner.can_be_referenced(current.namespace) and not owner.is_referenced_by(current):
+            if owner.is_deleted:
+                return None
+            # By an edit, or by `kubectl delete --cascade=orphan`, which our cache may not show yet.
+            if (live := self._writer.live_owner()) is None or live.deletion_timestamp is not None:
+                raise Cancelled("the object has been deleted")
+        return plan.deletion(current, cause)

@@ -1,0 +1,118 @@
+"""`Child` and `Children`: the argument and the result of `Context.apply_children`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Protocol, TypeAlias, TypeVar, overload
+
+from informers import Object
+from informers.objects.models import from_object, kind_of
+from pysedna.controller.arguments import expect
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.readiness import Readiness, readiness
+from pysedna.controller.reconcile.watches import Owns
+
+T = TypeVar("T")
+
+
+class _Model(Protocol):
+    @property
+    def metadata(self) -> object: ...
+
+
+Child: TypeAlias = _Model | Mapping[str, Any]
+"""An object for `Context.apply_children`: a model, or a dict with apiVersion and kind."""
+
+
+@dataclass(slots=True)
+class Outcome:
+    """What has become of a child that was named.
+
+    :param stored: None if it does not exist, or has another owner
+    :param waiting: why it has not been written yet
+    :param error: why it could not be written
+    """
+
+    id: ChildId
+    owns: Owns
+    stored: Object | None = None
+    waiting: str = ""
+    error: Exception | None = None
+
+    def readiness(self) -> Readiness:
+        """Return whether what depends on this child can go ahead."""
+        if self.error is not None or self.waiting:
+            return Readiness("InProgress", self.waiting or "it could not be written")
+        if self.stored is None:
+            return Readiness("InProgress", "it does not exist")
+        if self.owns.ready is None or self.stored.deletion_timestamp is not None:
+            return readiness(self.stored)
+        kind = self.owns.kind
+        verdict = self.owns.ready(from_object(self.stored, kind) if isinstance(kind, type) else self.stored)
+        expect(isinstance(verdict, bool | Readiness), "the result of Owns(ready=)", "a bool or a Readiness", verdict)
+        return verdict if isinstance(verdict, Readiness) else Readiness("Ready" if verdict else "InProgress")
+
+
+def first_unready(outcomes: Sequence[Outcome]) -> tuple[ChildId, Readiness] | None:
+    """Return the first child that has failed, or else the first that is in progress."""
+    unready = [(outcome.id, state) for outcome in outcomes if not (state := outcome.readiness()).ready]
+    return min(unready, key=lambda pair: pair[1].state != "Failed", default=None)
+
+
+class Children:
+    """What `Context.apply_children` returns: the children as they are stored, with their status.
+
+    ``children[Deployment]`` is the only child of a kind, and ``children[Deployment, "web"]`` the one with that name or
+    "namespace/name". Both raise KeyError unless there is exactly one. A child may not exist before its stage is
+    reached; `get` returns None then. Iteration yields `informers.Object` values, in the order in which they were named.
+
+    :param outcomes: one for each child that was named
+    """
+
+    def __init__(self, outcomes: Sequence[Outcome]) -> None:
+        self._outcomes = outcomes
+        self._objects = [outcome.stored for outcome in outcomes if outcome.stored is not None]
+
+    @property
+    def ready(self) -> bool:
+        """Whether all stages have been applied and all children are ready, see `readiness`."""
+        return first_unready(self._outcomes) is None
+
+    def __iter__(self) -> Iterator[Object]:
+        return iter(self._objects)
+
+    def __len__(self) -> int:
+        return len(self._objects)
+
+    @overload
+    def __getitem__(self, index: type[T] | tuple[type[T], str]) -> T: ...
+    @overload
+    def __getitem__(self, index: tuple[str, str] | tuple[tuple[str, str], str]) -> Object: ...
+    def __getitem__(self, index: Any) -> Any:
+        expect(isinstance(index, type | tuple), "index", "a kind, as in children[Deployment]", index)
+        kind, name = index if isinstance(index, tuple) and not isinstance(index[0], str) else (index, "")
+        if (child := self.get(kind, name)) is None:
+            what = f"{kind_of(kind).kind} {name}".rstrip()
+            raise KeyError(f"there is no child {what}; for one whose stage may not have been reached, use children.get")
+        return child
+
+    @overload
+    def get(self, kind: type[T], name: str = "") -> T | None: ...
+    @overload
+    def get(self, kind: tuple[str, str], name: str = "") -> Object | None: ...
+    def get(self, kind: Any, name: str = "") -> Any:
+        """Return a child, or None if it does not exist.
+
+        :param kind: a model class, or (api_version, kind)
+        :param name: a name or "namespace/name"; may be omitted for the only child of a kind
+        :raises KeyError: several children match
+        """
+        wanted = kind_of(kind)
+        found = [obj for obj in self if (obj.api_version, obj.kind) == wanted and name in ("", obj.name, str(obj.key))]
+        if len(found) > 1:
+            what = f"{wanted.kind} {name}".rstrip()
+            raise KeyError(f"expected one child {what}, found {len(found)}; select one with children[kind, name]")
+        if not found:
+            return None
+        return from_object(found[0], kind) if isinstance(kind, type) else found[0]

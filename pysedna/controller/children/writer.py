@@ -1,0 +1,242 @@
+"""`ChildWriter` sends what `plan` has decided for one child, and says what it does.
+
+If the server refuses a write because the cache was stale, the child is read and the write is planned again.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any
+
+from informers import (
+    ApiError,
+    ConflictError,
+    ForbiddenError,
+    InvalidError,
+    NotFoundError,
+    Object,
+    ObjectKey,
+    Resource,
+    ScopeError,
+)
+from pysedna.controller.children import fights, marks, plan
+from pysedna.controller.children.fights import Fights
+from pysedna.controller.children.marks import ChildId, Json, Owner, Relation
+from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.plan import Write
+from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.wanted import Wanted
+from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
+from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.reconcile.caches import get_live
+from pysedna.controller.reconcile.guarded_backend import is_held
+from pysedna.controller.reconcile.shard import Shard
+from pysedna.controller.util.ownership import add_finalizer, write_checked
+
+_log = logging.getLogger(__name__)
+_WRITES = 8  # for one child, including those that meet a conflict
+
+
+@dataclass(frozen=True, slots=True)
+class Engine:
+    """What the reconciles of one reconciler share. `name` and `adopt` are the options of `Manager.reconciler`."""
+
+    name: str
+    adopt: bool
+    kinds: OwnedKinds
+    fights: Fights
+    shard: Shard | None = None
+
+    @property
+    def finalizer(self) -> str:
+        """The finalizer of the reconciler."""
+        return f"pysedna.io/{self.name}"
+
+
+class ChildWriter:
+    """Writes the children of one owner during one reconcile. Different children may be written at the same time."""
+
+    def __init__(self, engine: Engine, owner: Object, attempt: Attempt) -> None:
+        self.owner = Owner(owner, engine.name, engine.adopt)
+        """Replaced when it is patched."""
+        self.delays: list[float] = []
+        """The seconds after which a write that was put off can be sent. No event announces that."""
+        self._engine, self._attempt = engine, attempt
+        self._resources: dict[tuple[str, str], Resource] = {}
+        self._lock = threading.Lock()
+
+    def resource(self, kind: tuple[str, str]) -> Resource:
+        """Return the resource of a kind. Its objects have their managedFields."""
+        if kind not in self._resources:
+            self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
+        return self._resources[kind]
+
+    def converge(self, wanted: Wanted, outcome: Outcome) -> None:
+        """Write a child until it is as wanted. `outcome` has its state as far as it is known, and is updated."""
+        resource, first = self.resource(wanted.kind), True
+        if plan.needs_finalizer(self.owner, wanted):
+            self.add_finalizer()
+        for _ in range(_WRITES):
+            if (write := plan.next_write(self.owner, wanted, outcome.stored)) is None:
+                return
+            if first and (delay := self._engine.fights.delay(self.owner, wanted.id, write)):
+                self.delays.append(delay)
+                outcome.waiting = fights.describe(wanted.id, write)
+                return
+            try:
+                write, outcome.stored = self._send_or_clear(wanted, outcome.stored, write)
+            except (ConflictError, NotFoundError) as error:
+                if isinstance(error, NotFoundError) and outcome.stored is None:
+                    raise  # its namespace does not exist
+                if wanted.edit:
+                    raise  # the edit was made to an older version: the reconcile has to decide again
+                if write.verb == "restored":  # the other controller may be faster than we are
+                    self._count(wanted.id, write)
+                outcome.stored = get_live(resource, wanted.id.key)
+                continue
+            if first:
+                self._count(wanted.id, write)
+            if write.last or (write.method == "apply" and not _has_managers(outcome.stored)):
+                return
+            first = False
+        raise TemporaryError(f"{wanted.id} could not be written, because another client keeps changing it")
+
+    def remove(self, child: Object, decide: Callable[[Object], Write | None]) -> Object | None:
+        """Send the deletion or release that `decide` returns for `child`, or for a newer state. Return what is left."""
+
+        def write(current: Object | None) -> Object | None:
+            if current is None or current.uid != child.uid:
+                return None
+            planned = decide(current)
+            return current if planned is None else self._send(kind, ChildId.of(child), planned)
+
+        kind = child.api_version, child.kind
+        return write_checked(self.resource(kind), child.key, child, write)
+
+    def add_finalizer(self) -> None:
+        """Keep the owner until the reconciler has cleaned up."""
+        finalizer = self._engine.finalizer
+        if finalizer not in self.owner.obj.finalizers:
+            self.change_owner(lambda resource, owner: add_finalizer(resource, owner, finalizer))
+
+    def change_owner(self, write: Callable[[Resource, Object], Object]) -> None:
+        """Call `write` with the owner, and again with a newer state after a conflict. It returns what it has stored."""
+
+        def checked(current: Object | None) -> Object:
+            if current is None or current.uid != known.uid:
+                raise Cancelled("the object has been deleted")
+            return write(resource, current)
+
+        with self._lock:
+            known, resource = self.owner.obj, self._owners()
+            self.owner = replace(self.owner, obj=write_checked(resource, known.key, known, checked))
+
+    def live_owner(self) -> Object | None:
+        """Read the owner from the server; None if it is gone."""
+        owner = get_live(self._owners(), self.owner.obj.key)
+        return owner if owner is not None and owner.uid == self.owner.obj.uid else None
+
+    def _owners(self) -> Resource:
+        return self._attempt.client.resource(self.owner.obj.api_version, self.owner.obj.kind)
+
+    def _send_or_clear(self, wanted: Wanted, stored: Object | None, write: Write) -> tuple[Write, Object | None]:
+        """Send `write` or, if it is refused, what clears the way for it. Return which one it was, and the child."""
+        if write.takes and stored is not None:
+            self._check_takeover(stored, write.takes)
+        try:
+            return write, self._send(wanted.kind, wanted.id, write)
+        except InvalidError as error:
+            if stored is None or write.method != "apply":
+                raise
+            remedy = plan.after_refusal(self.owner, wanted, stored, error)
+            if remedy is None or not self._is_valid(wanted):
+                raise
+        return remedy, self._send(wanted.kind, wanted.id, remedy)
+
+    def _is_valid(self, wanted: Wanted) -> bool:
+        """Whether the server would accept the manifest as a new object. If not, no other change can help."""
+        try:
+            self.resource(wanted.kind).create(plan.body_of(self.owner, wanted, None), dry_run=True)
+        except ApiError as error:
+            if error.retriable:
+                raise
+            # The stored child is in the way of its twin: it has the name, the node port, or the last of a quota.
+            return "already" in error.message or "exceeded quota" in error.message
+        return True
+
+    def _check_takeover(self, child: Object, relation: Relation) -> None:
+        """Raise unless the owner may take `child`, judging by the server.
+
+        Our cache may not show yet that the owner was deleted with ``--cascade=orphan``, and a new reference to it would
+        get the child deleted. client-go's RecheckDeletionTimestamp makes the same live read.
+        """
+        live = self.live_owner()
+        if live is None or (live.deletion_timestamp is not None and not self.owner.is_deleted):
+            raise Cancelled("the object has been deleted")
+        if relation is Relation.RELOCATED:
+            with suppress(ForbiddenError, ScopeError):
+                if get_live(self._owners(), ObjectKey.parse(child.annotations[marks.OWNER])) is None:
+                    return
+            raise OwnershipConflict(marks.why_foreign(child, self.owner))
+
+    def _send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
+        shard, resource, manager = self._engine.shard, self.resource(kind), self._engine.name
+        if shard is not None and (live := self.live_owner()) is not None and not shard.has(live):
+            raise Cancelled(f"the object has left the shard {shard.selector}")
+        version = write.body["metadata"]["resourceVersion"]
+        if write.method == "delete":
+            stored = self._delete(resource, child, write.body)
+        elif write.method == "patch":
+            stored = resource.patch(child.key, write.body, field_manager=manager)
+        else:
+            # An apply refuses unknown fields in any case. Validation would parse it again only to find duplicate keys.
+            stored = resource.apply(write.body, field_manager=manager, force=True, field_validation="Ignore")
+        if write.method == "delete" or stored is None or stored.resource_version != version:
+            self._report(child, write)
+        if shard is not None and stored is not None and write.cause == plan.MISSING:
+            self._check_late_creation(shard, stored)
+        return stored
+
+    def _delete(self, resource: Resource, child: ChildId, body: Json) -> Object | None:
+        uid, version = body["metadata"]["uid"], body["metadata"]["resourceVersion"]
+        left = resource.delete(child.key, uid=uid, resource_version=version, propagation=body["propagation"])
+        return left if left is not None and is_held(left) else None
+
+    def _check_late_creation(self, shard: Shard, child: Object) -> None:
+        """Delete a new child that the garbage collector does not know, if another shard has finalized the owner."""
+        if self._engine.finalizer in self.owner.obj.finalizers and not self.owner.can_be_referenced(child.namespace):
+            owner = self.live_owner()
+            if owner is None or (owner.deletion_timestamp is not None and not shard.has(owner)):
+                write = plan.deletion(child, "its owner was deleted while it was being created")
+                with suppress(NotFoundError):
+                    self._delete(self.resource((child.api_version, child.kind)), ChildId.of(child), write.body)
+                    self._report(ChildId.of(child), write)
+                raise Cancelled("the object has been deleted")
+
+    def _report(self, child: ChildId, write: Write) -> None:
+        self.log(logging.INFO, "%s %s (%s)", write.verb, child, write.cause)
+        if write.method == "delete":
+            self._attempt.recorder.event(self.owner.obj, "Normal", "ChildDeleted", f"deleted {child} ({write.cause})")
+
+    def _count(self, child: ChildId, write: Write) -> None:
+        if self._engine.fights.count(self.owner, child, write):
+            self.warn("ChildKeepsChanging", fights.describe(child, write))
+
+    def warn(self, reason: str, message: str) -> None:
+        """Log a warning about the owner, and record it as an event."""
+        self.log(logging.WARNING, "%s: %s", reason, message)
+        self._attempt.recorder.event(self.owner.obj, "Warning", reason, message)
+
+    def log(self, level: int, message: str, *arguments: Any) -> None:
+        """Log a line that starts with the kind and the key of the owner."""
+        extra = getattr(self._attempt.log, "extra", None)
+        _log.log(level, f"%s: {message}", self.owner, *arguments, extra=extra)
+
+
+def _has_managers(child: Object | None) -> bool:
+    """The server drops the managedFields of an object that would be too large with them."""
+    return child is not None and "managedFields" in child.metadata

@@ -1,0 +1,239 @@
+"""`Run`: the steps of one reconcile of an object. Call the function, delete what it has not named, write the status."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+
+from informers import ConflictError, InformersError, Object, Resource
+from informers.errors import RequestError, describe_exception
+from informers.redaction import redact
+from leaderelection import NotLeading
+from pysedna.controller.arguments import expect
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.readiness import Readiness
+from pysedna.controller.children.result import first_unready
+from pysedna.controller.children.writer import Engine
+from pysedna.controller.context import Reconciling, context_of
+from pysedna.controller.errors import Cancelled, ControllerError, TerminalError
+from pysedna.controller.operator import status
+from pysedna.controller.operator.spec import Function, ReconcilerSpec
+from pysedna.controller.operator.status import Report, Verdict
+from pysedna.controller.operator.status_writer import Change, Draft, StatusWriter, status_of
+from pysedna.controller.operator.subject import Subject, UndecodableObject
+from pysedna.controller.operator.verdicts import Verdicts
+from pysedna.controller.reconcile import result as results
+from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.reconcile.result import Result
+from pysedna.controller.util.ownership import write_finalizers
+
+_STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
+
+
+@dataclass(frozen=True, slots=True)
+class Shared:
+    """What the runs of one reconciler have in common.
+
+    :param warned: the ignored fields that the log has named
+    :param left: by the uid of an owner, the children that the log has named as left
+    """
+
+    spec: ReconcilerSpec
+    engine: Engine
+    statuses: StatusWriter
+    verdicts: Verdicts
+    warned: set[str] = field(default_factory=set)
+    left: dict[str, Sequence[ChildId]] = field(default_factory=dict)
+
+
+class Run:
+    """One call of `reconcile` or `finalize`. Whatever it raises is reported in an event and in the status first."""
+
+    def __init__(self, shared: Shared, obj: Object, attempt: Attempt) -> None:
+        self.has_deleted_children = False
+        """Whether `finalize` has got as far as that."""
+        self._shared, self._spec, self._attempt = shared, shared.spec, attempt
+        obj = shared.statuses.flush(obj, attempt.client)
+        self._children = ChildSet(shared.engine, obj, attempt)
+        self._subject: Subject | None = None
+        self._draft = Draft(obj, obj, stored := status_of(obj), stored)
+
+    def reconcile(self) -> Result | None:
+        """Reconcile an object that is not being deleted."""
+        return self._reported(self._reconcile)
+
+    def finalize(self, *, orphaning: bool) -> Result | None:
+        """Clean up after an object that is being deleted, and release it. With `orphaning`, its children stay."""
+        return self._reported(lambda: self._finalize(orphaning))
+
+    def _reconcile(self) -> Result | None:
+        self._update_finalizers()
+        if self._children.owner.is_deleted:
+            raise Cancelled("the object has been deleted")
+        try:
+            result = self._call(self._spec.reconcile)
+        except Exception as error:
+            if error is self._children.error:  # all children were named, so an old one may make room for a new one
+                self._children.prune()
+            raise
+        self._children.prune()
+        self._write_status(self._verdict_on_children())
+        return self._with_delays(result)
+
+    def _finalize(self, orphaning: bool) -> Result | None:
+        result = None if self._spec.finalize is None else self._call(self._spec.finalize)
+        if result is not None and result.requeue_after is not None:
+            self._write_status(None)
+            return result
+        pruner = self._children.pruner
+        if not orphaning:
+            self.has_deleted_children = pruner.finalize(self._children.outcomes.values())
+        if pruner.waits_for is not None:
+            waiting = Readiness("InProgress", "it has to be gone before the other children are deleted")
+            self._write_status(status.not_ready(pruner.waits_for, waiting))
+            return None
+        if (change := self._change()).old != change.new:
+            self._write_status(None)
+        self._set_finalizers(held=False)
+        return None
+
+    def _update_finalizers(self) -> None:
+        """Add our finalizer if there is something to finalize. It takes the place of the former ones."""
+        owner, finalizer = self._children.owner.obj, self._shared.engine.finalizer
+        needed = self._spec.finalize is not None
+        if (needed and finalizer not in owner.finalizers) or any(
+            map(owner.finalizers.__contains__, self._spec.former_finalizers)
+        ):
+            Subject(owner, self._spec.kind)  # `finalize` could not be called for an object that has never been valid
+            self._set_finalizers(held=True)
+
+    def _set_finalizers(self, *, held: bool) -> None:
+        finalizer, former = self._shared.engine.finalizer, self._spec.former_finalizers
+
+        def write(resource: Resource, owner: Object) -> Object:
+            if held and owner.deletion_timestamp is not None:
+                return owner
+            names = [name for name in owner.finalizers if name != finalizer and name not in former] + [finalizer] * held
+            return owner if sorted(names) == sorted(owner.finalizers) else write_finalizers(resource, owner, names)
+
+        try:
+            self._children.writer.change_owner(write)
+        except Cancelled:
+            if held or self._children.writer.live_owner() is not None:
+                raise
+
+    def _call(self, function: Function) -> Result | None:
+        obj = self._children.owner.obj
+        subject = self._subject = Subject(obj, self._spec.kind)
+        self._draft = Draft(obj, obj, status_of(obj), subject.original_status)
+        reconciling = Reconciling(self._children, self._save_status)
+        result: object = function(subject.model, context_of(self._attempt, reconciling))
+        if inspect.isawaitable(result):
+            result = self._attempt.run_coroutine(result, self._attempt)
+        reconciling.check_awaited()
+        expect(isinstance(result, Result | None), "the return value", "a Result or None", type(result))
+        if ignored := [name for name in subject.other_changes() if name not in self._shared.warned]:
+            self._shared.warned.update(ignored)
+            advice = "only changes of the status are stored. Write others with context.client"
+            self._children.writer.log(logging.WARNING, "ignored the change of %s: %s", " and ".join(ignored), advice)
+        return result if isinstance(result, Result) else None
+
+    def _with_delays(self, result: Result | None) -> Result | None:
+        if not (delays := self._children.writer.delays):
+            return result
+        if result is not None and result.requeue_after is not None and result.requeue_after <= min(delays):
+            return result
+        return Result(requeue_after=min(delays))
+
+    # The status
+
+    def _verdict_on_children(self) -> Verdict | None:
+        children = self._children
+        if not (children.is_applied and self._spec.reports_status) or (self._subject and self._subject.sets_ready()):
+            return None
+        if unready := first_unready([*children.outcomes.values()]):
+            verdict = status.not_ready(*unready)
+            return verdict._replace(message=self._redacted(verdict.message))
+        return status.ALL_READY if children.is_complete else status.INCOMPLETE
+
+    def _change(self) -> Change:
+        return self._draft.change(self._draft.before if self._subject is None else self._subject.status())
+
+    def _save_status(self) -> None:
+        draft, after = self._draft, self._subject.status() if self._subject else {}
+        change = draft.change(after)
+        self._shared.statuses.write(self._current_draft(), change, None, self._attempt.client)
+        draft.base, draft.before = change.new, after
+
+    def _write_status(self, verdict: Verdict | None, change: Change | None = None) -> None:
+        draft, left, name = self._current_draft(), self._children.pruner.left, self._spec.name
+        if self._spec.reports_status:
+            is_own = verdict is not None and verdict.is_failure
+            verdict = self._shared.verdicts.combine(draft.obj, name, verdict)
+            if not is_own and self._subject is not None and self._subject.sets_ready():
+                verdict = None
+        if left is not None:
+            self._warn_of_left(left)
+        client = self._attempt.client_for(_STATUS_SECONDS)
+        self._shared.statuses.write(draft, change or self._change(), Report(name, verdict, left), client)
+
+    def _current_draft(self) -> Draft:
+        """Return the draft, with the version of the object that a write of its metadata has returned."""
+        if self._children.owner.obj is not self._draft.obj and self._draft.current is self._draft.obj:
+            self._draft.current = self._children.owner.obj
+        return self._draft
+
+    def _warn_of_left(self, left: Sequence[ChildId]) -> None:
+        obj = self._draft.obj
+        if (
+            self._shared.left.pop(obj.uid, ()) != left
+            and left
+            and status.describe_left(left) not in str(status_of(obj))
+        ):
+            self._children.writer.warn(status.CHILDREN_LEFT, status.describe_left(left))
+        if left:
+            self._shared.left[obj.uid] = left
+
+    def _reported(self, step: Callable[[], Result | None]) -> Result | None:
+        try:
+            return step()
+        except Exception as error:
+            self._report(error)
+            raise
+
+    def _report(self, error: Exception) -> None:
+        obj = self._draft.obj
+        stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict")
+        if stale or results.decide(error).verdict is results.Verdict.ABANDONED:
+            self._try(self._save_changes)
+            return
+        self._attempt.seen_secrets.add((obj.api_version, obj.kind), obj)
+        reason = status.RECONCILE_FAILED if obj.deletion_timestamp is None else status.FINALIZE_FAILED
+        message = self._redacted(str(error) if isinstance(error, ControllerError) else describe_exception(error))
+        failure = Verdict(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message)
+        self._attempt.recorder.event(obj, "Warning", *failure)
+        refusal = self._try(lambda: self._write_status(failure))
+        if refusal is not None and not (isinstance(refusal, RequestError) and refusal.retriable):
+            base = self._draft.base  # the function's status may be what is wrong
+            refusal = self._try(lambda: self._write_status(failure, Change(base, base)))
+        if refusal is not None and isinstance(error, TerminalError):
+            raise refusal  # otherwise there would be no further attempt
+
+    def _save_changes(self) -> None:
+        if (change := self._change()).old != change.new:
+            self._shared.statuses.write(self._current_draft(), change, None, self._attempt.client_for(_STATUS_SECONDS))
+
+    def _try(self, write: Callable[[], None]) -> Exception | None:
+        try:
+            write()
+        except (InformersError, ControllerError, NotLeading, TypeError) as refusal:
+            self._attempt.log.warning("cannot write the status: %s", self._redacted(str(refusal)))
+            return refusal
+        return None
+
+    def _redacted(self, text: str) -> str:
+        text = redact(text, self._attempt.seen_secrets.values())
+        return text.encode(errors="backslashreplace").decode()[: status.MESSAGE_LIMIT]  # JSON has no lone surrogates

@@ -1,0 +1,79 @@
+"""`ReconcilerSpec`: the arguments of `Manager.reconciler`, checked, and the permissions that follow from them. Pure."""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from informers.objects.models import Kind, kind_of
+from pysedna.controller.arguments import expect, is_collection
+from pysedna.controller.children.jobs import JOB
+from pysedna.controller.children.order import CRD
+from pysedna.controller.context import Context
+from pysedna.controller.operator.subject import has_status, is_custom
+from pysedna.controller.rbac.declarations import Permit, for_selected
+from pysedna.controller.rbac.resources import Resources
+from pysedna.controller.reconcile.watches import CacheOptions, Owns
+from pysedna.controller.reconciler import ReconcileResult
+
+Function = Callable[[Any, Context], ReconcileResult]
+
+_NAME = re.compile(r"[a-z0-9]([\w.-]{0,61}[a-z0-9])?", re.ASCII | re.IGNORECASE)  # a label value
+
+
+def default_name(kind: Kind, manager: str) -> str:
+    """Return the name of a reconciler, such as "shop.app.example.com". Other programs may reconcile the same kind."""
+    group = kind_of(kind).group if is_custom(kind) else ""
+    name = re.sub(r"[^a-z0-9.]+", "-", f"{manager}.{kind_of(kind).kind}.{group}".lower()).strip(".-")
+    return name if len(name) <= 63 else f"{name[:54]}-{hashlib.sha256(name.encode()).hexdigest()[:8]}"
+
+
+@dataclass(frozen=True, slots=True)
+class ReconcilerSpec:
+    """See `Manager.reconciler`."""
+
+    name: str
+    kind: Kind
+    reconcile: Function
+    finalize: Function | None
+    owns: Sequence[Owns]
+    adopt: bool
+    former_finalizers: Sequence[str]
+    report_status: bool
+
+    def __post_init__(self) -> None:
+        if not _NAME.fullmatch(self.name):
+            raise ValueError(
+                f"name must be a label value (at most 63 letters, digits, '-', '_' or '.'), not {self.name!r}"
+            )
+        names = self.former_finalizers
+        valid = not isinstance(names, str) and is_collection(names, lambda name: isinstance(name, str))
+        expect(valid, "former_finalizers", "a list of names", names)
+
+    @property
+    def reports_status(self) -> bool:
+        """Whether the library adds to the status. That of a built-in kind belongs to its own controller."""
+        return self.report_status and is_custom(self.kind) and has_status(self.kind)
+
+    def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
+        """Yield what the writes of the library need. `options` select the reconciled objects."""
+        if is_custom(self.kind) and has_status(self.kind):
+            yield for_selected(self.kind, options, ["patch"], "status" if resources.has_status(self.kind) else "")
+        if (
+            self.finalize is not None
+            or self.former_finalizers
+            or any(self._is_noted(child, resources) for child in self.owns)
+        ):
+            yield for_selected(self.kind, options, ["patch"])
+        for child in self.owns:
+            # A server-side apply is a patch, and is also authorized as a create if the object is new.
+            yield for_selected(child.kind, child, ["get", "create", "patch", "delete"])
+
+    def _is_noted(self, child: Owns, resources: Resources) -> bool:
+        """Whether such a child may give its owner a finalizer, or the record of completed Jobs."""
+        outside = child.namespaces is not None or not resources[child.kind].namespaced
+        kind = kind_of(child.kind)
+        return (kind.group, kind.kind) in (CRD, JOB) or (outside and resources[self.kind].namespaced)

@@ -1,0 +1,185 @@
+"""Stores what a reconcile has changed in the status of its object, on top of what others have written meanwhile."""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import NamedTuple
+
+from informers import Client, ConflictError, Event, InvalidError, NotFoundError, Object, ObjectKey, Resource
+from informers.errors import RequestError
+from informers.objects.timestamps import rfc3339
+from pysedna.controller.errors import TerminalError
+from pysedna.controller.operator import status
+from pysedna.controller.operator.status import Json, Report
+from pysedna.controller.reconcile.caches import get_live
+from pysedna.controller.reconcile.shard import Shard
+from pysedna.controller.util.changes import merge_patch, rebase, with_changes
+
+_log = logging.getLogger(__name__)
+_CHECKED_WRITES = 4  # then the changed fields are written whatever the version
+
+
+class Change(NamedTuple):
+    """A status before and after a function has changed it. Both have the defaults of the model."""
+
+    old: Json
+    new: Json
+
+
+@dataclass(slots=True)
+class Draft:
+    """The status of an object during one reconcile.
+
+    :param obj: as the function got it
+    :param current: the latest state of the object that is known
+    :param base: the status that the function has started from, or last saved
+    :param before: `base` as the model sees it
+    """
+
+    obj: Object
+    current: Object
+    base: Json
+    before: Json
+
+    def change(self, after: Json) -> Change:
+        """Return the change that leads to `after`, the status of the model."""
+        new = with_changes(self.base, self.before, after)
+        return Change(new if after == self.before else with_changes(self.base, self.before, self.before), new)
+
+
+def status_of(obj: Object) -> Json:
+    """Return a copy of the status; empty if there is none."""
+    return (obj.to_dict().get("status") or {}) if "status" in obj else {}
+
+
+class StatusWriter:
+    """Writes the statuses for one reconciler. `fields` are those of `status.REPORTED_FIELDS` that it reports."""
+
+    def __init__(self, name: str, fields: Collection[str], *, custom: bool, shard: Shard | None) -> None:
+        self.fields = frozenset(fields)
+        """Loses the fields that the schema turns out not to allow."""
+        self._name, self._custom, self._shard = name, custom, shard
+        self._replaced: dict[ObjectKey, str] = {}  # the version that a write replaces, until its event
+        self._unsaved: dict[str, Change] = {}  # by uid, after the server has failed
+
+    def is_cause_to_reconcile(self, event: Event) -> bool:
+        """A predicate that drops the changes of a status that would start an endless loop.
+
+        Those are our own write, whose message may have a time in it, and another reconciler's answer to our verdict.
+        """
+        old, new = event.old, event.new
+        if old is None:
+            return True
+        if new is None or self._replaced.get(old.key) == old.resource_version:
+            self._replaced.pop(old.key, None)
+        elif not (self.fields and status.only_replaces_verdict(status_of(old), status_of(new))):
+            return True
+        return new is None or _without_status(old) != _without_status(new)
+
+    def forget(self, obj: Object) -> None:
+        """Drop what is remembered of an object that is gone."""
+        self._unsaved.pop(obj.uid, None)
+
+    def flush(self, obj: Object, client: Client) -> Object:
+        """Store the changes of an earlier reconcile that the server did not take, and return the object with them."""
+        if (change := self._unsaved.pop(obj.uid, None)) is None:
+            return obj
+        draft = Draft(obj, obj, change.old, change.old)
+        self.write(draft, change, None, client)
+        return draft.current
+
+    def write(self, draft: Draft, change: Change, report: Report | None, client: Client) -> None:
+        """Store `change` and `report`. If the schema refuses the report, the change is stored without it."""
+        resource = client.resource(draft.obj.api_version, draft.obj.kind)
+        try:
+            try:
+                self._write(resource, draft, change, report, self.fields)
+            except InvalidError as error:
+                if not self.fields:
+                    raise
+                self._write_without_report(resource, draft, change, error)
+        except RequestError as error:
+            if error.retriable and change.old != change.new:
+                self._unsaved[draft.obj.uid] = change
+            raise
+        self._unsaved.pop(draft.obj.uid, None)
+
+    def _write_without_report(self, resource: Resource, draft: Draft, change: Change, error: InvalidError) -> None:
+        if change.old != change.new:
+            self._write(resource, draft, change, None, ())
+        refused = {cause.get("field", "").removeprefix("status.").partition("[")[0] for cause in error.causes}
+        if refused := refused & self.fields:  # otherwise it lacks a required field that the function has not set yet
+            self.fields -= refused
+            _log.warning("%s does not write %s, which the schema refuses: %s", self._name, " or ".join(refused), error)
+
+    def _write(
+        self, resource: Resource, draft: Draft, change: Change, report: Report | None, fields: Collection[str]
+    ) -> None:
+        subresource = "status" if "status" in resource.info().subresources else None
+        if subresource is None and not self._custom:
+            if change.old != change.new:
+                raise TerminalError(f"cannot write the status: {draft.obj.kind} has none")
+            return
+        for attempt in range(_CHECKED_WRITES + 1):
+            current = draft.current
+            stored = status_of(current)
+            wanted = _wanted(draft, stored, change, report, fields, has_subresource=subresource is not None)
+            if wanted == stored:
+                return
+            version = {"resourceVersion": current.resource_version} if attempt < _CHECKED_WRITES else {}
+            patch = {"metadata": {"uid": current.uid, **version}, "status": merge_patch(stored, wanted)}
+            self._replaced[current.key] = current.resource_version
+            try:
+                draft.current = resource.patch(current.key, patch, subresource=subresource, field_manager=self._name)
+                self._drop_pruned_fields(wanted, draft.current)
+                return
+            except (ConflictError, NotFoundError):
+                live = get_live(resource, current.key)
+                if live is None or live.uid != current.uid or (self._shard is not None and not self._shard.has(live)):
+                    return
+                if not version:
+                    raise
+            finally:
+                if draft.current.resource_version == current.resource_version:
+                    self._replaced.pop(current.key, None)
+            draft.current = live
+
+    def _drop_pruned_fields(self, wanted: Json, written: Object) -> None:
+        stored = written.get("status") or {}
+        self.fields -= wanted.keys() - stored.keys()
+        if status.CONDITION_GENERATION in self.fields and status.CONDITIONS in self.fields:
+            sent, kept = (_has_generation(each.get(status.CONDITIONS)) for each in (wanted, stored))
+            if sent and not kept:
+                self.fields -= {status.CONDITION_GENERATION}
+
+
+def _wanted(
+    draft: Draft, stored: Json, change: Change, report: Report | None, fields: Collection[str], *, has_subresource: bool
+) -> Json:
+    changed = change.new if stored == draft.base else rebase(change.old, change.new, stored)
+    fields = {*fields} - ({status.GENERATION} if report is None else set())  # the reconcile has not ended
+    dated = partial(status.with_report, changed, stored, report, now=rfc3339(time.time()))
+    if has_subresource:
+        return dated(fields=fields, generation=draft.obj.generation)
+    # Each write of the status is a new generation then, and would outdate the conditions of other writers.
+    fields -= {status.CONDITION_GENERATION}
+    if _without_status(draft.current) | {"metadata": None} != _without_status(draft.obj) | {"metadata": None}:
+        return dated(fields=fields, generation=draft.obj.generation)
+    wanted = dated(fields=fields, generation=draft.current.generation)
+    return wanted if wanted == stored else dated(fields=fields, generation=draft.current.generation + 1)
+
+
+def _has_generation(conditions: object) -> bool:
+    return isinstance(conditions, Collection) and any(
+        isinstance(c, Mapping) and status.GENERATION in c for c in conditions
+    )
+
+
+def _without_status(obj: Object) -> Json:
+    data = obj.to_dict()
+    unstable = {"resourceVersion": None, "managedFields": None, "generation": None}
+    return data | {"status": None, "metadata": data["metadata"] | unstable}

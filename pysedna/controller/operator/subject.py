@@ -1,0 +1,100 @@
+"""`Subject`: the copy of an object that a reconcile gets, and what the reconcile has changed in it. Pure."""
+
+from __future__ import annotations
+
+import inspect
+from typing import Any
+
+from informers import MalformedObjectError, Object
+from informers.objects.models import Kind, from_object, kind_of, to_json
+from pysedna.controller.children import marks
+from pysedna.controller.children.order import is_custom_group
+from pysedna.controller.custom_resource import CustomResource, Status
+from pysedna.controller.errors import TerminalError
+from pysedna.controller.operator import status
+from pysedna.controller.operator.status import READY, Json
+
+
+class UndecodableObject(TerminalError):
+    """An object does not match the class of its kind."""
+
+
+def is_custom(kind: Kind) -> bool:
+    """Whether a kind is a custom resource, judging by its class or its API group."""
+    return (isinstance(kind, type) and issubclass(kind, CustomResource)) or is_custom_group(kind_of(kind).group)
+
+
+def has_status(kind: Kind) -> bool:
+    """Whether a reconcile can change the status of this kind."""
+    return not isinstance(kind, type) or "status" in inspect.signature(kind).parameters
+
+
+class Subject:
+    """An object as `model`: an instance of `kind`, or a dict. Raises UndecodableObject.
+
+    It lacks our marks, so that a reconcile can pass its labels and annotations on to selectors and pods.
+    """
+
+    def __init__(self, obj: Object, kind: Kind) -> None:
+        if marks.has_marks(obj):
+            data = obj.to_dict()
+            obj = Object.from_dict(data | {"metadata": marks.without_marks(data["metadata"])}, managed_fields=True)
+        self.model, self._original = _decode(obj, kind), _decode(obj, kind)
+        self.original_status = _status(self._original)
+        self._ready = _ready(self.model)
+
+    def status(self) -> Json:
+        """Return the status of the model."""
+        return _status(self.model)
+
+    def sets_ready(self) -> bool:
+        """Whether the condition Ready is the reconcile's own.
+
+        Only `Status.set` shows that it was set to the value that it had. Otherwise, its reason has to tell.
+        """
+        if isinstance(getattr(self.model, "status", None), Status):
+            return (condition := _ready(self.model)) is not None and condition is not self._ready
+        ready = status.ready_of(self.status())
+        return ready is not None and (not status.is_ours(ready) or ready != status.ready_of(self.original_status))
+
+    def other_changes(self) -> list[str]:
+        """Return the fields outside the status that have been changed, such as "spec" and "metadata.labels"."""
+        if isinstance(self.model, CustomResource):
+            names = (name for name in self.model.__struct_fields__ if name != "status")
+            if all(getattr(self.model, name) == getattr(self._original, name) for name in names):
+                return []
+        old, new = (
+            _flat(model if isinstance(model, dict) else to_json(model)) for model in (self._original, self.model)
+        )
+        return sorted(
+            name for name in old | new if name != "status" and (old.get(name) or None) != (new.get(name) or None)
+        )
+
+
+def _decode(obj: Object, kind: Kind) -> Any:
+    try:
+        if isinstance(kind, type):
+            return from_object(obj, kind)
+        data = obj.to_dict()
+    except MalformedObjectError as error:
+        # Without the repr of the object: its version would change the message with each write.
+        raise UndecodableObject(str(error).replace(repr(obj), f"cannot decode {obj.key}")) from None
+    return data | {"status": data.get("status") or {}}
+
+
+def _ready(model: object) -> object:
+    part = getattr(model, "status", None)
+    return part.condition(READY) if isinstance(part, Status) else None
+
+
+def _status(model: Any) -> Json:
+    part = model.get("status") if isinstance(model, dict) else getattr(model, "status", None)
+    if isinstance(part, Status | dict) and isinstance(model, CustomResource | dict):
+        return to_json(part)  # saves converting the spec, which may be large
+    return to_json(model).get("status") or {}
+
+
+def _flat(data: Json) -> Json:
+    return {**data, "metadata": None} | {
+        f"metadata.{name}": value for name, value in (data.get("metadata") or {}).items()
+    }

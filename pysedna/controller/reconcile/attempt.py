@@ -1,0 +1,120 @@
+"""`Attempt`: what a controller provides for one reconcile. `Context` is the part of it that users see.
+
+Its client limits each request to the time left and refuses to send any once the reconcile may no longer act: after its
+deadline, or when the manager no longer leads.
+"""
+
+from __future__ import annotations
+
+import copy
+import logging
+import threading
+from collections.abc import Awaitable, Callable, MutableMapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from informers import ObjectKey
+from pysedna.controller.errors import Cancelled
+from pysedna.controller.events.recorder import EventRecorder
+from pysedna.controller.reconcile.caches import Cache, CachedReader
+from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
+from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
+from workqueue import Clock, MonotonicClock
+
+if TYPE_CHECKING:
+    from informers import Client
+
+Gate = Callable[[], None]
+Log = logging.Logger | logging.LoggerAdapter[Any]
+
+
+class ReconcileLog(logging.LoggerAdapter[logging.Logger]):
+    """The log of one reconcile: adds the controller and the key to each message, and to the record as attributes."""
+
+    def __init__(self, logger: logging.Logger, controller: str, key: ObjectKey, reconcile_id: str) -> None:
+        super().__init__(logger, {"controller": controller, "key": str(key), "reconcile_id": reconcile_id})
+        self._controller, self._key = controller, key
+
+    def process(self, msg: Any, kwargs: MutableMapping[str, Any]) -> tuple[str, MutableMapping[str, Any]]:
+        """See `logging.LoggerAdapter`."""
+        prefix = f"{self._controller} {self._key}: ".replace("%", "%%")
+        return super().process(f"{prefix}{msg}", kwargs)
+
+
+def _no_event_loop(awaitable: Awaitable[object], attempt: Attempt) -> object:
+    raise TypeError("only a controller can run a coroutine")
+
+
+@dataclass(eq=False)
+class Attempt:
+    """One reconcile of a key. The attributes that `Context` has too are described there.
+
+    :param unguarded: the manager's client
+    :param on_write: called after each write of a single object
+    :param caches: those of the controller; without them, all reads go to the server
+    :param run_all: sends requests that do not depend on each other
+    :param run_coroutine: blocks until a coroutine has ended on the controller's event loop, and returns its result
+    """
+
+    unguarded: Client
+    stop: threading.Event = field(default_factory=threading.Event)
+    clock: Clock = field(default_factory=MonotonicClock)
+    gate: Gate = lambda: None
+    deadline: float | None = None
+    priority: int = 0
+    reconcile_id: str = ""
+    log: Log = field(default_factory=lambda: logging.getLogger(__name__))
+    recorder: EventRecorder = field(default_factory=lambda: EventRecorder("", lambda event: None))
+    on_write: OnWrite | None = None
+    caches: Sequence[Cache] = ()
+    run_all: RunAll = one_by_one
+    run_coroutine: Callable[[Awaitable[object], Attempt], object] = _no_event_loop
+
+    def __post_init__(self) -> None:
+        self._writes = WritesInFlight()
+        self.reader = CachedReader(self.caches, self.unguarded)
+        self.seen_secrets = self.reader.seen_secrets
+
+    # Created on first use: many reconciles need no client, and it forms a reference cycle with the attempt.
+    @cached_property
+    def client(self) -> Client:
+        """See `Context.client`."""
+        return self.unguarded.wrap(
+            lambda backend: GuardedBackend(backend, self, self._writes, self.on_write, self.reader)
+        )
+
+    def client_for(self, seconds: float) -> Client:
+        """Return `client` with at least `seconds` left even after the deadline, to report a timeout."""
+        if self.deadline is None:
+            return self.client
+        extended = copy.copy(self)
+        extended.deadline = max(self.deadline, self.clock.now() + seconds)
+        vars(extended).pop("client", None)
+        return extended.client
+
+    def close(self) -> None:
+        """Refuse further writes, and block until those under way have returned. Called after the reconcile.
+
+        A cancelled coroutine may leave a write behind on a thread. The next reconcile of the key must not overtake it.
+        """
+        self._writes.close()
+
+    def remaining(self) -> float | None:
+        """See `Context.remaining`."""
+        return None if self.deadline is None else max(0.0, self.deadline - self.clock.now())
+
+    def check(self) -> None:
+        """See `Context.check`."""
+        if self.stop.is_set():
+            raise Cancelled("the manager is stopping")
+        self.check_may_act()
+
+    def check_may_act(self) -> None:
+        """Like `check`, but ignore that the manager is stopping, since a reconcile may finish what it began.
+
+        The client calls this before each request.
+        """
+        if self.remaining() == 0.0:
+            raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)
+        self.gate()

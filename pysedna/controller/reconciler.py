@@ -1,0 +1,76 @@
+"""`Reconciler`, the function of `Manager.controller`, and how a controller calls it."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Awaitable, Callable
+from typing import Any, Protocol, cast
+
+from informers import ObjectKey
+from pysedna.controller.arguments import expect, takes_two_arguments
+from pysedna.controller.context import Context, context_of
+from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.reconcile.caches import Cache, get_live
+from pysedna.controller.reconcile.result import Result
+from pysedna.controller.reconcile.shard import Shard
+
+ReconcileResult = Result | None | Awaitable[Result | None]
+ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]
+
+
+class Reconciler(Protocol):
+    """Brings the world into the state that an object asks for, like controller-runtime's ``reconcile.Reconciler``.
+
+    A reconcile gets a key, not an event: several changes may lead to one call, and a call may come without a change. So
+    read the current state, compare it with the desired one, and write the difference. Running it twice must do no harm.
+
+    A key is never reconciled twice at once; a change during a reconcile leads to another one. With several workers,
+    different keys are reconciled at the same time. A plain function of (key, context) works as well as this protocol,
+    and either may be `async`.
+    """
+
+    def reconcile(self, key: ObjectKey, context: Context, /) -> ReconcileResult:
+        """Reconcile one object. Return None to wait for its next change, or a `Result` to be called again earlier.
+
+        After an exception, the key is retried with backoff.
+
+        :param key: namespace and name of the object, which may no longer exist
+        :param context: the client, deadline and log for this call
+        :raises TemporaryError: to be retried without a traceback in the log
+        :raises TerminalError: not to be retried before the object changes
+        """
+
+
+Reconcile = ReconcileFunction | Reconciler
+
+
+def reconcile_function(reconcile: object, argument: str = "reconcile", first: str = "key") -> ReconcileFunction:
+    """Return the function to call for each key. Raises TypeError if every call of it would fail."""
+    expect(not inspect.isclass(reconcile), argument, "an instance", reconcile)
+    function: Any = getattr(reconcile, "reconcile", reconcile)
+    expect(callable(function), argument, "a function or an object with a method reconcile", reconcile)
+    has_yield = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+    expect(not has_yield, argument, "a function without yield", reconcile)
+    expect(takes_two_arguments(function), argument, f"a function of ({first}, context)", reconcile)
+    return cast(ReconcileFunction, function)
+
+
+class KeyReconciler:
+    """The handler of a `Controller` that calls a `Reconciler`.
+
+    In a `shard`, that is not called for an object that has left `cache` for another shard: it would look deleted.
+    """
+
+    def __init__(self, reconcile: ReconcileFunction, cache: Cache, shard: Shard | None = None) -> None:
+        self._reconcile = reconcile
+        self._cache, self._shard = cache, shard
+
+    def __call__(self, key: ObjectKey, attempt: Attempt) -> ReconcileResult:
+        return None if self._has_moved(key, attempt) else self._reconcile(key, context_of(attempt))
+
+    def _has_moved(self, key: ObjectKey, attempt: Attempt) -> bool:
+        """Whether the object is missing from the cache because it is in another shard, or has only just come back."""
+        if self._shard is None or key in self._cache.informer.lister:
+            return False
+        obj = get_live(attempt.client.resource(self._cache.kind), key)
+        return obj is not None and (not self._shard.has(obj) or self._cache.selects(obj))
