@@ -268,7 +268,7 @@ def test_a_renamed_reconciler_gets_one_warning(owns: list[tuple[str, str]]) -> N
 def test_another_manager_name_warns_of_the_reconcilers_that_it_renames() -> None:
     FILE.write_text('def setup(manager): manager.reconciler(("v1", "Secret"), print)')
     manifests("--name fish")
-    assert 'pass name="secret.fish"' in manifests("--name pond")
+    assert 'pass name="fish.secret"' in manifests("--name pond")
 
 
 def test_a_merge_conflict_in_the_list_of_reconcilers_is_overwritten() -> None:

@@ -89,7 +89,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
         "reconcile: expected a function of (key, context)",
     ),
     "key as text": (lambda: controller().enqueue("ns/one"), "key: expected an ObjectKey, got 'ns/one'"),
-    "child by position": (lambda: Children([OBJ])[0], "index: expected a kind, as in children[Deployment], got 0"),
+    "child by position": (lambda: Children([])[0], "index: expected a kind, as in children[Deployment], got 0"),
     "kind of a watch": (lambda: Watch("Pod", nothing), f"kind: expected {PAIR}"),
     "map of a watch": (lambda: Watch(POD, "ns/one"), "map: expected a function, got 'ns/one'"),
     "kind of owners": (lambda: owners("Pod"), f"kind: expected {PAIR}"),

@@ -152,7 +152,7 @@ def test_each_fault_finds_a_mistake_that_can_be_replayed(fault: str, setup: Setu
 @pytest.mark.parametrize("function", [one_guard, one_guard_async])
 def test_the_report_names_the_step_the_write_the_line_and_the_fault(function: Callable[..., Any]) -> None:
     text = report(operator(function))
-    assert "Step 1 (create)\n  create App/default/a\n  app.example.com reconciles default/a\n    write 1: " in text
+    assert "Step 1 (create)\n  create App/default/a\n  test.app.example.com reconciles default/a\n    write 1: " in text
     line = f"test_convergence.py:{function.__code__.co_firstlineno + 2} in {function.__name__}"
     assert f"{line})\n    FAULT: the controller crashes after write 1\n" in text
 
@@ -248,7 +248,7 @@ def test_an_applied_object_is_created_again_by_the_same_field_manager() -> None:
 def test_a_reconciler_does_not_spin_while_its_cache_lacks_the_latest_status() -> None:
     times: list[float] = []  # simulated ones
     assert_converges(operator(lambda app, context: times.append(time.time())), [create], replay="lost-response:1:1")
-    assert times[2] - times[1] > 0.1
+    assert 2 <= len(times) - 1 <= 3  # after the one of the run without faults
 
 
 def test_an_optional_kind_is_absent_and_foreground_deletion_ends() -> None:

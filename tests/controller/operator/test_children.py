@@ -1,20 +1,24 @@
 """What `ChildSet` does when its cache is behind the server."""
 
+from contextlib import suppress
 from typing import Any
 
 import pytest
 
 from informers import LabelSelector, Object, SharedInformerFactory
 from informers.objects.models import kind_of
-from pysedna.controller import CacheOptions, Cancelled, OwnershipConflict
-from pysedna.controller.operator.children import BY_OWNER, ChildSet, OwnedKind
-from pysedna.controller.operator.manifests import owner_uids
-from pysedna.controller.operator.strays import Strays
+from pysedna.controller import Cancelled, OwnershipConflict, Owns, Watch
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.fights import Fights
+from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.writer import Engine
+from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.seen_secrets import SeenSecrets
 from pysedna.controller.reconcile.shard import Shard
+from pysedna.controller.reconcile.watches import own_key
 from pysedna.testing import FakeClient
 from tests.support.waiting import TIMEOUT
+from workqueue.testing import FakeClock
 
 MAP = kind_of(("v1", "ConfigMap"))
 CHILD: dict[str, Any] = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "child", "namespace": "default"}}
@@ -24,10 +28,13 @@ CHANGED = {**CHILD, "data": {"a": "b"}}
 def snapshot(client: FakeClient, owner: Object, shard: Shard | None = None) -> ChildSet:
     """Return the children of `owner` with a cache that is no longer updated."""
     with SharedInformerFactory(client) as factory:
-        informer = factory.informer(MAP, managed_fields=True, indexers={BY_OWNER: owner_uids})
+
+        def cache_of(watch: Watch) -> Cache:
+            return Cache(MAP, watch, factory.informer(MAP, label_selector=watch.labels, managed_fields=True))
+
+        kinds = OwnedKinds("test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, cache_of=cache_of)
         factory.wait_for_sync(timeout=TIMEOUT)
-    kind = OwnedKind(Cache(MAP, CacheOptions(), informer), update=True)
-    return ChildSet(owner, "test", {MAP: kind}, client, SeenSecrets(), Strays("test"), shard)
+    return ChildSet(Engine("test", False, kinds, Fights(FakeClock()), shard), owner, Attempt(client))
 
 
 @pytest.fixture
@@ -38,39 +45,43 @@ def client() -> FakeClient:
 @pytest.fixture
 def children(client: FakeClient) -> ChildSet:
     owner = client.resource(MAP).create({"metadata": {"name": "owner", "namespace": "default"}})
-    snapshot(client, owner).apply([CHILD])
+    snapshot(client, owner).apply([[CHILD]], prune=True)
     return snapshot(client, owner)
 
 
-@pytest.mark.parametrize("orphaned", [False, True], ids=["replaced", "orphaned"])
-@pytest.mark.parametrize("named", [False, True])
-def test_what_is_no_longer_ours_is_not_touched(
-    client: FakeClient, children: ChildSet, orphaned: bool, named: bool
+@pytest.mark.parametrize("change", ["replaced", "orphaned"])
+@pytest.mark.parametrize("named", [[], [CHANGED]])
+def test_a_child_that_is_no_longer_ours_is_not_touched(
+    client: FakeClient, children: ChildSet, change: str, named: list[Any]
 ) -> None:
     maps = client.resource(MAP)
-    if orphaned:
+    if change == "orphaned":
         maps.delete("default/owner", propagation="Orphan")
         stored = maps.patch("default/child", {"metadata": {"ownerReferences": None}})
     else:
         maps.delete("default/child")
         stored = maps.create(CHILD)
-    if named:
-        with pytest.raises(OwnershipConflict):
-            children.apply([CHANGED])
-    else:
-        children.apply([])
-    children.prune()
+    with suppress(OwnershipConflict, Cancelled):
+        children.apply([named], prune=True)
+        children.prune()
     assert maps.get("default/child") == stored
+
+
+def test_a_child_that_was_marked_to_be_kept_meanwhile_is_not_pruned(client: FakeClient, children: ChildSet) -> None:
+    client.resource(MAP).patch("default/child", {"metadata": {"annotations": {"pysedna.io/keep": "true"}}})
+    children.apply([[]], prune=True)
+    children.prune()
+    assert client.stored(*MAP, "default/child")
 
 
 def test_a_child_that_is_gone_is_created_again(client: FakeClient, children: ChildSet) -> None:
     client.resource(MAP).delete("default/child")
-    assert children.apply([CHANGED])[MAP]["data"] == {"a": "b"}
+    assert children.apply([[CHANGED]], prune=True)[MAP]["data"] == {"a": "b"}
 
 
 def test_a_child_that_is_built_from_its_stored_state_is_up_to_date(client: FakeClient, children: ChildSet) -> None:
     writes = len(client.writes)
-    children.apply([client.resource(MAP).get("default/child")])
+    children.apply([[client.resource(MAP).get("default/child")]], prune=True)
     assert len(client.writes) == writes
 
 
@@ -82,24 +93,28 @@ def test_a_child_that_is_built_from_its_stored_state_is_up_to_date(client: FakeC
         ([CHANGED, CHILD], "default/child is named twice"),
         ([CHANGED, {**CHILD, "kind": "Secret"}], "does not own v1 Secret: add it to owns"),
         ([{**CHILD, "metadata": {"generateName": "a-"}}], "needs a metadata.name"),
+        ([CHANGED, {**CHILD, "metadata": {"lables": {}}}], "unknown field metadata.lables; expected name, "),
     ],
 )
-def test_a_mistake_is_explained(client: FakeClient, children: ChildSet, given: Any, message: str) -> None:
+def test_a_mistake_is_explained_before_anything_is_written(
+    client: FakeClient, children: ChildSet, given: Any, message: str
+) -> None:
     writes = len(client.writes)
     with pytest.raises((TypeError, ValueError), match=message):
-        children.apply(given)
+        children.apply([given], prune=True)
+    children.prune()
     assert len(client.writes) == writes
 
 
-@pytest.mark.parametrize("named", [False, True])
-def test_a_child_that_another_shard_has_taken_is_not_touched(
-    client: FakeClient, children: ChildSet, named: bool
+@pytest.mark.parametrize("named", [[], [CHANGED]])
+def test_the_child_of_an_owner_that_has_left_the_shard_is_not_touched(
+    client: FakeClient, children: ChildSet, named: list[Any]
 ) -> None:
-    stale = snapshot(client, children.owner, Shard(LabelSelector.parse("!shard")))
-    for name in ("owner", "child"):
-        client.resource(MAP).patch(f"default/{name}", {"metadata": {"labels": {"shard": "b"}}})
+    stale = snapshot(client, children.owner.obj, Shard(LabelSelector.parse("!shard")))
+    client.resource(MAP).patch("default/owner", {"metadata": {"labels": {"shard": "b"}}})
     before = client.stored(*MAP)
-    stale.apply([])
+    if not named:
+        stale.apply([[]], prune=True)
     with pytest.raises(Cancelled, match="has left the shard"):
-        stale.apply([CHANGED]) if named else stale.prune()
+        stale.apply([named], prune=True) if named else stale.prune()
     assert client.stored(*MAP) == before

@@ -37,5 +37,5 @@ def test_the_exception_of_the_reconcile_is_raised(client: FakeClient) -> None:
 
 
 def test_an_unknown_controller_is_refused(client: FakeClient) -> None:
-    with pytest.raises(ValueError, match=r"one of \['configmap.test'\], not 'other'"):
+    with pytest.raises(ValueError, match=r"one of \['test.configmap'\], not 'other'"):
         reconcile_once(add_reconciler, client, "default/a", name="other")

@@ -24,7 +24,7 @@ from pysedna.controller import (
     Watch,
     crd,
 )
-from pysedna.controller.operator import loop_guard
+from pysedna.controller.children import fights
 from pysedna.testing import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
@@ -219,13 +219,13 @@ def test_a_child_that_is_only_kept_does_not_come_back_if_it_is_deleted_during_th
     assert world.names(MAP) == {"unrelated", "y"}
 
 
-def test_an_object_of_another_is_refused_and_nothing_is_deleted_until_all_has_succeeded(world: World) -> None:
+def test_an_object_of_another_is_refused_and_the_child_that_it_should_replace_stays(world: World) -> None:
     foreign = world.create(MAP, "taken")
     children = {1: [child(MAP, "old")], 2: [child(MAP, "taken"), child(MAP, "new"), child(SECRET)], 3: []}
     world.start(applying(children.__getitem__), MAP, SECRET)
     world.status()
     assert "already exists and does not belong to App" in world.resize(2)["conditions"][0]["message"]
-    assert (world.names(MAP), world.names(SECRET)) == ({"old", "taken", "new"}, set())
+    assert (world.names(MAP), world.names(SECRET)) == ({"old", "taken", "new"}, {"a"})
     old = world.get(MAP, name="old")
     world.create(MAP, "copy", {"labels": old.labels, "annotations": old.annotations})
     eventually(lambda: world.controller.caches[1].informer.lister.get(f"{world.namespace}/copy"))
@@ -234,10 +234,10 @@ def test_an_object_of_another_is_refused_and_nothing_is_deleted_until_all_has_su
     assert world.get(MAP, name="taken") == foreign
 
 
-def test_children_stay_after_an_exception_a_caught_failure_or_no_call(world: World) -> None:
+def test_children_stay_after_an_exception_a_caught_mistake_or_an_early_return(world: World) -> None:
     def reconcile(app: App, context: Context) -> None:
         if app.spec.size == 1:
-            context.apply_children([child(MAP, "first")])
+            context.apply_children([child(MAP, "first")], prune=False)
             context.apply_children([child(MAP, "second")])
         elif app.spec.size == 2:
             context.apply_children([])
@@ -245,9 +245,15 @@ def test_children_stay_after_an_exception_a_caught_failure_or_no_call(world: Wor
         elif app.spec.size == 3:
             with suppress(ValueError):
                 context.apply_children([child(SECRET)])
+        elif app.spec.size == 4:
+            context.apply_children([child(MAP, "first")], prune=False)
+        elif app.spec.size == 5:
+            context.apply_children([child(MAP, "first")])
+            with pytest.raises(ValueError, match="add prune=False to all calls but the last"):
+                context.apply_children([child(MAP, "second")])
 
     world.start(reconcile, MAP)
-    for size in (1, 2, 3, 4):
+    for size in (1, 2, 3, 4, 5, 6):
         world.resize(size)
         assert world.names(MAP) == {"first", "second"}
 
@@ -256,7 +262,7 @@ def test_a_change_of_an_immutable_field_says_what_to_do(world: World) -> None:
     world.start(applying(lambda size: [workload(str(size))]), DEPLOYMENT)
     old = world.get(DEPLOYMENT)
     message = world.resize(2)["conditions"][0]["message"]
-    assert "delete it so that it is created again" in message
+    assert "undo the change" in message
     assert "spec.selector" in message
     world.resource(DEPLOYMENT).delete(old.key)
     world.get(APP, lambda app: app["status"]["conditions"][0]["status"] == "True")
@@ -282,7 +288,7 @@ def test_children_without_an_owner_reference_are_removed_by_the_finalizer(world:
 
 def test_an_object_stays_until_its_async_finalize_is_done(world: World) -> None:
     async def reconcile(app: App, context: Context) -> None:
-        assert app.metadata.finalizers == ["pysedna.io/app.operator.example.com"]
+        assert app.metadata.finalizers == ["pysedna.io/test.app.operator.example.com"]
         app.status.size = len((await context.apply_children_async([child(MAP)]))[MAP, "a"].owner_references)
 
     async def finalize(app: App, context: Context) -> Result | None:
@@ -422,7 +428,7 @@ def test_two_reconcilers_fight_neither_over_a_child_nor_over_the_condition(world
     before = world.get(MAP)
     backoff = ItemExponentialFailureRateLimiter[ObjectKey](3600, 3600)
     second = world.manager.reconciler(App, reconcile, owns=[MAP], name="second", rate_limiter=backoff)
-    assert "belongs to the reconciler app.operator.example.com" in eventually(lambda: second.status().last_error)
+    assert "belongs to the reconciler test.app.operator.example.com" in eventually(lambda: second.status().last_error)
     world.get(APP, lambda app: app["status"]["conditions"][0]["status"] == "True")
     world.status(world.create(APP, "b", spec={}).name)
     assert (second.queue.num_requeues(before.key), world.get(MAP)) == (1, before)
@@ -448,6 +454,7 @@ def test_the_values_of_secrets_are_not_logged_with_a_failure(world: World, caplo
         raise RuntimeError(value) from KeyError(value)
 
     world.start(reconcile, SECRET)
+    world.status(world.create(APP, "b", spec={}).name)
     eventually(lambda: "traceback logged before" in caplog.text)
     assert "KeyError: '[redacted]'" in caplog.text
     assert value not in caplog.text + world.controller.status().last_error
@@ -501,11 +508,11 @@ def test_orphaning_keeps_the_children_without_an_owner_reference(world: World, d
 
 
 def test_a_child_that_changes_in_every_reconcile_is_slowed_down(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loop_guard, "INTERVAL", 3600)
+    monkeypatch.setattr(fights, "FIRST_DELAY", 3600)
     numbers = map(str, itertools.count(1))
     world.start(applying(lambda size: [child(MAP, data={"number": next(numbers)})] * size), MAP)
-    eventually(lambda: world.controller.status().runs > loop_guard.STREAK)
-    assert world.get(MAP)["data"] == {"number": str(loop_guard.STREAK)}
+    eventually(lambda: world.controller.status().runs > fights.ROUNDS + 1)
+    assert world.get(MAP)["data"] == {"number": str(fights.ROUNDS + 1)}
     assert [event.reason for _, event in world.manager.recent_events()] == ["ChildKeepsChanging"]
     assert world.resize(0)["size"] == 0
 

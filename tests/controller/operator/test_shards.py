@@ -6,15 +6,11 @@ from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
-from informers import ConflictError, LabelSelector, Object, ObjectKey
+from informers import ObjectKey
 from informers.rest.request import Backend, Request
 from pysedna.controller import CacheOptions, Context, LeaderElection, Manager, Owns, Watch, named_by
-from pysedna.controller.operator.manifests import with_shard_labels
 from pysedna.controller.reconcile.controller import ControllerStatus
-from pysedna.controller.reconcile.shard import Shard
 from pysedna.testing import FakeClient
 from pysedna.testing.permissions import AccessLog
 from tests.support.managers import RunningManager
@@ -112,9 +108,9 @@ class World:
         finally:
             resume.set()
 
-    def children(self) -> dict[str, tuple[str, str | None]]:
-        """Return the uid and shard label of each child."""
-        return {obj.name: (obj.uid, obj.labels.get("shard")) for obj in self.client.stored(*MAP)}
+    def children(self) -> dict[str, str]:
+        """Return the uid of each child."""
+        return {obj.name: obj.uid for obj in self.client.stored(*MAP)}
 
     def cached(self, selector: str) -> list[set[str]]:
         """Return the names in each cache of a shard."""
@@ -136,23 +132,7 @@ def world() -> Iterator[World]:
         yield World(stack)
 
 
-LABELS = st.dictionaries(st.sampled_from("xyz"), st.sampled_from("12"))
-TERMS = st.lists(st.sampled_from(["x=1", "x!=1", "!x", "y", "y notin (1,2)", "y in (1,2)", "z>1"]), min_size=1)
-
-
-@given(TERMS, LABELS, LABELS)
-def test_a_selector_matches_a_child_if_and_only_if_it_matches_the_owner(
-    terms: list[str], of_owner: dict[str, str], of_child: dict[str, str]
-) -> None:
-    shard = Shard(LabelSelector.parse(",".join(terms)))
-    owner, child = (Object.from_dict({"metadata": {"name": "a", "labels": each}}) for each in (of_owner, of_child))
-    applied = with_shard_labels(child.to_dict(), owner, shard.keys)["metadata"]["labels"]
-    patched = {key: value for key, value in (of_child | shard.label_patch(child, owner)).items() if value}
-    assert applied == patched
-    assert shard.selector.matches(applied) == shard.has(owner)
-
-
-def test_a_shard_caches_only_its_objects_and_their_children(world: World) -> None:
+def test_a_shard_caches_only_its_objects_but_all_children(world: World) -> None:
     shards = {"shard=a": "a", "shard in (b,c)": "c", "shard notin (a,b,c)": None}
     for shard in shards.values():
         world.create(shard, f"child-{shard}".lower(), name=f"app-{shard}".lower())
@@ -160,7 +140,9 @@ def test_a_shard_caches_only_its_objects_and_their_children(world: World) -> Non
     for selector, shard in shards.items():
         world.wait_for(selector, ObjectKey("default", f"app-{shard}".lower()))
     names = [str(shard).lower() for shard in shards.values()]
-    eventually(lambda: [*map(world.cached, shards)] == [[{f"app-{name}"}, {f"child-{name}"}] for name in names])
+    eventually(
+        lambda: [*map(world.cached, shards)] == [[{f"app-{name}"}, {f"child-{n}" for n in names}] for name in names]
+    )
 
 
 @pytest.mark.parametrize("update", [True, False])
@@ -175,9 +157,8 @@ def test_an_object_that_moves_keeps_its_children_and_is_not_finalized(
     before = world.children()
     world.move(new)
     world.wait_for(target)
-    assert world.children() == {name: (uid, new) for name, (uid, _) in before.items()}
-    assert world.cached(target) == [{"app"}, {"near", "far"}]
-    eventually(lambda: world.cached(source) == [set(), set()])
+    assert world.children() == before
+    eventually(lambda: world.cached(source)[0] == set())
     assert not world.finalized
 
 
@@ -195,7 +176,7 @@ def test_a_shard_sees_all_children_in_its_first_reconcile_even_if_the_old_one_is
     world.start(old)
     world.wait_for(old)
     world.stop(old)
-    uid, _ = world.children()["kept"]
+    uid = world.children()["kept"]
     if running:
         world.create("b", name="resident")
         world.start("shard=b")
@@ -206,10 +187,10 @@ def test_a_shard_sees_all_children_in_its_first_reconcile_even_if_the_old_one_is
         world.start("shard=b")
     world.wait_for("shard=b")
     assert seen["app"] == {"kept", "dropped", "far"}
-    assert world.children() == {"kept": (uid, "b")}
+    assert world.children() == {"kept": uid}
 
 
-def test_a_restart_costs_one_list_per_kind_of_child_and_no_write(world: World) -> None:
+def test_a_restart_costs_no_request_besides_those_of_the_caches(world: World) -> None:
     keys = [ObjectKey("default", f"app-{number}") for number in range(5)]
     for key in keys:
         world.create("a", key.name, name=key.name)
@@ -221,22 +202,10 @@ def test_a_restart_costs_one_list_per_kind_of_child_and_no_write(world: World) -
     world.start("shard=a")
     eventually(lambda: world.status("shard=a").runs >= len(keys))
     sent = [(action.verb, action.kind) for action in world.client.actions if action.verb != "watch"]
-    assert sorted(sent) == [("list", "App"), ("list", "ConfigMap"), ("list", "ConfigMap")]  # two fill the caches
+    assert sorted(sent) == [("list", "App"), ("list", "ConfigMap")]
 
 
-@pytest.mark.parametrize(("running", "down"), [("shard=a", "shard=b"), ("shard=b", "shard=a")])
-def test_either_shard_moves_the_children_and_a_conflict_is_not_a_failure(world: World, running: str, down: str) -> None:
-    world.create("a", "one", "two")
-    world.start(running, down)
-    world.wait_for("shard=a")
-    world.stop(down)
-    world.client.fail_next("patch", "ConfigMap", ConflictError("changed"))
-    world.move("b")
-    eventually(lambda: [shard for _, shard in world.children().values()] == ["b", "b"])
-    assert world.status(running).failures == 0
-
-
-@pytest.mark.parametrize("stale", [["one"], ["new"], []], ids=["take back", "create", "status"])
+@pytest.mark.parametrize("stale", [["one"], ["new"], []], ids=["prune one", "create", "prune all"])
 def test_a_reconcile_that_outlasts_a_move_writes_nothing(world: World, stale: list[str]) -> None:
     world.create("a", "one", "two")
     world.start("shard=a", "shard=b")
@@ -244,7 +213,7 @@ def test_a_reconcile_that_outlasts_a_move_writes_nothing(world: World, stale: li
     with world.paused("shard=a", *stale):
         world.move("b", "one", "two")
         world.wait_for("shard=b")
-        eventually(lambda: world.cached("shard=a") == [set(), set()])
+        eventually(lambda: world.cached("shard=a")[0] == set())
         before = world.client.stored(*MAP), world.client.stored(*APP)
     world.stop("shard=a")  # waits for the reconcile
     assert (world.client.stored(*MAP), world.client.stored(*APP)) == before
@@ -261,17 +230,7 @@ def test_the_old_shard_leaves_the_status_to_a_new_one_that_is_down(world: World)
     assert world.client.stored(*APP) == before
 
 
-def test_a_shard_that_starts_sends_on_the_children_of_objects_that_have_left(world: World) -> None:
-    world.create("a", "child")
-    world.start("shard=a")
-    world.wait_for("shard=a")
-    world.stop("shard=a")
-    world.move("b")
-    world.start("shard=a")
-    eventually(lambda: world.children()["child"][1] == "b")
-
-
-def test_a_child_that_the_old_shard_creates_too_late_is_sent_on_and_pruned(world: World) -> None:
+def test_a_child_that_the_old_shard_creates_too_late_is_pruned(world: World) -> None:
     world.create("a")
     world.start("shard=a", "shard=b")
     world.wait_for("shard=a")
@@ -312,36 +271,15 @@ def test_an_object_that_no_shard_selects_keeps_its_children_until_one_does(world
     world.create("a", "child")
     world.start("shard=a", owns=Owns(MAP, [lambda event: False]), predicates=[lambda event: event.old is None])
     world.wait_for("shard=a")
-    uid, _ = world.children()["child"]
+    uid = world.children()["child"]
     world.move("none")
-    eventually(lambda: world.children() == {"child": (uid, "none")})
+    eventually(lambda: world.cached("shard=a")[0] == set())
     world.move("a", "child", "new")
     world.wait_for("shard=a")
-    assert (world.children()["child"], world.finalized) == ((uid, "a"), set())
+    assert (world.children()["child"], world.finalized) == (uid, set())
 
 
-@pytest.mark.parametrize(("selector", "shard", "edit"), [("shard=a", "a", None), ("!shard", None, "b")])
-def test_an_edited_shard_label_of_a_child_is_restored(
-    world: World, selector: str, shard: str | None, edit: str | None
-) -> None:
-    world.create(shard, "child")
-    world.start(selector)
-    world.wait_for(selector)
-    before = world.children()
-    world.maps.patch("default/child", {"metadata": {"labels": {"shard": edit}}})
-    eventually(lambda: world.children() == before)
-
-
-def test_a_child_cannot_have_its_own_value_for_a_shard_label(world: World) -> None:
-    child = config_map("child")
-    child["metadata"]["labels"] = {"shard": "b"}
-    world.before_apply["shard=a"] = lambda app, context: context.apply_children([child])
-    world.create("a")
-    world.start("shard=a")
-    eventually(lambda: "default/child cannot have the label shard=b" in world.status("shard=a").last_error)
-
-
-def test_only_the_reconciled_kind_and_applied_children_are_filtered() -> None:
+def test_only_the_reconciled_kind_is_filtered() -> None:
     manager = Manager(FakeClient(kinds=[APP]), name="test", selector="shard=a", http=None)
     watches = [Watch(SECRET, named_by("spec.secret")), Watch(APP, lambda app: [])]
     cache = CacheOptions(labels="tier=web")
@@ -351,7 +289,7 @@ def test_only_the_reconciled_kind_and_applied_children_are_filtered() -> None:
         manager.reconciler(APP, lambda app, context: None, owns=[MAP], name="all", needs_leadership=False),
     ]
     assert [[cache.options.labels for cache in controller.caches] for controller in controllers] == [
-        ["shard=a", "shard=a,pysedna.io/controller=high", None, None],
+        ["shard=a", "pysedna.io/controller=high", None, None],
         ["shard=a,tier=web", None, None, None],
         [None, "pysedna.io/controller=all"],
     ]
@@ -417,20 +355,6 @@ def test_an_object_that_comes_back_brings_the_children_that_it_got_elsewhere(wor
     world.move("b", "dropped")
     world.wait_for("shard=b")
     world.stop("shard=b")
-    eventually(lambda: world.cached("shard=a") == [set(), set()])
+    eventually(lambda: world.cached("shard=a")[0] == set())
     world.move("a", "new")
     eventually(lambda: world.children().keys() == {"new"})
-
-
-def test_finalizing_finds_a_child_that_a_killed_shard_has_not_sent_on(world: World) -> None:
-    world.create("b", "other/far")
-    world.start("shard=b")
-    world.wait_for("shard=b")
-    (far,) = world.client.stored(*MAP)
-    metadata = {"name": "late", "namespace": "other", "annotations": dict(far.annotations)}
-    metadata["labels"] = {**far.labels, "shard": "a"}
-    world.maps.apply({**config_map(""), "metadata": metadata}, field_manager="app.example.com")
-    world.maps.create({"metadata": {**metadata, "name": "copy"}})
-    world.apps.delete(KEY)
-    eventually(lambda: not world.client.stored(*APP))
-    assert {name: shard for name, (_, shard) in world.children().items()} == {"copy": "a"}

@@ -2,12 +2,13 @@
 
 import pytest
 
-from pysedna.controller.operator.status import REPORTED_FIELDS, Failure, Json, with_changes, with_report
+from pysedna.controller.operator.status import REPORTED_FIELDS, Json, Report, Verdict, with_report
+from pysedna.controller.util.changes import with_changes
 
 READY = {"type": "Ready", "status": "True", "reason": "Running", "message": ""}
 FAILED = {"type": "Ready", "status": "False", "reason": "ReconcileFailed", "message": "no"}
 FOREIGN = {"type": "Audited", "status": "True"}
-FAILURE = Failure("ReconcileFailed", "no")
+FAILURE = Verdict("ReconcileFailed", "no")
 
 
 def dated(condition: Json, generation: int = 1, time: str = "then") -> Json:
@@ -43,9 +44,21 @@ def test_only_what_the_function_has_changed_is_changed(stored: Json, before: Jso
     ],
 )
 def test_conditions_are_dated(
-    stored: list[Json], returned: list[Json], failure: Failure | None, expected: list[Json]
+    stored: list[Json], returned: list[Json], failure: Verdict | None, expected: list[Json]
 ) -> None:
     status = with_report(
-        {"conditions": returned}, {"conditions": stored}, failure, fields=REPORTED_FIELDS, generation=2, now="now"
+        {"conditions": returned},
+        {"conditions": stored},
+        Report("test", failure),
+        fields=REPORTED_FIELDS,
+        generation=2,
+        now="now",
     )
     assert status == {"conditions": expected, "observedGeneration": 2}
+
+
+def test_a_changed_list_item_keeps_its_unknown_fields_and_a_new_one_gets_none() -> None:
+    stored = [{"type": "A", "status": "False", "severity": "Info"}, {"type": "B", "severity": "Error"}]
+    before = [{"type": "A", "status": "False"}, {"type": "B"}]
+    after = [{"type": "A", "status": "True"}, {"type": "C"}]
+    assert with_changes(stored, before, after) == [{"type": "A", "status": "True", "severity": "Info"}, {"type": "C"}]

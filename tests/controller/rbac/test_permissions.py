@@ -61,7 +61,7 @@ def derived(setup: Setup, *crds: dict[str, Any], **options: Any) -> set[str]:
     return lines(permissions)
 
 
-READ, EVENTS, STATUS = "get,list,watch apps", "create,patch events", "update apps/status"
+READ, EVENTS, STATUS = "get,list,watch apps", "create,patch events", "patch apps/status"
 CHILD, BLOCK = "get,list,watch,create,patch,delete", "update apps/finalizers"
 CASES: dict[str, tuple[Setup, set[str]]] = {
     "nothing": (lambda manager: None, set()),

@@ -11,6 +11,8 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.controller import Context, Controller, Manager, NotLeading, Result, RunnableFailed, ShutdownTimeout
+from pysedna.controller.context import context_of
+from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.event_loop import EventLoop
 from pysedna.testing import FakeClient
 from tests.support.managers import RunManager
@@ -175,11 +177,11 @@ def test_a_run_is_cancelled_when_the_lease_is_lost() -> None:
         if lost.is_set():
             raise NotLeading("lost")
 
-    context = Context(client=FakeClient(), stop=threading.Event(), clock=FakeClock(), gate=gate)
+    attempt = Attempt(FakeClient(), clock=FakeClock(), gate=gate)
     threading.Thread(target=lambda: waiting.begun.wait(WAIT) and lost.set()).start()
     loop = EventLoop("test", threads=1)
     with pytest.raises(NotLeading):
-        loop.run(waiting.reconcile(ObjectKey("", "one"), context), context)
+        loop.run(waiting.reconcile(ObjectKey("", "one"), context_of(attempt)), attempt)
     assert waiting.cleaned_up.is_set()
     loop.close()
 

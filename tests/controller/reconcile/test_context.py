@@ -10,6 +10,7 @@ import pytest
 from informers import Client, ObjectKey, ResourceInfo
 from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context
+from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 
@@ -35,7 +36,7 @@ REQUESTS: dict[str, Callable[..., Any]] = {
 @pytest.mark.parametrize("method", WRITES)
 def test_a_write_is_reported_unless_it_is_a_dry_run(method: str) -> None:
     on_write = Mock()
-    maps = Context(FakeClient(STORED), on_write=on_write).client.resource(KIND)
+    maps = Attempt(FakeClient(STORED), on_write=on_write).client.resource(KIND)
     WRITES[method](maps, dry_run=True)
     stored = WRITES[method](maps)
     on_write.assert_called_once_with(KIND, stored.key, stored)
@@ -43,7 +44,7 @@ def test_a_write_is_reported_unless_it_is_a_dry_run(method: str) -> None:
 
 def test_a_deletion_is_reported_unless_it_is_a_dry_run() -> None:
     on_write = Mock()
-    maps = Context(FakeClient(STORED), on_write=on_write).client.resource(KIND)
+    maps = Attempt(FakeClient(STORED), on_write=on_write).client.resource(KIND)
     uid = maps.get(KEY).uid
     maps.delete(KEY, dry_run=True)
     maps.delete(KEY, uid=uid)

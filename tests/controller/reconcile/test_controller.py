@@ -15,6 +15,7 @@ from informers import InformerStopped, ObjectKey, SharedInformer, Timeout
 from informers.testing import FakeListWatch
 from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context, Controller, Watch
+from pysedna.controller.context import context_of
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.watches import own_key
 from pysedna.testing import FakeClient
@@ -35,7 +36,7 @@ class Harness:
         self.calls: SimpleQueue[tuple[ObjectKey, Context]] = SimpleQueue()
         self.controller = Controller(
             "pods",
-            lambda key, context: self.calls.put((key, context)),
+            lambda key, attempt: self.calls.put((key, context_of(attempt))),
             [(Watch(("v1", "Pod"), own_key), self.informer)],
             client=FakeClient(),
             queue=WorkQueue(clock=self.clock),

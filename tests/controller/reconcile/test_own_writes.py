@@ -9,6 +9,7 @@ import pytest
 
 from informers import GroupVersionKind, Indexer, InformerStopped, Object, ObjectKey, Timeout
 from pysedna.controller import CacheOptions, Cancelled, Context, Manager, Result, owner_reference
+from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.own_writes import RECENT, OwnWrites
 from pysedna.testing import FakeClient
@@ -218,7 +219,7 @@ def test_the_client_of_a_run_records_its_writes() -> None:
         recorded.append((kind[1], str(target), "gone" if stored is None else stored.resource_version))
 
     client = FakeClient()
-    context = Context(client, on_write=on_write)
+    context = Attempt(client, on_write=on_write)
     maps = context.client.resource_by_plural("v1", "configmaps")
     maps.create({"metadata": {"name": "not", "namespace": "ns"}}, dry_run=True)
     created = maps.create({"metadata": {"name": "a", "namespace": "ns", "finalizers": ["example.com/wait"]}})
@@ -246,7 +247,7 @@ def test_a_terminating_object_is_not_taken_for_gone(kind: tuple[str, str], metad
     client = FakeClient()
     key = client.resource(kind).create({"metadata": {"name": "a", **metadata}, "spec": spec}).key
     client.resource(kind).delete(key)
-    context = Context(client, on_write=lambda kind, target, stored, uid="": recorded.append(stored))
+    context = Attempt(client, on_write=lambda kind, target, stored, uid="": recorded.append(stored))
     patched = context.client.resource(kind).patch(key, {"metadata": {"labels": {"a": "b"}}})
     assert [stored and stored.resource_version for stored in recorded] == [patched.resource_version]
 
@@ -259,7 +260,7 @@ def test_a_run_ends_after_the_last_write_that_it_has_sent() -> None:
         sent.set()
         answered.wait(WAIT)
 
-    context = Context(FakeClient(), on_write=on_write)
+    context = Attempt(FakeClient(), on_write=on_write)
     maps, body = context.client.resource("v1", "ConfigMap"), {"metadata": {"name": "a", "namespace": "ns"}}
     threads = [
         threading.Thread(target=lambda: maps.create(body)),
@@ -278,7 +279,7 @@ def test_a_run_ends_after_the_last_write_that_it_has_sent() -> None:
 
 
 def test_a_client_that_is_first_used_after_its_run_does_not_write() -> None:
-    context = Context(FakeClient())
+    context = Attempt(FakeClient())
     context.close()
     with pytest.raises(Cancelled, match="the reconcile has ended"):
         context.client.resource("v1", "ConfigMap").delete("ns/a")

@@ -16,22 +16,23 @@ from tests.support.managers import RunManager
 from tests.support.waiting import eventually
 
 
-def test_retries_that_fail_in_the_same_way_log_one_traceback(run: RunManager, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_failure_is_logged_when_it_changes_and_its_traceback_only_once(
+    run: RunManager, caplog: pytest.LogCaptureFixture
+) -> None:
     def reconcile(key: ObjectKey, context: Context) -> None:
-        raise KeyError(controller.status().runs)
+        raise KeyError(f"{'ab'[controller.status().runs > 2]}{controller.status().runs}")
 
     config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}}
     manager = Manager(FakeClient(config_map), name="m", http=None)
     controller = manager.controller("maps", ("v1", "ConfigMap"), reconcile)
     run(manager)
-    eventually(lambda: controller.status().runs >= 3)
-    first, *later = [record for record in caplog.records if record.levelno == logging.ERROR]
+    eventually(lambda: controller.status().runs >= 7)
+    first, later = [record for record in caplog.records if record.levelno == logging.ERROR]
     assert first.exc_info
-    assert first.getMessage() == "maps ns/one: reconcile failed and will be retried: KeyError: 0"
-    assert later
-    assert not any(record.exc_info for record in later)
-    assert later[0].getMessage().startswith("maps ns/one: reconcile failed and will be retried: KeyError: 1 (File ")
-    assert later[0].getMessage().endswith("in reconcile; traceback logged before)")
+    assert first.getMessage() == "maps ns/one: reconcile failed and will be retried: KeyError: 'a0'"
+    assert not later.exc_info
+    assert later.getMessage().startswith("maps ns/one: reconcile failed and will be retried: KeyError: 'b3' (File ")
+    assert later.getMessage().endswith("in reconcile; traceback logged before)")
 
 
 def caught(call: Callable[[], object]) -> Exception:
