@@ -83,7 +83,7 @@ def _traits(source: Path, plural: str) -> list[str]:
 
 def _types(source: Path, roots: list[str]) -> str:
     """Return the types of these kinds and of their fields, one per line."""
-    table = json.loads(go("run", "-trimpath", "-buildvcs=false", "./types", f"{source}/api/openapi-spec/v3", *roots))
+    table = json.loads(go("run", "./types", f"{source}/api/openapi-spec/v3", *roots))
     parts = [
         f"{json.dumps(part)}: {{\n"
         + ",\n".join(f"{json.dumps(name)}: {json.dumps(value)}" for name, value in table[part].items())

@@ -56,7 +56,7 @@ def build_program(tmp_path_factory: pytest.TempPathFactory) -> Build:
 
     def build(*command: str, package: str) -> Path:
         path = folder / Path(package).name
-        go(*command, "-trimpath", "-buildvcs=false", "-o", str(path), package)
+        go(*command, "-o", str(path), package)
         return path
 
     return build

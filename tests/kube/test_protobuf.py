@@ -15,7 +15,7 @@ EACH = 50
 
 
 def test_random_objects_have_the_json_form_that_go_gives_them() -> None:
-    lines = go("run", "-trimpath", "-buildvcs=false", "./encode", str(EACH)).splitlines()
+    lines = go("run", "./encode", str(EACH)).splitlines()
     assert len(lines) >= 20 * EACH
     for line in lines:
         data, text = line.split("\t")

@@ -28,7 +28,7 @@ pytestmark = [
 def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The program, built once for all tests of the session."""
     path = tmp_path_factory.mktemp("clientgo") / "clientgo"
-    go("build", "-trimpath", "-buildvcs=false", "-o", str(path), ".", module=MODULE)
+    go("build", "-o", str(path), ".", module=MODULE)
     return path
 
 
