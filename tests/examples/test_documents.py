@@ -39,7 +39,8 @@ def cases() -> Iterator[Any]:
         blocks = [] if page in WITH_THEIR_OWN_TEST else list(python_blocks(document.read_text()))
         real = [block for block in blocks if "ControlPlane()" in block]
         if others := [block for block in blocks if block not in real]:
-            yield pytest.param(page, others, id=page)
+            searches = any("assert_round_trips(" in block for block in others)
+            yield pytest.param(page, others, id=page, marks=[pytest.mark.slow] if searches else [])
         for number, block in enumerate(real, 1):
             yield pytest.param(page, [block], id=f"{page}-{number}", marks=pytest.mark.kube)
 

@@ -114,6 +114,7 @@ def test_an_exception_is_shown_and_a_strategy_avoids_it() -> None:
     assert_round_trips(numbers, strategies={v1: digits, v2: digits}, max_examples=10)
 
 
+@pytest.mark.slow
 def test_objects_that_break_a_rule_are_not_tried() -> None:
     v1, v2 = versions(Annotated[int, rule("self >= 0", "negative")])
     assert_round_trips(copying(v1, v2, abs), max_examples=20)

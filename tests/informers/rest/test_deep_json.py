@@ -14,7 +14,8 @@ from informers import MalformedResponseError, ObjectKey
 from informers.rest.decoder import Malformed, ObjectDecoder
 from informers.rest.deep_json import elements, fields
 
-ABYSS = b"[" * 500_000 + b"]" * 500_000  # Python 3.14 uses the whole stack, which holds over 100,000 levels
+DEPTH = 500_000 if sys.version_info >= (3, 14) else 30_000  # 3.14 uses the whole stack, which holds over 100,000 levels
+ABYSS = b"[" * DEPTH + b"]" * DEPTH
 META = b'{"namespace":"ns","name":"deep","uid":"u","resourceVersion":"7"}'
 DEEP = b'{"metadata":' + META + b',"spec":' + ABYSS + b"}"
 
