@@ -15,7 +15,6 @@ import secrets
 import signal
 import subprocess
 import sys
-import threading
 from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -31,6 +30,9 @@ from pysedna.localcluster.controllers import setup_nodes
 from pysedna.testing import BinariesMissingError, Cluster, ControlPlane, Settings, self_signed
 from pysedna.testing.control_plane.binaries import cache_directory
 from tests.support.managers import RunningManager
+from tests.support.ports import reserve_port
+from tests.support.request_time import RequestTime
+from tests.support.threads import Threads
 
 pytest_plugins = ["tests.support.browser", "pysedna.pytest_plugin"]
 collect_ignore = ["e2e"]  # boots a virtual machine, so it runs only when it is named
@@ -91,21 +93,29 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
 
 
 @pytest.fixture
-def living_threads(monkeypatch: pytest.MonkeyPatch) -> Callable[[], list[str]]:
-    """living_threads() -> the names of the threads that this test started, directly or not, and that are still alive.
+def own_threads() -> Iterator[Threads]:
+    """The threads that this test starts."""
+    with Threads() as threads:
+        yield threads
 
-    Unlike `threading.enumerate()` it leaves out those of shared clusters, which come and go.
-    """
-    family = [threading.current_thread()]
-    start = threading.Thread.start
 
-    def start_and_note(thread: threading.Thread) -> None:
-        if threading.current_thread() in family:
-            family.append(thread)
-        start(thread)
+@pytest.fixture
+def living_threads(own_threads: Threads) -> Callable[[], list[str]]:
+    """living_threads() -> the names of the threads that this test started and that are still alive."""
+    return lambda: [thread.name for thread in own_threads.living()]
 
-    monkeypatch.setattr(threading.Thread, "start", start_and_note)
-    return lambda: [thread.name for thread in family[1:] if thread.is_alive()]
+
+@pytest.fixture
+def request_time(monkeypatch: pytest.MonkeyPatch, own_threads: Threads) -> RequestTime:
+    """Stops the time for the deadlines of this test's requests."""
+    return RequestTime(monkeypatch, own_threads)
+
+
+@pytest.fixture
+def reserved_port() -> Iterator[int]:
+    """A port of 127.0.0.1 that is this test's alone, and refuses connections until the test starts a server there."""
+    with reserve_port() as port:
+        yield port
 
 
 @pytest.fixture(scope="session")

@@ -20,6 +20,7 @@ from leaderelection import LeaderElector, LeaseLock, NotLeading
 from pysedna.controller import Manager, errors
 from pysedna.controller.manager.signals import on_signals
 from pysedna.localcluster import LocalCluster
+from tests.support.ports import reserve_port
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 FORK = multiprocessing.get_context("fork")
@@ -32,8 +33,8 @@ def named(name):
 
 
 @pytest.fixture
-def cluster():
-    with LocalCluster(controllers=False) as cluster:
+def cluster(reserved_port):
+    with LocalCluster(controllers=False, port=reserved_port) as cluster:
         cluster.client.resource(KIND).create(named("a"))
         yield cluster
 
@@ -199,9 +200,9 @@ def test_a_child_does_not_stop_the_cluster(cluster):
 
 def test_a_child_does_not_keep_ports_open(cluster):
     barrier, started = FORK.Barrier(2, timeout=TIMEOUT), threading.Event()
-    manager = Manager(cluster.client, name="m")
-    manager.controller("c", KIND, lambda key, context: started.set())
     with ExitStack() as stack:
+        manager = Manager(cluster.client, name="m", http=f"127.0.0.1:{stack.enter_context(reserve_port())}")
+        manager.controller("c", KIND, lambda key, context: started.set())
         with running(manager.run):
             assert started.wait(TIMEOUT)
             addresses = [manager.http_address, cluster.address]

@@ -8,7 +8,6 @@ from __future__ import annotations
 import base64
 import json
 import logging
-import socket
 import ssl
 import subprocess
 import sys
@@ -37,6 +36,7 @@ from pysedna.sedna.api import API_VERSION, crds
 from pysedna.sedna.edge.identity import Credentials
 from pysedna.testing import Cluster, FakeClient, self_signed
 from tests.support.managers import RunningManager
+from tests.support.ports import reserve_port
 from tests.support.waiting import eventually
 
 MARKER = "c4nary-v4lue"
@@ -245,9 +245,8 @@ def validate(folder: Path) -> Iterator[str]:
 
 
 def sedna_manager(folder: Path) -> Iterator[str]:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
-    with LocalCluster(controllers=False) as cluster:
+    with reserve_port() as port, LocalCluster(controllers=False) as cluster:
+        address = f"127.0.0.1:{port}"
         client, objects = cluster.client, list(sedna_objects())
         for obj in [*crds(), *objects]:
             client.resource(obj["apiVersion"], obj["kind"]).create(obj)

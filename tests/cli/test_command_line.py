@@ -23,6 +23,7 @@ from pysedna.cli import manager as manager_command
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import JobOptions
+from tests.support.ports import reserve_port
 
 
 def run(*words: str, **options: Any) -> subprocess.CompletedProcess[str]:
@@ -39,16 +40,9 @@ def one_error_line(result: subprocess.CompletedProcess[str]) -> str:
 
 
 @pytest.fixture
-def refused() -> Iterator[str]:
-    """The URL of a port that nobody listens on, kept reserved so that nobody will."""
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        yield f"http://127.0.0.1:{taken.getsockname()[1]}"
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return int(free.getsockname()[1])
+def refused(reserved_port: int) -> str:
+    """A URL without a server."""
+    return f"http://127.0.0.1:{reserved_port}"
 
 
 def write_kubeconfig(path: Path, server: str, **others: str) -> str:
@@ -262,8 +256,10 @@ def test_the_debug_log_is_ours_alone(tmp_path: Path, refused: str) -> None:
 
 def test_the_metrics_of_a_manager_count_its_requests(tmp_path: Path, refused: str) -> None:
     kubeconfig = write_kubeconfig(tmp_path / "config", refused)
-    port = free_port()
-    with started("manager", "--kubeconfig", kubeconfig, "--http", f"127.0.0.1:{port}") as process:
+    with (
+        reserve_port() as port,
+        started("manager", "--kubeconfig", kubeconfig, "--http", f"127.0.0.1:{port}") as process,
+    ):
         assert process.stdout is not None
         next(line for line in process.stdout if "refused" in line.lower())
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=10) as answer:

@@ -9,19 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.testing.control_plane.ports import free_ports
-
 ROOT = Path(__file__).parents[2]
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")
-def test_a_reader_can_train_a_model_and_use_it(tmp_path: Path) -> None:
+def test_a_reader_can_train_a_model_and_use_it(tmp_path: Path, reserved_port: int) -> None:
     text = (ROOT / "docs/sedna/federated-learning.md").read_text()
     blocks = [re.sub(r"^\. venv.*\n", "", block, flags=re.M) for block in re.findall(r"```\n(.*?)```", text, re.DOTALL)]
     install, cluster, controllers, train, last_lines, use = blocks
     assert "pip install" in install
-    edge = f"127.0.0.1:{free_ports(1)[0]}"
+    edge = f"127.0.0.1:{reserved_port}"
     assert "127.0.0.1:9100" in controllers  # the port that workers use by default may be taken here
     controllers = controllers.replace("127.0.0.1:9100", f"{edge} --http '' --local-controller-server http://{edge}")
     shells = tmp_path / "shells"

@@ -9,11 +9,17 @@ import pytest
 from informers import BackoffConfig, ReflectorConfig, SharedInformer
 from informers.testing import FakeListWatch
 from tests.informers.events import Recorder, pod
+from tests.support.threads import SettlingClock, Threads
 
 
 @pytest.fixture
 def recorder() -> Recorder:
     return Recorder()
+
+
+@pytest.fixture
+def clock(own_threads: Threads) -> SettlingClock:
+    return SettlingClock(own_threads)
 
 
 @pytest.fixture

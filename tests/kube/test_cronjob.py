@@ -11,7 +11,6 @@ import pytest
 from informers.private_files import write_private
 from pysedna.testing import BinariesMissingError, ControlPlane, self_signed
 from pysedna.testing.control_plane.credentials import for_user
-from pysedna.testing.control_plane.ports import free_ports
 from tests.support.kubectl import Kubectl
 from tests.support.waiting import TIMEOUT, eventually
 
@@ -50,13 +49,13 @@ def control_plane() -> Iterator[ControlPlane]:
 
 
 @pytest.fixture
-def kubectl(control_plane: ControlPlane, tmp_path: Path) -> Iterator[Kubectl]:
+def kubectl(control_plane: ControlPlane, tmp_path: Path, reserved_port: int) -> Iterator[Kubectl]:
     """Install and run the operator, and check afterwards that the server has forbidden none of its requests."""
-    kubectl, [port] = Kubectl(control_plane.kubeconfig, tmp_path, "cronjob-system"), free_ports(1)
+    kubectl = Kubectl(control_plane.kubeconfig, tmp_path, "cronjob-system")
     certificate, _ = self_signed(tmp_path, "cronjob-webhook.cronjob-system.svc")
     options = [f"--output={tmp_path}/manifests", "--tls-secret=given", f"--ca-file={certificate}"]
     subprocess.run([*PYSEDNA, "manifests", "controller.py", *options], cwd=EXAMPLE, check=True)
-    (tmp_path / "kustomization.yaml").write_text(without_a_node(port))
+    (tmp_path / "kustomization.yaml").write_text(without_a_node(reserved_port))
     kubectl("apply", "--warnings-as-errors", "-k", str(tmp_path))
     kubectl.wait_for_crd("cronjobs.example.com")
     released = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "cronjob"}}
@@ -68,7 +67,7 @@ def kubectl(control_plane: ControlPlane, tmp_path: Path) -> Iterator[Kubectl]:
     command = [sys.executable, "-m", *container["command"]]
     command += [each.replace("/etc/webhook", str(tmp_path)) for each in container["args"]]
     command += [f"--kubeconfig={tmp_path}/pod.kubeconfig", "--lease-namespace=cronjob-system"]
-    command += ["--http=", f"--webhook-address=127.0.0.1:{port}"]
+    command += ["--http=", f"--webhook-address=127.0.0.1:{reserved_port}"]
     log = tmp_path / "log"
     with log.open("w") as file, subprocess.Popen(command, cwd=EXAMPLE, stderr=file) as operator:
         try:

@@ -41,7 +41,6 @@ from pysedna.sedna.demo.run import WATCHED
 from pysedna.sedna.status.manager_view import ManagerView
 from pysedna.testing import BinariesMissingError, ControlPlane, reconcile_once, running_manager
 from pysedna.testing.control_plane.credentials import for_user
-from pysedna.testing.control_plane.ports import free_ports
 from tests.kube import all_kinds
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
@@ -269,11 +268,11 @@ def reason(job: Object) -> str:
 
 @pytest.mark.usefixtures("nodes")
 def test_the_story_is_played_without_one_refusal_and_every_right_is_needed(
-    plane: ControlPlane, itself: Client, kubeconfig: Path, audit: Audit, tmp_path: Path
+    plane: ControlPlane, itself: Client, kubeconfig: Path, audit: Audit, tmp_path: Path, reserved_port: int
 ) -> None:
     audit.begin()
     recorder = Recorder(plane.client, WATCHED, NAMESPACE)
-    address = f"127.0.0.1:{free_ports(1)[0]}"
+    address = f"127.0.0.1:{reserved_port}"
     replicas = Replicas(plane.client, kubeconfig, NAMESPACE, tmp_path, edge=address)
     edge = EdgeNode(address, WAIT)
     told = demo.Story(plane.client, NAMESPACE, NODES, recorder, replicas, edge, WAIT, True, lambda text: None)

@@ -28,7 +28,7 @@ from pysedna.sedna.edge import Key
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import BinariesMissingError, ControlPlane, self_signed
 from pysedna.testing.control_plane.credentials import for_user
-from pysedna.testing.control_plane.ports import free_ports
+from tests.support.ports import reserve_port
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
@@ -163,20 +163,20 @@ def run_manager(plane: ControlPlane, folder: Path, *options: str) -> Iterator[En
     token = post(plane.client, f"/api/v1/namespaces/{HOME}/serviceaccounts/pysedna-manager/token", {})["token"]
     kubeconfig = write_private(folder / "kubeconfig", for_user(plane.kubeconfig, user="manager", token=token))
     certificate, key = self_signed(folder, "127.0.0.1")
-    edge, http = free_ports(2)
-    command = [
-        *(sys.executable, "-m", "pysedna", "manager", f"--kubeconfig={kubeconfig}", "--log-level=warning"),
-        *("--no-leader-elect", f"--lease-namespace={HOME}", f"--http=127.0.0.1:{http}"),
-        *(f"--edge=127.0.0.1:{edge}", f"--edge-certificate={certificate}", f"--edge-key={key}", *options),
-    ]
-    endpoints = Endpoints(edge, http, ssl.create_default_context(cafile=certificate))
-    with subprocess.Popen(command) as process:
-        try:
-            eventually(lambda: endpoints.listens() or process.poll() is not None)
-            assert process.poll() is None
-            yield endpoints
-        finally:
-            process.kill()
+    with reserve_port() as edge, reserve_port() as http:
+        command = [
+            *(sys.executable, "-m", "pysedna", "manager", f"--kubeconfig={kubeconfig}", "--log-level=warning"),
+            *("--no-leader-elect", f"--lease-namespace={HOME}", f"--http=127.0.0.1:{http}"),
+            *(f"--edge=127.0.0.1:{edge}", f"--edge-certificate={certificate}", f"--edge-key={key}", *options),
+        ]
+        endpoints = Endpoints(edge, http, ssl.create_default_context(cafile=certificate))
+        with subprocess.Popen(command) as process:
+            try:
+                eventually(lambda: endpoints.listens() or process.poll() is not None)
+                assert process.poll() is None
+                yield endpoints
+            finally:
+                process.kill()
 
 
 @pytest.fixture(scope="module")

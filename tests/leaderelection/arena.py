@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import math
+import random
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
 from leaderelection import Config, ElectionEvent, LeaderElector, Leadership, MemoryLock
+from tests.support.threads import Threads
 from workqueue.testing import FakeClock
-
-LONG = 20.0
 
 
 @dataclass
@@ -54,8 +53,9 @@ class Candidate:
 class Arena:
     """Makes candidates for one lock and one fake clock, and lets time pass for them."""
 
-    def __init__(self, lock: MemoryLock, clock: FakeClock) -> None:
+    def __init__(self, lock: MemoryLock, clock: FakeClock, threads: Threads) -> None:
         self.lock = lock
+        self.threads = threads
         self.clock = clock
         self.candidates: list[Candidate] = []
 
@@ -76,10 +76,11 @@ class Arena:
             if work is not None:
                 work(candidate, leadership)
                 return
-            leadership.stop.wait(LONG)
-            candidate.finish.wait(LONG)
+            leadership.stop.wait()
+            candidate.finish.wait()
             candidate.log.append("returned")
 
+        options.setdefault("rng", random.Random(len(self.candidates)))
         elector = LeaderElector(
             options.pop("lock", self.lock),
             identity,
@@ -96,49 +97,18 @@ class Arena:
         return candidate
 
     def until(self, reached: Callable[[], bool], *, within: float) -> float:
-        """Let fake time pass in small steps until `reached`; gives how much it took, fails if it takes more."""
+        """Let fake time pass in small steps until `reached`; gives how much it took, fails if it takes more.
+
+        All threads finish what they can do before each step, however busy the machine is.
+        """
         begun = self.clock.now()
-        real = threading.Event()
-        while not reached():
+        while True:
+            self.threads.settle()
             passed = self.clock.now() - begun
+            if reached():
+                return passed
             assert passed <= within + 1e-9, f"not reached within {within} s"
-            # All threads act before time goes on, however busy the machine is. One that was told to stop may have to
-            # wake up first, which cannot be told from outside, so it gets a tenth of a second.
-            for attempt in range(20_000):
-                if reached():
-                    return passed
-                real.wait(0.0005)
-                if self.someone_is_leaving():
-                    if attempt >= 200:
-                        break
-                elif self.clock.sleepers() >= self.expected_sleepers() and not self.someone_is_starting():
-                    break
             self.clock.advance(0.05)
-        return self.clock.now() - begun
-
-    def expected_sleepers(self) -> float:
-        """Of each live candidate one thread sleeps, or two if it leads. No time passes until its worker has started."""
-        alive = [candidate for candidate in self.candidates if candidate.thread is not None and candidate.alive()]
-        return sum(
-            (2 if candidate.started.is_set() else math.inf) if candidate.elector.is_leader() else 1
-            for candidate in alive
-        )
-
-    def someone_is_starting(self) -> bool:
-        """Whether a candidate leads, and its worker only needs the processor to start."""
-        return any(
-            candidate.alive() and candidate.elector.is_leader() and not candidate.started.is_set()
-            for candidate in self.candidates
-        )
-
-    def someone_is_leaving(self) -> bool:
-        """Whether a candidate was told to stop, or has lost its term, and only needs the processor to end."""
-        return any(
-            candidate.alive()
-            and candidate.finish.is_set()
-            and (candidate.stop.is_set() or (candidate.leadership and candidate.leadership.stop.is_set()))
-            for candidate in self.candidates
-        )
 
     def let_pass(self, seconds: float) -> None:
         end = self.clock.now() + seconds

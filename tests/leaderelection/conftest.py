@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import threading
 from collections.abc import Iterator
 
 import pytest
 
 from leaderelection import MemoryLock
-from tests.leaderelection.arena import LONG, Arena
+from tests.leaderelection.arena import Arena
+from tests.support.threads import Threads
 from workqueue.testing import FakeClock
 
 
@@ -23,22 +23,11 @@ def lock() -> MemoryLock:
 
 
 @pytest.fixture
-def arena(lock: MemoryLock, clock: FakeClock) -> Iterator[Arena]:
-    arena = Arena(lock, clock)
+def arena(lock: MemoryLock, clock: FakeClock, own_threads: Threads) -> Iterator[Arena]:
+    arena = Arena(lock, clock, own_threads)
     yield arena
     lock.hook = None
     for candidate in arena.candidates:
         candidate.stop.set()
         candidate.finish.set()
-    for candidate in arena.candidates:
-        if candidate.thread is not None:
-            for _ in range(400):
-                if candidate.ended.wait(0.05):
-                    break
-                clock.advance(0.5)
-            candidate.thread.join(LONG)
-            assert not candidate.thread.is_alive()
-    for thread in threading.enumerate():
-        if thread.name.startswith(("leader ", "renewer ")):
-            thread.join(LONG)  # a stuck worker, which may return now
-            assert not thread.is_alive()
+    arena.until(lambda: not own_threads.living(), within=10)

@@ -86,7 +86,7 @@ def test_a_released_lock_is_taken_by_the_next_poll(arena: Arena, lock: MemoryLoc
     arena.let_pass(5)
     assert two.elector.leader == "a"
     one.stop.set()
-    arena.until(one.ended.is_set, within=LONG)  # on a busy machine, fake time passes until its threads have ended
+    arena.until(one.ended.is_set, within=1)
     arena.until(two.started.is_set, within=0.1 + 4.4)
     assert two.leadership.token.term == 2
 
@@ -221,10 +221,7 @@ def test_a_hung_request_does_not_keep_the_term_alive(arena: Arena, lock: MemoryL
     assert one.started.wait(LONG)
     lock.hook = hang
     arena.until(hung.is_set, within=2.1)
-    # The renewer hangs in its request, so only the watchdog sleeps on the clock.
-    while clock.now() < 1012 and not one.leadership.stop.wait(0.004):
-        if clock.sleepers():
-            clock.advance(0.05)
+    arena.until(one.leadership.stop.is_set, within=10)
     assert 1010 <= clock.now() <= 1010.2
     assert "the lease was not renewed within 10" in one.leadership.lost
     with pytest.raises(NotLeading):

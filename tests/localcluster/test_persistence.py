@@ -61,11 +61,13 @@ def test_everything_comes_back_as_it_was_and_versions_go_on(
     assert event["object"]["reason"] == "Expired"
 
 
-def test_a_restart_on_an_old_port_is_possible_at_once(serve: Callable[..., Api], tmp_path: Path) -> None:
-    first = serve(state=tmp_path / "state")
+def test_a_restart_on_an_old_port_is_possible_at_once(
+    serve: Callable[..., Api], tmp_path: Path, reserved_port: int
+) -> None:
+    first = serve(state=tmp_path / "state", port=reserved_port)
     first.get("/version")
     assert first.server.stop(timeout=10)
-    assert serve(state=tmp_path / "state", port=int(first.address.rpartition(":")[2])).get("/version").status == 200
+    assert serve(state=tmp_path / "state", port=reserved_port).get("/version").status == 200
 
 
 def start(state: Path) -> tuple[subprocess.Popen[str], str]:

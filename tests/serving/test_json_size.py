@@ -11,16 +11,17 @@ ITEMS = ["{}", "[[[[]]]]", "1e9", '"ab"', '{"":{"":{"":0}}}', '{"name":"ab","val
 WIDE = [f'"{"a" * 200}{character}"' for character in ("€", "\N{ROCKET}", r"\uD83D\uDE80")]
 
 
-@pytest.mark.parametrize("item", ITEMS + WIDE, ids=lambda item: item[-26:])
-def test_the_estimate_is_not_too_low_and_of_the_right_order(item: str) -> None:
-    text = f"[{','.join([item] * 5000)}]".encode()
-    tracemalloc.start()
-    try:
-        msgspec.json.decode(text)
-        _, peak = tracemalloc.get_traced_memory()
-    finally:
-        tracemalloc.stop()
-    assert 0.9 * peak < decoded_size(text) < 5 * peak
+@pytest.mark.own_process
+def test_the_estimate_is_not_too_low_and_of_the_right_order() -> None:
+    for item in ITEMS + WIDE:
+        text = f"[{','.join([item] * 5000)}]".encode()
+        tracemalloc.start()
+        try:
+            msgspec.json.decode(text)
+            _, peak = tracemalloc.get_traced_memory()
+        finally:
+            tracemalloc.stop()
+        assert 0.9 * peak < decoded_size(text) < 5 * peak, item
 
 
 @pytest.mark.parametrize("shift", range(4))

@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 import re
 import secrets
-import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -111,10 +110,11 @@ def remembers_name(manager: Manager) -> None:
 
 
 @pytest.mark.parametrize("function", [correct, correct_async])
-def test_a_correct_controller_passes_and_leaves_no_thread(function: Callable[..., Any]) -> None:
-    threads = set(threading.enumerate())
+def test_a_correct_controller_passes_and_leaves_no_thread(
+    function: Callable[..., Any], living_threads: Callable[[], list[str]]
+) -> None:
     assert assert_converges(operator(function), STEPS) > 40
-    assert set(threading.enumerate()) <= threads
+    assert living_threads() == []
 
 
 @pytest.mark.parametrize(

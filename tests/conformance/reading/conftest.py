@@ -19,8 +19,8 @@ from tests.conformance.reading.api import Api
 
 @pytest.fixture(scope="session")
 def embedded_cluster() -> Iterator[LocalCluster]:
-    """As everywhere, but soon out of patience with who does not read."""
-    with LocalCluster(nodes=(), stall=1.0) as cluster:
+    """One for this folder, whose tests drop all watches and compact the history."""
+    with LocalCluster(nodes=()) as cluster:
         yield cluster
 
 

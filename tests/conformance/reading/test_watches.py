@@ -5,8 +5,7 @@ from __future__ import annotations
 import socket
 import ssl
 import time
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 import pytest
@@ -14,6 +13,7 @@ import urllib3
 
 from informers import ExpiredError, SharedInformer
 from informers.objects.views import Json
+from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster, ControlPlane
 from tests.conformance.manifests import unscheduled_pod
 from tests.conformance.reading.api import Api
@@ -300,8 +300,7 @@ def test_anything_but_no_means_to_watch(api: Api, maps: str) -> None:
     begin = start(api, maps)
     add(api, maps, "a")
     for word in ("1", "True", "yes"):
-        [event] = api.watch(maps, watch=word, timeoutSeconds="1", resourceVersion=begin)
-        assert event["type"] == "ADDED"
+        assert api.watch(maps, watch=word, resourceVersion=begin).seen(1) == [("ADDED", "a")]
     for word in ("0", "false"):
         assert api.get(maps, watch=word).json["kind"] == "ConfigMapList"
 
@@ -389,22 +388,29 @@ def test_an_informer_follows_through_dropped_watches_and_forced_410s(
         assert informer.stop(timeout=10)
 
 
-@pytest.mark.slow
-def test_a_reader_that_stops_reading_slows_nobody_and_is_cut_off(api: Api, maps: str) -> None:
-    begin = start(api, maps)
-    rounds, size, longer_than_the_patience_of_the_server = 250, 100_000, 4.0
-    with ThreadPoolExecutor(1) as pool, connect(api, f"{maps}?watch=true&resourceVersion={begin}") as stuck:
-        assert stuck.recv(15) == b"HTTP/1.1 200 OK"
-        seen = pool.submit(api.watch(maps, resourceVersion=begin).seen, rounds + 1)
-        began = time.monotonic()
-        add(api, maps, "a")
-        for number in range(rounds):
-            assert api.patch(f"{maps}/a", {"data": {"x": f"{number}" + "y" * size}}).status == 200
-        assert len(seen.result(timeout=60)) == rounds + 1
-        time.sleep(max(0.0, began + longer_than_the_patience_of_the_server - time.monotonic()))
-        received, ended = drained(stuck)
-    assert ended
-    assert received < rounds * size, "it was not cut off"
+class TestWithLittlePatience:
+    @pytest.fixture
+    def embedded_cluster(self) -> Iterator[LocalCluster]:
+        with LocalCluster(nodes=(), stall=1.0) as cluster:
+            yield cluster
+
+    @pytest.mark.slow
+    def test_a_reader_that_stops_reading_slows_nobody_and_is_cut_off(self, api: Api, maps: str) -> None:
+        begin = start(api, maps)
+        rounds, size, longer_than_the_patience_of_the_server = 250, 100_000, 4.0
+        with connect(api, f"{maps}?watch=true&resourceVersion={begin}") as stuck:
+            assert stuck.recv(15) == b"HTTP/1.1 200 OK"
+            reader = api.watch(maps, resourceVersion=begin)
+            began = time.monotonic()
+            add(api, maps, "a")
+            assert reader.seen(1) == [("ADDED", "a")]
+            for number in range(rounds):
+                assert api.patch(f"{maps}/a", {"data": {"x": f"{number}" + "y" * size}}).status == 200
+                assert reader.seen(1) == [("MODIFIED", "a")]  # one at a time, so the server never waits for it
+            time.sleep(max(0.0, began + longer_than_the_patience_of_the_server - time.monotonic()))
+            received, ended = drained(stuck)
+        assert ended
+        assert received < rounds * size, "it was not cut off"
 
 
 def connect(api: Api, path: str) -> socket.socket:

@@ -22,7 +22,7 @@ def leases(namespace: str) -> str:
 @pytest.fixture
 def elect(cluster: Cluster, namespace: str) -> Iterator[Callable[[str], Any]]:
     """elect(identity) starts an elector for the Lease `shared`; all are stopped at the end."""
-    config = Config(lease_duration=3, renew_deadline=2, retry_period=0.2)
+    config = Config(lease_duration=3600, renew_deadline=1800, retry_period=0.2)  # it cannot expire during a test
     electors: list[Elector] = []
 
     def start(identity: str) -> Elector:

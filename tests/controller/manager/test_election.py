@@ -17,6 +17,7 @@ from pysedna.controller.manager.election import Campaign, new_identity
 from pysedna.testing import Cluster, FakeClient
 from tests.support.http import http_get
 from tests.support.managers import RunManager
+from tests.support.threads import SettlingClock, Threads
 from tests.support.waiting import eventually
 
 CONFIG_MAP = ("v1", "ConfigMap")
@@ -229,7 +230,9 @@ def test_the_events_of_the_lease_tell_who_led_and_why_not_any_more(
     eventually(lambda: ("Warning", "second lost the lease: 'thief' holds the lock") in told())
 
 
-def test_a_lease_that_could_not_be_renewed_is_reported_with_the_deadline_and_the_last_error() -> None:
+def test_a_lease_that_could_not_be_renewed_is_reported_with_the_deadline_and_the_last_error(
+    monkeypatch: pytest.MonkeyPatch, own_threads: Threads
+) -> None:
     client = FakeClient({"apiVersion": LEASE[0], "kind": LEASE[1], "metadata": {"namespace": "a", "name": "lock"}})
     failures: SimpleQueue[BaseException] = SimpleQueue()
     leaders: Any = SimpleNamespace(
@@ -238,9 +241,12 @@ def test_a_lease_that_could_not_be_renewed_is_reported_with_the_deadline_and_the
         join=lambda: None,
     )
     events: list[Any] = []
-    settings = LeaderElection("a/lock", Config(2, 1, 0.1), "first")
+    settings, clock = LeaderElection("a/lock", Config(2, 1, 0.1), "first"), SettlingClock(own_threads)
+    monkeypatch.setattr("leaderelection.elector.BootClock", lambda: clock)
     campaign = Campaign(settings, client, leaders, on_failure=failures.put, recorder=EventRecorder("x", events.append))
     campaign.start()
+    for _ in range(2):
+        clock.advance(0.5)
     error = failures.get(timeout=WAIT)
     campaign.cancel(WAIT)
     assert str(error) == (

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -349,10 +350,9 @@ def test_ready_when_caches_are_filled_and_metrics_tell_of_the_work(
 
 
 def test_an_unreachable_server_is_named_and_makes_it_not_ready(
-    run: RunManager, caplog: pytest.LogCaptureFixture
+    run: RunManager, caplog: pytest.LogCaptureFixture, reserved_port: int
 ) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"http://127.0.0.1:{free.getsockname()[1]}"
+    address = f"http://127.0.0.1:{reserved_port}"
     caplog.set_level(logging.WARNING)
     with Client.from_url(address) as client:
         manager = Manager(client, name="lonely")
@@ -364,18 +364,14 @@ def test_an_unreachable_server_is_named_and_makes_it_not_ready(
         assert status == 500
         assert address in text
         assert http_get(f"{url}/healthz")[0] == 200
-        eventually(lambda: any("is waiting for caches" in record.getMessage() for record in caplog.records))
-        said = next(record.getMessage() for record in caplog.records if "is waiting for caches" in record.getMessage())
-        assert address in said
-        assert "refused" in said
+        eventually(lambda: re.search(f"is waiting for caches.*{address}.*refused", caplog.text))
         assert running.stop() is None
 
 
 def test_caches_that_wait_for_one_reason_are_named_together_and_name_the_address_once(
-    run: RunManager, caplog: pytest.LogCaptureFixture
+    run: RunManager, caplog: pytest.LogCaptureFixture, reserved_port: int
 ) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"http://127.0.0.1:{free.getsockname()[1]}"
+    address = f"http://127.0.0.1:{reserved_port}"
     with Client.from_url(address) as client:
         manager = Manager(client, name="lonely")
         manager.controller("maps", CONFIG_MAP, lambda key, context: None, owns=[("apps/v1", "Deployment")])
@@ -388,8 +384,10 @@ def test_caches_that_wait_for_one_reason_are_named_together_and_name_the_address
 
 
 @pytest.mark.slow
-def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_the_next_one(run: RunManager) -> None:
-    first = LocalCluster(controllers=False)
+def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_the_next_one(
+    run: RunManager, reserved_port: int
+) -> None:
+    first = LocalCluster(controllers=False, port=reserved_port)
     first.start()
     address = first.address
     seen: list[ObjectKey] = []
@@ -402,7 +400,7 @@ def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_th
         first.stop()
         eventually(lambda: address in http_get(url)[1])
         assert http_get(url)[0] == 500
-        with LocalCluster(controllers=False, port=int(address.rpartition(":")[2])) as second:
+        with LocalCluster(controllers=False, port=reserved_port) as second:
             body = {"metadata": {"name": "here", "namespace": "default"}}
             second.client.resource(CONFIG_MAP).create(body)
             eventually(lambda: ObjectKey("default", "here") in seen)

@@ -8,6 +8,7 @@ import pytest
 
 from pysedna.controller import Cancelled, ManagerStopped
 from pysedna.controller.manager.runnables import RunnableGroup
+from tests.support.threads import Threads
 
 WAIT = 10.0
 
@@ -116,12 +117,13 @@ def test_an_early_return_is_no_failure(group: RunnableGroup, failures: list[tupl
     assert failures == []
 
 
-def test_those_that_ignore_the_stop_are_named(group: RunnableGroup) -> None:
+def test_those_that_ignore_the_stop_are_named(group: RunnableGroup, own_threads: Threads) -> None:
     stubborn = Stubborn()
     group.add(stubborn)
     group.add(Recording("willing"))
     group.start()
     group.request_stop()
-    assert group.join(0.05) == ["Stubborn"]
+    own_threads.settle()
+    assert group.join(0) == ["Stubborn"]
     stubborn.release.set()
     assert group.join(WAIT) == []

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -119,7 +120,9 @@ def test_a_run_is_cancelled_when_its_time_is_up(run: RunManager) -> None:
     assert metric(controller, "timeouts_total") == 1
 
 
-def test_a_run_is_cancelled_when_the_manager_stops_and_may_clean_up(run: RunManager) -> None:
+def test_a_run_is_cancelled_when_the_manager_stops_and_may_clean_up(
+    run: RunManager, living_threads: Callable[[], list[str]]
+) -> None:
     waiting = Waiting(delete=True)
     controller = manage(waiting)
     running = run(controller.manager)
@@ -128,7 +131,7 @@ def test_a_run_is_cancelled_when_the_manager_stops_and_may_clean_up(run: RunMana
     assert waiting.cleaned_up.is_set()
     assert controller.manager.client.stored(*CONFIG_MAP) == ()
     assert controller.status().failures == 0
-    assert not [thread for thread in threading.enumerate() if thread.name == "maps-event-loop"]
+    assert "maps-event-loop" not in living_threads()
 
 
 def test_a_manager_stops_while_a_run_waits_for_an_object_without_a_limit(run: RunManager) -> None:

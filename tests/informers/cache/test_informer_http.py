@@ -11,6 +11,7 @@ import pytest
 from informers import BackoffConfig, Client, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster, ControlPlane
+from tests.support.waiting import eventually
 
 PATIENCE = 30.0
 FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), not_found_cap=0.05, watch_list=True)
@@ -155,39 +156,34 @@ def test_pages_and_streams_give_the_same(cluster, config_map, namespace):
     assert len(found[0]) == 7
 
 
-def test_an_unreachable_server_is_said_and_waited_for():
-    with socket.socket() as reserved:
-        reserved.bind(("127.0.0.1", 0))
-        port = reserved.getsockname()[1]
-    client = Client.from_url(f"http://127.0.0.1:{port}")
+def test_an_unreachable_server_is_said_and_waited_for(reserved_port):
+    client = Client.from_url(f"http://127.0.0.1:{reserved_port}")
     with client, SharedInformerFactory(client, reflector_config=FAST) as factory:
         informer = factory.informer("v1", "ConfigMap")
         while informer.status().sources[0].failures < 2:
             with pytest.raises(SyncError):
                 factory.wait_for_sync(0.01)
-        with pytest.raises(SyncError, match=f"127.0.0.1:{port}"):
+        with pytest.raises(SyncError, match=f"127.0.0.1:{reserved_port}"):
             factory.wait_for_sync(0)
-        with LocalCluster(port=port, controllers=False, nodes=()):
+        with LocalCluster(port=reserved_port, controllers=False, nodes=()):
             factory.wait_for_sync(10)
             assert factory.stop(10)
 
 
-def test_every_informer_follows_a_server_that_was_killed_and_started_again():
+def test_every_informer_follows_a_server_that_was_killed_and_started_again(reserved_port):
     kinds = ("ConfigMap", "Secret", "ServiceAccount")
-    with LocalCluster(controllers=False, nodes=()) as first:
-        address = first.address
-        client = Client.from_url(address)
+    with LocalCluster(port=reserved_port, controllers=False, nodes=()) as first:
+        client = Client.from_url(first.address)
         factory = SharedInformerFactory(client, reflector_config=FAST)
         informers = [factory.informer("v1", kind) for kind in kinds]
         factory.start()
         factory.wait_for_sync(PATIENCE)
-    while not all("connection refused" in informer.status().last_error for informer in informers):
-        threading.Event().wait(0.01)
-    with LocalCluster(port=int(address.rpartition(":")[2]), controllers=False, nodes=()):
+    eventually(lambda: all("connection refused" in informer.status().last_error for informer in informers))
+    with LocalCluster(port=reserved_port, controllers=False, nodes=()):
         for kind, informer in zip(kinds, informers, strict=True):
             made = client.resource("v1", kind).create({"metadata": {"name": "new", "namespace": "default"}})
             informer.wait_for(made, PATIENCE)
-        assert factory.stop(2)
+        assert factory.stop(PATIENCE)
     client.close()
 
 

@@ -20,7 +20,6 @@ from informers import (
 from informers.errors import ConnectionRefused, ForbiddenError, KindNotFoundError, ScopeError, UnauthorizedError
 from informers.testing import FakeListWatch
 from tests.informers.events import Recorder, pod
-from workqueue.testing import FakeClock
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
@@ -28,8 +27,7 @@ pytestmark = pytest.mark.usefixtures("no_stray_threads")
 # ---- resync
 
 
-def test_each_handler_is_resynced_at_its_own_period(source, informers):
-    clock = FakeClock()
+def test_each_handler_is_resynced_at_its_own_period(source, informers, clock):
     informer = informers(source, clock=clock, random=lambda: 0.5)
     often, seldom, never = Recorder(), Recorder(), Recorder()
     for recorder, period in ((often, 10.0), (seldom, 25.0), (never, None)):
@@ -38,9 +36,7 @@ def test_each_handler_is_resynced_at_its_own_period(source, informers):
     for recorder in (often, seldom, never):
         recorder.wait(2)
     for expected in ((2, 0), (4, 0), (6, 2), (8, 2), (10, 4)):
-        clock.wait_for_sleepers(2)
         clock.advance(5)
-        clock.wait_for_sleepers(2)
         clock.advance(5)
         often.wait(2 + expected[0])
         seldom.wait(2 + expected[1])
@@ -48,14 +44,12 @@ def test_each_handler_is_resynced_at_its_own_period(source, informers):
     assert len(never.events) == 2
 
 
-def test_a_handler_may_ask_for_resync_where_the_informer_does_not_and_late(source, informers, recorder):
-    clock = FakeClock()
+def test_a_handler_may_ask_for_resync_where_the_informer_does_not_and_late(source, informers, recorder, clock):
     informer = informers(source, clock=clock, random=lambda: 0.5)
     informer.start()
     informer.wait_for_sync(10)
     informer.add_event_handler(on_event=recorder, resync=0.5)
     recorder.wait(2)
-    clock.wait_for_sleepers(2)
     clock.advance(1)
     assert recorder.wait(4)[-1].reason is Reason.RESYNC
 
@@ -277,8 +271,7 @@ def test_stop_is_quick_idempotent_and_final(source, informers):
         stopped.wait_for_sync(10)
 
 
-def test_stop_while_waiting_between_failures_is_immediate(informers):
-    clock = FakeClock()
+def test_stop_while_waiting_between_failures_is_immediate(informers, clock):
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ConnectionRefused("nobody"), times=100)
     informer = informers(source, reflector_config=ReflectorConfig(watch_list=True), clock=clock)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import random
 import threading
 from collections.abc import Callable
+from contextlib import ExitStack
 from functools import partial
 from typing import Any
 
@@ -44,6 +45,7 @@ from informers.errors import (
     TooManyRequestsError,
 )
 from informers.testing import FakeListWatch, Fault, HistoryChecker
+from tests.support.threads import Threads
 from workqueue.testing import FakeClock
 
 NAMES = "abcdef"
@@ -81,7 +83,7 @@ class Watcher:
         return self.accepts in (None, obj.labels.get("app"))
 
     def told(self, event: Event) -> None:
-        self.gate.wait(30)
+        self.gate.wait()
         self.checker(event)
         if self.raises:
             raise RuntimeError("as planned")
@@ -108,7 +110,8 @@ class Session:
     def __init__(
         self, *, watch_list: bool, server: bool, page_size: int, stale: bool, resync: float, batches: bool
     ) -> None:
-        self.clock = FakeClock()
+        self.clock, self.cleanup = FakeClock(), ExitStack()
+        self.threads = self.cleanup.enter_context(Threads())
         kind = FakeListWatch if batches else OneByOneSource
         self.source = kind([pod("a"), pod("b", app="x")], watch_list=server, clock=self.clock)
         reflector_config = ReflectorConfig(
@@ -177,8 +180,8 @@ class Session:
         self.clock.advance(seconds)
 
     def breathe(self) -> None:
-        """Give the informer's threads a moment; how far they come is chance, and right whatever it is."""
-        threading.Event().wait(0.001)
+        """Let the informer's threads catch up. Between other steps, how far they come is chance."""
+        self.threads.settle()
 
     def settle(self) -> None:
         """The faults stop: everything must come right."""
@@ -189,10 +192,10 @@ class Session:
             self.source.modify(pod(key.name, app="healed"))
         self.write("z", "x")
         for _ in range(self.patience):
+            self.breathe()
             if self.is_right():
                 break
             self.clock.advance(1.0)  # what waits, or is half open, needs time to notice
-            self.breathe()
         self.check()
 
     def is_right(self) -> bool:
@@ -215,7 +218,8 @@ class Session:
     def end(self) -> None:
         for watcher in self.watchers:
             watcher.gate.set()
-        assert self.informer.stop(10), self.informer.status()
+        with self.cleanup:
+            assert self.informer.stop(10), self.informer.status()
         for watcher in self.watchers:  # only now, because a running handler records an event before it raises
             assert watcher.registration.statistics().failed == (watcher.checker.events if watcher.raises else 0)
 

@@ -12,24 +12,18 @@ from informers.errors import ConnectionRefused, ForbiddenError, InternalError
 from informers.testing import FakeListWatch, Fault
 from tests.informers.events import pod
 from tests.support.waiting import eventually
-from workqueue.testing import FakeClock
 
 QUIET = ReflectorConfig(watch_timeout=(600.0, 600.0), watch_list=True)
 
 
 @pytest.fixture
-def clock():
-    return FakeClock()
-
-
-@pytest.fixture
-def watched(clock):
+def watched(clock, own_threads):
     """A source on the clock and its informer, synced and watching."""
     source = FakeListWatch([pod("a"), pod("b")], clock=clock)
     informer = SharedInformer(source, reflector_config=QUIET, clock=clock, random=lambda: 0.0)
     informer.start()
     informer.wait_for_sync(10)
-    clock.wait_for_sleepers(2)  # the stream's time-out and the keeper's
+    own_threads.settle()
     yield source, informer
     assert informer.stop(10)
 
@@ -160,12 +154,8 @@ def test_who_waits_for_sync_logs_why_every_ten_seconds_and_learns_since_when(clo
 
     waiting = threading.Thread(target=wait)
     waiting.start()
-    eventually(lambda: informer._changed.waiters)
-    sleepers = 2  # the one who waits, and the informer, which tries again later
-    eventually(lambda: clock.sleepers() == sleepers)
     while waiting.is_alive():
         clock.advance(0.5)
-        eventually(lambda: clock.sleepers() == sleepers or not waiting.is_alive())  # both act before time goes on
     said = [record.message for record in caplog.records if record.name == "informers.cache.shared_informer"]
     assert len(said) == 3
     assert all("v1 Pod: still waiting for the first sync: no [403 Forbidden; list pods] (for " in line for line in said)
@@ -187,16 +177,20 @@ def test_that_something_failed_earlier_is_not_counted_into_the_trouble_of_now(wa
         eventually(lambda: not informer.status().last_error)
 
 
-def test_several_that_are_missing_are_logged_together(informers, monkeypatch, caplog):
+def test_several_that_are_missing_are_logged_together(informers, monkeypatch, caplog, request_time):
     caplog.set_level(logging.WARNING)
     monkeypatch.setattr("informers.cache.wait_for_sync.LOG_INTERVAL", 0.01)
+    log = logging.getLogger("informers.cache.wait_for_sync")
+    monkeypatch.setattr(
+        log, "filters", [lambda record: request_time.advance(600) or True]
+    )  # the time is up after one line
     good, bad, worse = (informers(FakeListWatch(), name=name) for name in ("good", "bad", "worse"))
     good.start()
     good.wait_for_sync(10)
     with pytest.raises(
-        SyncTimeout, match=r"^bad did not sync within 0.05 s: .* not started; worse did not sync within 0.05 s"
+        SyncTimeout, match=r"^bad did not sync within 600 s: .* not started; worse did not sync within 600 s"
     ):
-        wait_for_sync(good, bad, worse, timeout=0.05)
+        wait_for_sync(good, bad, worse, timeout=600)
     said = [record.message for record in caplog.records if record.name == "informers.cache.wait_for_sync"]
     assert said
     assert said[-1] == "still waiting for caches to sync: bad, worse: the informer was not started"

@@ -214,8 +214,7 @@ def test_unreadable_items_keep_what_was_known_and_are_counted(store, reflect):
 # ---- time
 
 
-def test_a_silent_stream_is_closed_and_opened_again(store):
-    clock = FakeClock()
+def test_a_silent_stream_is_closed_and_opened_again(store, clock):
     source = FakeListWatch([pod("a")], clock=clock)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
@@ -228,15 +227,13 @@ def test_a_silent_stream_is_closed_and_opened_again(store):
         if len(source.requests("watch")) > 1:
             break
         clock.advance(10)
-        clock.wait_for_sleepers(1)
     source.wait_for_requests("watch", 2)
     source.resume()
     store.wait_equal(source)
     assert reflector.stop(10)
 
 
-def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_this_allows(store):
-    clock = FakeClock()
+def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_this_allows(store, clock):
     source = FakeListWatch([pod("a")], clock=clock)
     reflector_config = ReflectorConfig(watch_list=False, watch_timeout=(600.0, 600.0))
     changes = threading.Semaphore(0)
@@ -247,7 +244,6 @@ def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_t
     store.wait_equal(source)
     assert changes.acquire(timeout=10)
     source.wait_for_requests("watch", 1)
-    clock.wait_for_sleepers(2)  # the stream's time-out and the keeper's
     clock.advance(60)
     source.bookmark()
     assert changes.acquire(timeout=10)
@@ -256,21 +252,18 @@ def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_t
         if len(source.requests("watch")) > 1:
             break
         clock.advance(1)
-        clock.wait_for_sleepers(1)
     source.wait_for_requests("watch", 2)
     assert clock.now() < 300
     source.resume()
     assert reflector.stop(10)
 
 
-def test_a_streamed_list_that_never_ends_falls_back_to_pages(store):
-    clock = FakeClock()
+def test_a_streamed_list_that_never_ends_falls_back_to_pages(store, clock):
     source = FakeListWatch([pod("a")], clock=clock)
     source.stall()
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
     source.wait_for_requests("watch", 1)
-    clock.wait_for_sleepers(2)  # the stream's time-out and the keeper's
     clock.advance(31)
     store.wait_equal(source)
     assert len(source.requests("list")) == 1
@@ -279,21 +272,18 @@ def test_a_streamed_list_that_never_ends_falls_back_to_pages(store):
     assert reflector.stop(10)
 
 
-def test_resync_calls_the_sink_about_that_often(store):
-    clock = FakeClock()
+def test_resync_calls_the_sink_about_that_often(store, clock):
     source = FakeListWatch([pod("a")], clock=clock)
     reflector = Reflector(source, store, resync=10.0, clock=clock, random=lambda: 0.5)
     reflector.start()
     store.wait_equal(source)
     for count in (1, 2, 3):
-        clock.wait_for_sleepers(2)
         clock.advance(10)
         store.wait(lambda count=count: store.resyncs == count)
     assert reflector.stop(10)
 
 
-def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store):
-    clock = FakeClock()
+def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store, clock):
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", InternalError("etcd"), times=100)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
@@ -308,16 +298,13 @@ def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store):
     assert "etcd" in reflector.status().last_error
 
 
-def test_a_failure_that_goes_on_is_logged_once_a_minute(store, caplog):
-    clock = FakeClock()
+def test_a_failure_that_goes_on_is_logged_once_a_minute(store, caplog, clock):
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ConnectionRefused("nobody at http://x"), times=100)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
     for _ in range(9):  # 0.8 + 1.6 + 3.2 + 6.4 + 12.8 + 4 * 15 s
-        clock.wait_for_sleepers(1)
         clock.advance(15)
-    clock.wait_for_sleepers(1)
     assert reflector.stop(10)
     said = [record for record in caplog.records if record.name == "informers.cache.reflector"]
     assert reflector.status().failures >= 5
@@ -325,14 +312,12 @@ def test_a_failure_that_goes_on_is_logged_once_a_minute(store, caplog):
     assert {record.message for record in said} == {"fake source: nobody at http://x"}
 
 
-def test_the_status_tells_how_long_requests_have_failed_and_in_which_way(store):
-    clock = FakeClock()
+def test_the_status_tells_how_long_requests_have_failed_and_in_which_way(store, clock):
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ForbiddenError("no"), times=3)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     assert (reflector.status().failure, reflector.status().failing_age) == ("", None)
     reflector.start()
-    clock.wait_for_sleepers(1)
     clock.advance(0.5)
     assert (reflector.status().failure, reflector.status().failing_age) == ("forbidden", 0.5)
     assert reflector.stop(10)

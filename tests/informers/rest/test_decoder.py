@@ -148,13 +148,14 @@ def test_bytes_that_are_no_utf8_do_not_get_past_the_first_look_into_them():
             obj["data"]
 
 
-@pytest.mark.parametrize("field", ["spec", "unusual"])
-def test_an_object_takes_little_more_memory_than_its_json(field):
-    body = page(item() | {field: "x" * 1_000_000})
-    tracemalloc.start()
-    try:
-        [obj] = ObjectDecoder("v1", "Pod").page(body).items
-        used, _ = tracemalloc.get_traced_memory()
-    finally:
-        tracemalloc.stop()
-    assert len(obj.raw) < used < 1.2 * len(obj.raw)
+@pytest.mark.own_process
+def test_an_object_takes_little_more_memory_than_its_json():
+    for field in ("spec", "unusual"):
+        body = page(item() | {field: "x" * 1_000_000})
+        tracemalloc.start()
+        try:
+            [obj] = ObjectDecoder("v1", "Pod").page(body).items
+            used, _ = tracemalloc.get_traced_memory()
+        finally:
+            tracemalloc.stop()
+        assert len(obj.raw) < used < 1.2 * len(obj.raw), field

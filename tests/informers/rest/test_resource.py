@@ -26,6 +26,7 @@ from informers import (
 from informers.errors import ConnectionReset, ScopeError
 from informers.rest.discovery import Discovery
 from pysedna.testing import FakeClient
+from tests.support.waiting import eventually
 
 
 def config_map(name="a", namespace="ns", **data):
@@ -228,41 +229,47 @@ def test_a_list_watch_is_the_resource_in_one_scope(maps):
 # --- waiting
 
 
-def after(action):
-    thread = threading.Timer(0.05, action)
+def after(client, action, watches=1):
+    """Call `action` on a thread once the client has asked for that many watches."""
+
+    def run():
+        eventually(lambda: sum(each.verb == "watch" for each in client.actions) >= watches)
+        action()
+
+    thread = threading.Thread(target=run)
     thread.start()
     return thread
 
 
 def test_wait_until_gives_the_state_that_is_already_there(client, maps):
     maps.create(config_map(x="1"))
-    found = maps.wait_until("ns/a", lambda obj: obj is not None, 5)
+    found = maps.wait_until("ns/a", lambda obj: obj is not None)
     assert found["data"] == {"x": "1"}
     assert [action.verb for action in client.actions] == ["create", "list"]
-    assert maps.wait_until("ns/none", lambda obj: obj is None, 5) is None
+    assert maps.wait_until("ns/none", lambda obj: obj is None) is None
 
 
 def test_wait_until_sees_what_happens_without_polling(client, maps):
     maps.create(config_map())
-    thread = after(lambda: (maps.patch("ns/a", {"data": {"x": "1"}}), maps.patch("ns/a", {"data": {"x": "2"}})))
+    thread = after(client, lambda: (maps.patch("ns/a", {"data": {"x": "1"}}), maps.patch("ns/a", {"data": {"x": "2"}})))
     found = maps.wait_until("ns/a", lambda obj: obj is not None and obj.get("data", {}).get("x") == "2", 10)
     thread.join()
     assert found["data"]["x"] == "2"
     assert [action.verb for action in client.actions if not action.is_write] == ["list", "watch"]
 
 
-def test_wait_until_can_wait_for_the_end_of_an_object(maps):
+def test_wait_until_can_wait_for_the_end_of_an_object(client, maps):
     maps.create(config_map())
     maps.create(config_map("b"))
-    thread = after(lambda: (maps.delete("ns/b"), maps.delete("ns/a")))
+    thread = after(client, lambda: (maps.delete("ns/b"), maps.delete("ns/a")))
     assert maps.wait_until("ns/a", lambda obj: obj is None, 10) is None
     thread.join()
 
 
-def test_wait_until_says_what_the_state_was_when_the_time_is_up(maps):
+def test_wait_until_says_what_the_state_was_when_the_time_is_up(maps, request_time):
     created = maps.create(config_map())
-    with pytest.raises(Timeout, match=rf"within 0\.1 s; it is at version {created.resource_version}"):
-        maps.wait_until("ns/a", lambda obj: obj is None, 0.1)
+    with pytest.raises(Timeout, match=rf"within 600 s; it is at version {created.resource_version}"):
+        maps.wait_until("ns/a", lambda obj: request_time.advance(599.95), 600)
     with pytest.raises(TimeoutError, match="it does not exist"):
         maps.wait_until("ns/b", lambda obj: obj is not None, 0)
 
@@ -272,16 +279,16 @@ def test_wait_until_waits_out_what_may_pass(client, maps):
     client.fail_next("list", "ConfigMap", ConnectionRefused("down"))
     client.fail_next("watch", "ConfigMap", ConnectionReset("cut"))
     client.fail_next("watch", "ConfigMap", ExpiredError("too old"))
-    thread = threading.Timer(0.4, lambda: maps.delete("ns/a"))
-    thread.start()
+    thread = after(client, lambda: maps.delete("ns/a"), watches=3)
     assert maps.wait_until("ns/a", lambda obj: obj is None, 10) is None
     thread.join()
 
 
+@pytest.mark.usefixtures("request_time")
 def test_wait_until_names_the_last_failure_when_the_time_is_up(client, maps):
     client.fail_next("list", "*", ConnectionRefused("nobody home"), times=100)
     with pytest.raises(Timeout, match="nobody home"):
-        maps.wait_until("ns/a", lambda obj: True, 0.3)
+        maps.wait_until("ns/a", lambda obj: True, 60)
 
 
 @pytest.mark.parametrize("error", [ForbiddenError("no"), ClientClosed("closed")])
@@ -300,7 +307,7 @@ def test_wait_until_survives_a_dropped_watch_and_a_compaction(client, maps):
         client.compact()
         maps.delete("ns/a")
 
-    thread = after(disturb)
+    thread = after(client, disturb)
     assert maps.wait_until("ns/a", lambda obj: obj is None, 10) is None
     thread.join()
 

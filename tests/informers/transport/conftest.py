@@ -7,6 +7,7 @@ import socket
 import ssl
 import threading
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -16,6 +17,7 @@ import pytest
 import trustme
 
 from informers import Client, RequestTrace
+from tests.support.ports import reserve_port
 
 
 @dataclass
@@ -180,16 +182,16 @@ def discovering(handler: Handler) -> Handler:
 
 @pytest.fixture
 def serve() -> Iterator[Callable[..., Server]]:
-    """serve(handler, discovery=True, tls=None, port=0) -> Server"""
-    servers: list[Server] = []
+    """serve(handler, discovery=True, tls=None, port=None) -> Server, whose port stays reserved after its `stop`"""
+    with ExitStack() as stack:
 
-    def start(handler: Handler, *, discovery: bool = True, **options: Any) -> Server:
-        servers.append(Server(discovering(handler) if discovery else handler, **options))
-        return servers[-1]
+        def start(handler: Handler, *, discovery: bool = True, port: int | None = None, **options: Any) -> Server:
+            port = port or stack.enter_context(reserve_port())
+            server = Server(discovering(handler) if discovery else handler, port=port, **options)
+            stack.callback(server.stop)
+            return server
 
-    yield start
-    for server in servers:
-        server.stop()
+        yield start
 
 
 @pytest.fixture

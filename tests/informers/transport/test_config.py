@@ -14,6 +14,7 @@ import pytest
 from informers import Client, ConfigError, ConnectionRefused, TlsError, UnauthorizedError
 from informers.transport.config import InClusterSource, UrlSource
 from informers.transport.kubeconfig import KubeconfigSource
+from tests.support.waiting import eventually
 
 STORED = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "namespace": "ns", "uid": "u"}}
 UNAUTHORIZED = {"kind": "Status", "reason": "Unauthorized", "message": "Unauthorized", "code": 401}
@@ -292,12 +293,7 @@ def test_a_credential_is_renewed_before_it_expires(serve_tls, kubeconfig, plugin
     )
     server = serve_tls(answer)
     with Client.from_kubeconfig(kubeconfig(server.url, plugin(program))) as client:
-        deadline = time.monotonic() + 10
-        while time.monotonic() < deadline and server.connections < 100:
-            client.raw("GET", "/x")
-            if server.asked[-1].headers["authorization"] == "Bearer t2":
-                break
-        assert server.asked[-1].headers["authorization"] == "Bearer t2"
+        eventually(lambda: client.raw("GET", "/x") and server.asked[-1].headers["authorization"] == "Bearer t2")
         assert server.connections == 1  # nothing that concerns connections has changed
 
 
@@ -315,7 +311,9 @@ def test_a_renewal_that_fails_leaves_the_old_credentials_in_use(serve_tls, kubec
         client.raw("GET", "/x")
 
 
-def test_a_plugin_that_is_slower_than_the_request_does_not_hold_it(serve_tls, kubeconfig, plugin, tmp_path):
+def test_a_plugin_that_is_slower_than_the_request_does_not_hold_it(
+    serve_tls, kubeconfig, plugin, tmp_path, request_time
+):
     first, release = tmp_path / "first", tmp_path / "release"
     program = CREDENTIAL + (
         f"if not os.path.exists({str(first)!r}):\n"
@@ -326,11 +324,12 @@ def test_a_plugin_that_is_slower_than_the_request_does_not_hold_it(serve_tls, ku
         "    answer(token='t2')"
     )
     server = serve_tls(accepting("t2"))
-    with Client.from_kubeconfig(kubeconfig(server.url, plugin(program))) as client:
+    path = kubeconfig(server.url, plugin(program))
+    with Client.from_kubeconfig(path, on_request=lambda trace: request_time.advance(600)) as client:
         with pytest.raises(UnauthorizedError):
-            client.raw("GET", "/x", timeout=1.0)
+            client.raw("GET", "/x", timeout=600)
         release.touch()
-        client.raw("GET", "/x", timeout=30)  # waits for the plugin, which is still running
+        client.raw("GET", "/x", timeout=6000)  # waits for the plugin, which is still running
 
 
 def test_in_a_cluster_the_service_account_is_used_and_read_again(service_account):

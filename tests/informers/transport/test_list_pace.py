@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-import threading
 from collections import deque
 
 import pytest
 
-from informers import ReflectorConfig, RequestTimeout, SharedInformer, SyncTimeout
+from informers import ReflectorConfig, RequestTimeout, SyncTimeout
+from informers.transport.connection import Exchange
+from tests.support.waiting import eventually
 
 PAGED = ReflectorConfig(watch_list=False, page_size=0)
 
@@ -41,16 +42,22 @@ def in_pieces(body: bytes, size: int, pause: float):
 
 
 @pytest.fixture
-def patient(monkeypatch):
-    """A piece of 40 KiB is good for 10 s instead of 0.6 s, so that a busy machine does not matter."""
-    monkeypatch.setattr("informers.rest.resource_list_watch._PACE", 4 << 10)
+def slow_network(monkeypatch, request_time):
+    """Each byte takes 10 ms to arrive, and extends the deadline of a reflector's list by 20 ms."""
+    received = Exchange.received
+
+    def take_time(exchange, count):
+        request_time.advance(count / 100)
+        received(exchange, count)
+
+    monkeypatch.setattr(Exchange, "received", take_time)
+    monkeypatch.setattr("informers.rest.resource_list_watch._PACE", 50)
 
 
-@pytest.mark.usefixtures("patient")
+@pytest.mark.usefixtures("slow_network")
 def test_a_list_that_takes_longer_than_the_time_out_arrives_while_it_makes_progress(serve, connect):
-    body = listed(300)
-    server = serve(in_pieces(body, len(body) // 8 + 1, 0.15))
-    page = connect(server).resource("v1", "Pod").list_watch().list(timeout=1.0)
+    server = serve(in_pieces(listed(300), 40_000, 0.01))
+    page = connect(server).resource("v1", "Pod").list_watch().list(timeout=600)
     assert len(page.items) == 300
 
 
@@ -78,24 +85,24 @@ def test_a_watch_that_is_busy_does_not_outlive_its_time(serve, connect, monkeypa
         while not connection.server.stopping.wait(0.01):
             connection.chunk(line)
 
-    stream = connect(serve(handle)).resource("v1", "Pod").list_watch().watch(timeout_seconds=0.2, timeout=5.0)
+    stream = connect(serve(handle)).resource("v1", "Pod").list_watch().watch(timeout_seconds=0.2)
     with pytest.raises(RequestTimeout):
         deque(stream, maxlen=0)
 
 
-@pytest.mark.usefixtures("patient")
-def test_an_informer_syncs_with_a_slow_and_huge_list_and_gives_up_on_a_drip(serve, connect):
-    body = listed(300)
-    for pieces, size in ((8, len(body) // 8 + 1), (0, 1)):
-        source = connect(serve(in_pieces(body, size, 0.15))).resource("v1", "Pod").list_watch()
-        informer = SharedInformer(source, reflector_config=PAGED, request_timeout=1.0)
-        informer.start()
-        if pieces:
-            informer.wait_for_sync(20)
-            assert len(informer.lister.list()) == 300
-        else:
-            while not informer.status().last_error:
-                threading.Event().wait(0.01)
-            with pytest.raises(SyncTimeout, match="timed out"):
-                informer.wait_for_sync(0)
-        assert informer.stop(10)
+@pytest.mark.usefixtures("slow_network")
+def test_an_informer_syncs_with_a_slow_and_huge_list(serve, connect, informers):
+    source = connect(serve(in_pieces(listed(300), 40_000, 0.01))).resource("v1", "Pod").list_watch()
+    informer = informers(source, PAGED, request_timeout=600)
+    informer.start()
+    informer.wait_for_sync(20)
+    assert len(informer.lister.list()) == 300
+
+
+def test_an_informer_gives_up_on_a_list_that_drips(serve, connect, informers):
+    source = connect(serve(in_pieces(listed(300), 1, 0.02))).resource("v1", "Pod").list_watch()
+    informer = informers(source, PAGED, request_timeout=0.2)
+    informer.start()
+    eventually(lambda: informer.status().last_error)
+    with pytest.raises(SyncTimeout, match="timed out"):
+        informer.wait_for_sync(0)

@@ -63,9 +63,8 @@ def test_names_are_quoted_in_paths(serve, connect):
     assert server.asked[-1].path == "/api/v1/nodes/a%20b%23c%3Fd"
 
 
-def test_nothing_listens(connect):
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+def test_nothing_listens(connect, reserved_port):
+    url = f"http://127.0.0.1:{reserved_port}"
     with pytest.raises(ConnectionRefused, match="refused") as caught:
         connect(url).resource("v1", "Pod").get("ns/a")
     assert url in str(caught.value)
@@ -129,6 +128,7 @@ def test_the_deadline_holds_however_slowly_the_server_answers(serve, connect, ha
     assert elapsed(call) > 0.3
 
 
+@pytest.mark.usefixtures("request_time")
 def test_a_connection_that_timed_out_is_not_used_again(serve, connect):
     def handle(connection, request):
         if request.path == "/slow":
@@ -230,11 +230,15 @@ def test_what_answers_is_no_http_server(serve, connect, answer):
         connect(serve(handle)).raw("GET", "/x")
 
 
-@pytest.mark.parametrize(("handler", "error"), [(hang, RequestTimeout), (lambda c, r: c.reset(), ConnectionReset)])
-def test_a_write_whose_answer_is_lost_may_have_been_applied(serve, connect, handler, error):
+@pytest.mark.usefixtures("request_time")
+@pytest.mark.parametrize(
+    ("handler", "timeout", "error"), [(hang, 0.05, RequestTimeout), (lambda c, r: c.reset(), None, ConnectionReset)]
+)
+def test_a_write_whose_answer_is_lost_may_have_been_applied(serve, connect, handler, timeout, error):
     pods = connect(serve(handler)).resource("v1", "Pod")
+    pods.info()  # discovery must not share the short timeout
     with pytest.raises(error) as caught:
-        pods.create(POD, timeout=0.3)
+        pods.create(POD, timeout=timeout)
     assert caught.value.maybe_applied
     assert (caught.value.verb, caught.value.resource, caught.value.key) == ("create", "pods", ObjectKey("ns", "a"))
 
@@ -295,16 +299,12 @@ def test_what_the_server_asks_to_repeat_is_repeated_within_the_deadline(serve, c
 
 def test_a_wait_beyond_the_deadline_is_not_begun(serve, connect):
     def handle(connection, request):
-        connection.answer(status(429, "TooManyRequests"), 429, headers="Retry-After: 60\r\n")
+        connection.answer(status(429, "TooManyRequests"), 429, headers="Retry-After: 3600\r\n")
 
     pods = connect(serve(handle)).resource("v1", "Pod")
-
-    def call():
-        with pytest.raises(TooManyRequestsError) as caught:
-            pods.get("ns/a", timeout=50)
-        assert caught.value.retry_after == 60
-
-    assert elapsed(call) < 40
+    with pytest.raises(TooManyRequestsError) as caught:
+        pods.get("ns/a", timeout=3000)
+    assert caught.value.retry_after == 3600
 
 
 def test_a_server_that_is_busy_for_ever_is_not_asked_for_ever(serve, connect):

@@ -168,22 +168,27 @@ def test_what_is_no_chunk_is_told(serve, connect, garbage):
         next(stream)
 
 
-def test_a_server_that_outlives_its_time_is_taken_for_dead(serve, connect, monkeypatch):
-    monkeypatch.setattr("informers.rest.watch_stream._GRACE", -0.7)
-    stream = pods(connect, serve(stream_of(line(), end=b""))).watch(timeout_seconds=1)
+def test_a_server_that_outlives_its_time_is_taken_for_dead(serve, connect, request_time):
+    stream = pods(connect, serve(stream_of(line(), end=b""))).watch(timeout_seconds=600)
     assert next(stream).object.name == "a"
+    request_time.advance(629.95)  # the server may be 30 s late
     with pytest.raises(RequestTimeout):
         next(stream)
 
 
-def test_the_opening_has_a_deadline_the_stream_has_not(serve, connect):
+def test_the_opening_has_a_deadline_the_stream_has_not(serve, connect, request_time):
+    late = threading.Event()
+
     def handle(connection, request):
         connection.start_chunks()
-        connection.server.stopping.wait(1.2)
+        late.wait()
         connection.chunk(line())
         connection.send(b"0\r\n\r\n")
 
-    assert [event.object.name for event in pods(connect, serve(handle)).watch(timeout=1.0)] == ["a"]
+    stream = pods(connect, serve(handle)).watch(timeout=600)
+    request_time.advance(601)
+    late.set()
+    assert [event.object.name for event in stream] == ["a"]
 
 
 def test_a_server_that_does_not_open_the_stream_in_time(serve, connect):

@@ -11,6 +11,7 @@ from informers import Object
 from informers.errors import InvalidError
 from informers.objects.views import Json
 from tests.localcluster.controllers.kit import Kit
+from tests.support.waiting import eventually
 
 API = {"api_version": "batch/v1"}
 SUCCEEDS = {"simulate.pysedna.io/run-seconds": "0"}
@@ -78,14 +79,14 @@ def test_a_deleted_pod_is_replaced_and_counts_as_failed(kit: Kit, job: Callable[
     (first,) = kit.list("Pod")
     kit.delete("Pod", first.name)
     kit.wait("Job", "j", lambda found: found["status"].get("failed") == 1 and found["status"].get("ready") == 1, **API)
-    assert first.name not in [pod.name for pod in kit.list("Pod")]
+    kit.gone("Pod", first.name)
 
 
 def test_a_job_fails_at_its_deadline_and_its_pods_stop(kit: Kit, job: Callable[..., Object]) -> None:
     job({}, activeDeadlineSeconds=1)
     status = ended(kit, "Failed")
     assert (status["reason"], status.get("active", 0)) == ("DeadlineExceeded", 0)
-    assert kit.list("Pod") == []
+    eventually(lambda: kit.list("Pod") == [])
 
 
 def test_a_suspended_job_has_no_pods_until_it_is_resumed(kit: Kit, job: Callable[..., Object]) -> None:

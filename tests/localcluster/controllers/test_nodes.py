@@ -125,12 +125,13 @@ def test_a_pod_ends_as_it_was_told_to(kit: Kit, code: str, wanted: str) -> None:
 
 
 def test_a_deleted_pod_is_stopped_and_then_gone(kit: Kit) -> None:
-    kit.pod("p", annotations={"simulate.pysedna.io/stop-seconds": "0.2"})
+    kit.pod("p", annotations={"simulate.pysedna.io/stop-seconds": "3600"}, terminationGracePeriodSeconds=3600)
     kit.wait("Pod", "p", phase("Running"))
     kit.delete("Pod", "p")
     stopping = kit.get("Pod", "p")
     assert stopping.deletion_timestamp is not None
     assert stopping["status"]["phase"] == "Running"
+    kit.delete("Pod", "p", grace_period=1)
     kit.gone("Pod", "p")
 
 
@@ -186,7 +187,7 @@ def test_nodes_are_ready(client: Client) -> None:
 
 def test_a_node_that_is_deleted_comes_back(client: Client) -> None:
     nodes = client.resource("v1", "Node")
-    old = nodes.get("n1")
+    old = nodes.wait_until("n1", bool, 60)
     nodes.delete("n1")
     nodes.wait_until("n1", lambda obj: obj is not None and obj.uid != old.uid, 60)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
@@ -136,12 +135,12 @@ def test_a_reader_that_stops_slows_nobody_and_is_cut_off(serve: Callable[..., Ap
     stuck.sendall(f"GET {MAPS}?watch=1&resourceVersion=1 HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
     assert stuck.recv(15) == b"HTTP/1.1 200 OK"
     reader = api.watch(f"{MAPS}?watch=1&resourceVersion=1")
-    with ThreadPoolExecutor(1) as pool, closing(stuck):
-        seen = pool.submit(reader.seen, 61)
+    with closing(stuck):
         add(api, "a")
+        assert reader.next()["type"] == "ADDED"
         for number in range(60):
             api.merge(f"{MAPS}/a", {"data": {"x": f"{number}" + "y" * 200_000}})
-        assert len(seen.result(timeout=60)) == 61
+            assert reader.next()["type"] == "MODIFIED"  # one at a time, so the server never waits for this reader
         eventually(lambda: api.server.watchers == 1)
 
 

@@ -16,7 +16,7 @@ from informers.errors import ServiceUnavailableError
 from pysedna.sedna.edge import Key, edge_dataset, edge_object
 from pysedna.sedna.edge.frames import MAX_FRAME, Report
 from pysedna.sedna.edge.identity import NodeTokens
-from pysedna.sedna.edge.server import FULL
+from pysedna.sedna.edge.server import FULL, Connection
 from pysedna.testing import FakeClient
 from tests.sedna.edge.running_edge import StartEdge
 
@@ -144,8 +144,15 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
     start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "pysedna.sedna.edge")
-    monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", 1.0)
-    edge = start_edge()
+    edge, ping = start_edge(), Connection._ping
+
+    async def ping_behind_the_reports(connection: Connection, transfer: float = 0.0) -> None:
+        while connection.node == "edge-0" and edge.full.is_set() and not connection._congested:
+            await asyncio.sleep(FULL)
+        await ping(connection, transfer)
+
+    monkeypatch.setattr(Connection, "_ping", ping_behind_the_reports)
+    monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", FULL)
     edge.claims.claim(JOB, {"edge-0": [edge_object(job())], "edge-1": [edge_object(job())]})
     edge.full.set()
     node = edge.node("edge-0")
@@ -154,11 +161,10 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
     with node, edge.node("edge-1") as other:
         other.wait_for_objects(JOB)
         node.wait_for_objects(JOB)
-        edge.wait_for_refusals(round(1.5 / FULL))  # the node's answer to the frame is behind its reports
+        edge.wait_for_refusals(5)  # several times the patience
+        assert "edge-0 does not answer" not in caplog.text
         edge.full.clear()
         assert [report.content["round"] for report in edge.reports(100)] == list(range(100))
-    edge.stop()
-    assert "edge-0 does not answer" not in caplog.text
 
 
 def test_a_second_client_replaces_the_first_if_that_no_longer_answers(

@@ -55,9 +55,9 @@ DATASET = {
 
 
 @pytest.fixture
-def cluster(monkeypatch: pytest.MonkeyPatch) -> Iterator[LocalCluster]:
+def cluster(monkeypatch: pytest.MonkeyPatch, reserved_port: int) -> Iterator[LocalCluster]:
     monkeypatch.setattr(web, "MAX_AGE", 0.0)
-    with LocalCluster(nodes=["cloud", "edge"]) as cluster:
+    with LocalCluster(nodes=["cloud", "edge"], port=reserved_port) as cluster:
         yield cluster
 
 

@@ -13,8 +13,9 @@ from typing import Any
 
 from pysedna.sedna.edge import Key
 from pysedna.sedna.testing.local_controller import LocalController
-from tests.sedna.scenarios.edge_site.network import Link, free_port, is_listening
+from tests.sedna.scenarios.edge_site.network import Link, is_listening
 from tests.sedna.scenarios.edge_site.program import Program, confine, sedna_program
+from tests.support.ports import reserve_port
 
 
 class Node(ABC):
@@ -131,7 +132,8 @@ class RealNode(Node):
     patience = 180.0  # it counts samples once a minute
 
     def start(self) -> None:
-        self._port, self._earlier_rows = free_port(), self._rows()
+        with reserve_port() as self._port:  # the network namespace is this test's alone
+            self._earlier_rows = self._rows()
         environment = {
             "GM_ADDRESS": f"127.0.0.1:{self._link.port}",
             "NODENAME": self.name,

@@ -15,9 +15,10 @@ from informers import ObjectKey
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge import Key
 from pysedna.testing import Cluster
-from tests.sedna.scenarios.edge_site.network import POLL, Link, free_port, is_listening
+from tests.sedna.scenarios.edge_site.network import POLL, Link, is_listening
 from tests.sedna.scenarios.edge_site.nodes import Node, RealNode
 from tests.sedna.scenarios.edge_site.program import Program, sedna_program
+from tests.support.ports import reserve_port
 
 T = TypeVar("T")
 NAMESPACE = "default"
@@ -30,7 +31,7 @@ class Site(ExitStack):
     def __init__(self, cluster: Cluster, folder: Path, node_type: type[Node]) -> None:
         super().__init__()
         self.cluster, self.client, self.is_real = cluster, cluster.client, node_type is RealNode
-        self._folder, self._node_type, self._port = folder, node_type, free_port()
+        self._folder, self._node_type, self._port = folder, node_type, self.enter_context(reserve_port())
         self._nodes: dict[str, Node] = {}
         self._manager: Program | None = None
         self.callback(self.stop_manager)
