@@ -34,7 +34,7 @@ from tests.support.ports import reserve_port
 from tests.support.request_time import RequestTime
 from tests.support.threads import Threads
 
-pytest_plugins = ["tests.support.browser", "pysedna.pytest_plugin"]
+pytest_plugins = ["tests.support.browser", "tests.support.skips", "pysedna.pytest_plugin"]
 collect_ignore = ["e2e"]  # boots a virtual machine, so it runs only when it is named
 
 NODES = ("node-1", "node-2")
