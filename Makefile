@@ -19,7 +19,7 @@ BIN := $(VENV)/bin
 INSTALLED := $(VENV)/.installed-test
 PIP := $(BIN)/python -m pip --disable-pip-version-check install --quiet --constraint constraints.txt
 MYPY_FOR = $(BIN)/mypy --platform $(1) --cache-dir .mypy_cache/$(1) --no-warn-unreachable --no-warn-unused-ignores
-PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal --durations 20
+PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal
 BPF_SOURCES := $(wildcard qrm/bpf/*.bpf.c tests/qrm/bpf/*.bpf.c)
 # Compiles $$source into the file $(1). -g is for the BTF that CO-RE needs; DWARF is stripped, and all paths are relative.
 COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-dir=. -fno-addrsig -c $$source -o $(1) \
@@ -40,7 +40,7 @@ test: $(INSTALLED)  ## run the tests, without those that take long or need a rea
 	$(PYTEST) -m "not slow and not kube" $(PYTEST_ARGS)
 
 test-all: $(INSTALLED)  ## run every test that needs no real control plane
-	JOBS_EXAMPLES=15 $(PYTEST) -m "not kube" $(PYTEST_ARGS)
+	JOBS_EXAMPLES=15 $(PYTEST) --durations 20 -m "not kube" $(PYTEST_ARGS)
 
 soak: $(INSTALLED)  ## run the property tests with new seeds, then Sedna kinds and elections under faults (as root; SOAK_ARGS=1-1000)
 	JOBS_EXAMPLES=50 $(PYTEST) -m "hypothesis and not kube" --hypothesis-profile random $(PYTEST_ARGS)
@@ -53,7 +53,7 @@ kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
 
 # Nothing is downloaded if KUBEBUILDER_ASSETS has a whole control plane.
 test-kube: $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INSTALLED),kube)  ## run the tests on a real control plane
-	$(PYTEST) -m kube $(PYTEST_ARGS)
+	$(PYTEST) --durations 20 -m kube $(PYTEST_ARGS)
 
 test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20)
 	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 tests/e2e $(PYTEST_ARGS)
@@ -116,4 +116,4 @@ $(VENV)/.installed-%: setup.cfg pyproject.toml constraints.txt
 	@test -x $(BIN)/python || { echo "creating $(VENV) with $(PYTHON)"; $(PYTHON) -m venv $(VENV); }
 	@echo "installing pysedna[$*] into $(VENV); this can take a few minutes"
 	@$(PIP) --editable '.[$*]'
-	@touch $@
+	@touch $@ $(if $(filter dev,$*),$(addprefix $(VENV)/.installed-,demo test docs))

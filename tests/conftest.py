@@ -69,9 +69,9 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
-def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    """`-n auto`: more workers than CPUs, as many tests wait. The slow ones keep more than one CPU busy."""
-    return len(os.sched_getaffinity(0)) + (2 if "not slow" in config.option.markexpr else 1)
+def pytest_xdist_auto_num_workers() -> int:
+    """`-n auto`: more workers than CPUs, as many tests wait."""
+    return len(os.sched_getaffinity(0)) + 2
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -205,7 +205,7 @@ def works(python: str, as_user: dict[str, Any]) -> bool:
 def test_the_steps_of_the_dockerfile_install_what_an_ordinary_user_can_run(empty_folder: Path) -> None:
     """The steps run in an empty folder instead of an image, so no container engine is needed."""
     source, app = empty_folder / "src", empty_folder / "app"
-    ignored = shutil.ignore_patterns(".git", ".venv*", "tests", "__pycache__", "*.egg-info")
+    ignored = shutil.ignore_patterns(".*", "build", "dist", "tests", "__pycache__", "*.egg-info")
     shutil.copytree(DEPLOY.parent, source, ignore=ignored)
     as_user: dict[str, Any] = {}
     if os.getuid() == 0:
