@@ -170,15 +170,19 @@ class Run:
 
     def _write_status(self, verdict: Verdict | None, change: Change | None = None) -> None:
         draft, left, name = self._current_draft(), self._children.pruner.left, self._spec.name
-        if self._spec.reports_status:
-            is_own = verdict is not None and verdict.is_failure
-            verdict = self._shared.verdicts.combine(draft.obj, name, verdict)
-            if not is_own and self._subject is not None and self._subject.sets_ready():
-                verdict = None
+
+        def report() -> Report:
+            if not self._spec.reports_status:
+                return Report(name)
+            combined = self._shared.verdicts.combine(draft.obj, name, verdict)
+            has_failed = verdict is not None and verdict.is_failure
+            sets_ready = not has_failed and self._subject is not None and self._subject.sets_ready()
+            return Report(name, None if sets_ready else combined, left)
+
         if left is not None:
             self._warn_of_left(left)
         client = self._attempt.client_for(_STATUS_SECONDS)
-        self._shared.statuses.write(draft, change or self._change(), Report(name, verdict, left), client)
+        self._shared.statuses.write(draft, change or self._change(), report, client)
 
     def _current_draft(self) -> Draft:
         """Return the draft, with the version of the object that a write of its metadata has returned."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
@@ -21,6 +21,10 @@ from pysedna.controller.util.changes import merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
 _CHECKED_WRITES = 4  # then the changed fields are written whatever the version
+
+
+Reporter = Callable[[], Report]
+"""Asked again after a conflict, because another reconciler of the object may have changed its verdict."""
 
 
 class Change(NamedTuple):
@@ -92,7 +96,7 @@ class StatusWriter:
         self.write(draft, change, None, client)
         return draft.current
 
-    def write(self, draft: Draft, change: Change, report: Report | None, client: Client) -> None:
+    def write(self, draft: Draft, change: Change, report: Reporter | None, client: Client) -> None:
         """Store `change` and `report`. If the schema refuses the report, the change is stored without it."""
         resource = client.resource(draft.obj.api_version, draft.obj.kind)
         try:
@@ -117,7 +121,7 @@ class StatusWriter:
             _log.warning("%s does not write %s, which the schema refuses: %s", self._name, " or ".join(refused), error)
 
     def _write(
-        self, resource: Resource, draft: Draft, change: Change, report: Report | None, fields: Collection[str]
+        self, resource: Resource, draft: Draft, change: Change, report: Reporter | None, fields: Collection[str]
     ) -> None:
         subresource = "status" if "status" in resource.info().subresources else None
         if subresource is None and not self._custom:
@@ -127,7 +131,9 @@ class StatusWriter:
         for attempt in range(_CHECKED_WRITES + 1):
             current = draft.current
             stored = status_of(current)
-            wanted = _wanted(draft, stored, change, report, fields, has_subresource=subresource is not None)
+            wanted = _wanted(
+                draft, stored, change, report and report(), fields, has_subresource=subresource is not None
+            )
             if wanted == stored:
                 return
             version = {"resourceVersion": current.resource_version} if attempt < _CHECKED_WRITES else {}
