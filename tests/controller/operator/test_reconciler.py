@@ -29,6 +29,7 @@ from pysedna.testing import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
 from workqueue import ItemExponentialFailureRateLimiter
+from workqueue.testing import FakeClock
 
 Json = dict[str, Any]
 APP = ("operator.example.com/v1", "App")
@@ -88,10 +89,10 @@ class World:
         self.running: RunningManager | None = None
         self.create(APP, spec={})
 
-    def start(self, reconcile: Any, *owns: Any, kind: Any = App, **options: Any) -> None:
+    def start(self, reconcile: Any, *owns: Any, kind: Any = App, clock: Any = None, **options: Any) -> None:
         self.stop()
         self.traces.clear()
-        self.manager = Manager(self.client, name="test", namespaces=[self.namespace], http=None)
+        self.manager = Manager(self.client, name="test", namespaces=[self.namespace], http=None, clock=clock)
         self.controller = self.manager.reconciler(kind, reconcile, owns=owns, **options)
         self.running = RunningManager(self.manager)
 
@@ -349,7 +350,12 @@ def test_an_object_that_cannot_be_decoded_says_so_until_it_is_corrected(world: W
 
 
 def test_a_timeout_is_reported(world: World) -> None:
-    world.start(lambda app, context: asyncio.Event().wait(), timeout=0.01)
+    async def reconcile(app: App, context: Context) -> None:
+        clock.advance(3600)
+        await asyncio.Event().wait()
+
+    clock = FakeClock()
+    world.start(reconcile, timeout=3600, clock=clock)
     assert "timeout" in world.status()["conditions"][0]["message"]
 
 
