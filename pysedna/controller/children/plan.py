@@ -11,7 +11,8 @@ import re
 from dataclasses import dataclass
 from typing import Literal
 
-from informers import InvalidError, Object
+from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Object
+from informers.objects.quantity import exact_quantity
 from pysedna.controller.children import fields, jobs, marks
 from pysedna.controller.children.marks import Json, Owner, Relation
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
@@ -24,6 +25,8 @@ from pysedna.controller.util.ownership import owner_reference
 _ONLY_IF_ABSENT = {"resourceVersion": "1"}
 # The server has no code for it.
 _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
+_QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
+_ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
 _FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")  # no field can be removed from them
 _TAKEN = {
     Relation.OWN: ("restored", "its label or owner reference was out of date"),
@@ -86,6 +89,31 @@ def after_refusal(owner: Owner, wanted: Wanted, stored: Object, error: InvalidEr
     refused = [cause.get("field", "") for cause in error.causes]
     entries = fields.claim_obstacles(stored.to_dict(), body_of(owner, wanted, stored), owner.reconciler, refused)
     return _manage(stored, entries, "fields that it does not name are in the way of its manifest") if entries else None
+
+
+def twin(owner: Owner, wanted: Wanted, stored: Object) -> Json:
+    """Return the body for a dry run of creating `wanted` while `stored` exists.
+
+    The server allocates the addresses and node ports of a Service before it validates it, so those of `stored` are
+    left out.
+    """
+    body = body_of(owner, wanted, None)
+    if wanted.id[:2] != ("", "Service") or "spec" not in body:
+        return body
+    held = stored.to_dict()["spec"]
+    numbers = [port.get("nodePort") for port in held.get("ports", ())]
+    taken = [name for name in _ALLOCATED if body["spec"].get(name) == held.get(name) != "None"]
+    spec = {name: value for name, value in body["spec"].items() if name not in taken}
+    ports = [port | {"nodePort": 0} if port.get("nodePort") in numbers else port for port in spec.get("ports", ())]
+    return body | {"spec": spec | {"ports": ports}}
+
+
+def is_only_a_twin(error: ApiError) -> bool:
+    """Whether a `twin` may have been refused only because the stored child has its name, or uses a quota."""
+    if isinstance(error, ForbiddenError) and (quota := _QUOTA.search(error.message)):
+        requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())
+        return all(exact_quantity(requested[name]) <= exact_quantity(limited[name]) for name in requested)
+    return isinstance(error, AlreadyExistsError)
 
 
 def deletion(stored: Object, cause: str, *, wait: bool = False) -> Write:

@@ -153,20 +153,18 @@ class ChildWriter:
             if stored is None or write.method != "apply":
                 raise
             remedy = plan.after_refusal(self.owner, wanted, stored, error)
-            if remedy is None or not self._is_valid(wanted):
+            if remedy is None:
                 raise
+        self._check_valid(wanted, stored)
         return remedy, self._send(wanted.kind, wanted.id, remedy)
 
-    def _is_valid(self, wanted: Wanted) -> bool:
-        """Whether the server would accept the manifest as a new object. If not, no other change can help."""
+    def _check_valid(self, wanted: Wanted, stored: Object) -> None:
+        """Raise unless the server would create the manifest if `stored` were gone. No other change can help then."""
         try:
-            self.resource(wanted.kind).create(plan.body_of(self.owner, wanted, None), dry_run=True)
+            self.resource(wanted.kind).create(plan.twin(self.owner, wanted, stored), dry_run=True)
         except ApiError as error:
-            if error.retriable:
+            if not plan.is_only_a_twin(error):
                 raise
-            # The stored child is in the way of its twin: it has the name, the node port, or the last of a quota.
-            return "already" in error.message or "exceeded quota" in error.message
-        return True
 
     def _check_takeover(self, child: Object, relation: Relation) -> None:
         """Raise unless the owner may take `child`, judging by the server.
