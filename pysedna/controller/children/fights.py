@@ -12,7 +12,7 @@ from typing import NamedTuple
 from cachetools import TTLCache
 
 from pysedna.controller.children.marks import ChildId, Owner
-from pysedna.controller.children.plan import CHANGED, Write
+from pysedna.controller.children.plan import CHANGED, EDITED, Write, with_version
 from workqueue import Clock
 
 ROUNDS = 10  # writes for the same cause without a delay
@@ -22,24 +22,26 @@ _LIMIT = 2048
 
 
 class _Fight(NamedTuple):
-    cause: str
     rounds: int
     time: float
+    spec: object  # of the owner, from the second round on. Without the subresource, a status is a new generation too
+    edit: int
+    has_rested: bool = False
 
 
 class Fights:
-    """Counts the writes of each child that have the same cause. A new spec of the owner starts at 0. Thread-safe."""
+    """Counts the writes of each child by their cause. A new spec of the owner starts at 0. Thread-safe."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._lock = threading.Lock()
-        self._fights: TTLCache[tuple[str, int, ChildId], _Fight] = TTLCache(_LIMIT, _PEACE, clock.now)
+        self._fights: TTLCache[tuple[str, ChildId, str], _Fight] = TTLCache(_LIMIT, _PEACE, clock.now)
 
     def delay(self, owner: Owner, child: ChildId, write: Write) -> float:
         """Return the seconds until `write` may be sent."""
         with self._lock:
-            fight = self._fights.get(_key(owner, child))
-        if fight is None or fight.cause != write.cause or fight.rounds < ROUNDS:
+            fight = self._continued(owner, child, write)
+        if fight is None or fight.rounds < ROUNDS:
             return 0.0
         delay = min(FIRST_DELAY * 2.0 ** min(fight.rounds - ROUNDS, 16), LONGEST_DELAY)
         return max(0.0, fight.time + delay - self._clock.now())
@@ -47,17 +49,23 @@ class Fights:
     def count(self, owner: Owner, child: ChildId, write: Write) -> bool:
         """Count a write. Return whether the delays begin now."""
         with self._lock:
-            fight = self._fights.get(_key(owner, child))
-            rounds = fight.rounds + 1 if fight is not None and fight.cause == write.cause else 1
-            self._fights[_key(owner, child)] = _Fight(write.cause, rounds, self._clock.now())
+            fight = self._continued(owner, child, write)
+            rounds, spec = (1, None) if fight is None else (fight.rounds + 1, owner.obj.get("spec"))
+            self._fights[owner.obj.uid, child, write.cause] = _Fight(rounds, self._clock.now(), spec, _edit(write))
         return rounds == ROUNDS
 
     def rest(self, owner: Owner, child: ChildId) -> None:
         """Note that a child needs no write. Its manifest is stable then, but another controller may return."""
         with self._lock:
-            fight = self._fights.get(_key(owner, child))
-            if fight is not None and fight.cause == CHANGED:
-                del self._fights[_key(owner, child)]
+            self._fights.pop((owner.obj.uid, child, CHANGED), None)
+            if (fight := self._fights.get(key := (owner.obj.uid, child, EDITED))) and not fight.has_rested:
+                self._fights[key] = fight._replace(has_rested=True)
+
+    def _continued(self, owner: Owner, child: ChildId, write: Write) -> _Fight | None:
+        fight = self._fights.get((owner.obj.uid, child, write.cause))
+        if fight is None or (fight.has_rested and fight.edit != _edit(write)):  # the same edit again has been undone
+            return None
+        return fight if fight.rounds == 1 or fight.spec == owner.obj.get("spec") else None
 
 
 def describe(child: ChildId, write: Write) -> str:
@@ -73,5 +81,8 @@ def describe(child: ChildId, write: Write) -> str:
     )
 
 
-def _key(owner: Owner, child: ChildId) -> tuple[str, int, ChildId]:
-    return owner.obj.uid, owner.obj.generation, child
+def _edit(write: Write) -> int:
+    """Return a hash of what the reconcile has edited, which may be the value of a Secret."""
+    if write.cause != EDITED:
+        return 0
+    return hash(repr(with_version(write.body, {"resourceVersion": ""})))

@@ -35,7 +35,7 @@ _TAKEN = {
     Relation.HANDED_OVER: ("adopted", "it has a reference to this owner"),
     Relation.FREE: ("adopted", "it had no other owner"),
 }
-MISSING, CHANGED = "it did not exist", "its manifest has changed"
+MISSING, CHANGED, EDITED = "it did not exist", "its manifest has changed", "the reconcile has edited it"
 
 
 @dataclass(frozen=True, slots=True)
@@ -224,7 +224,7 @@ def _edit(wanted: Wanted, stored: Object) -> Write | None:
         return None
     patch = with_version(wanted.edit, _version(wanted.read))  # lists are replaced whole, so it must not be older
     patch["metadata"]["annotations"] = (patch["metadata"].get("annotations") or {}) | {marks.DIGEST: None}
-    return Write("patch", patch, "updated", "the reconcile has edited it")
+    return Write("patch", patch, "updated", EDITED)
 
 
 def _release_ttl(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:

@@ -87,8 +87,9 @@ class ChildWriter:
                 self.delays.append(delay)
                 outcome.waiting = fights.describe(wanted.id, write)
                 return
+            before = outcome.stored
             try:
-                write, outcome.stored = self._send_or_clear(wanted, outcome.stored, write)
+                sent, outcome.stored = self._send_or_clear(wanted, before, write)
             except (ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # its namespace does not exist
@@ -98,9 +99,11 @@ class ChildWriter:
                     self._count(wanted.id, write)
                 outcome.stored = get_live(resource, wanted.id.key)
                 continue
-            if first:
+            if before and outcome.stored and before.resource_version == outcome.stored.resource_version:
+                self._engine.fights.rest(self.owner, wanted.id)  # the server only spells the value differently
+            elif first:
                 self._count(wanted.id, write)
-            if write.last or (write.method == "apply" and not _has_managers(outcome.stored)):
+            if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
             first = False
         raise TemporaryError(f"{wanted.id} could not be written, because another client keeps changing it")
