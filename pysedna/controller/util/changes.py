@@ -60,10 +60,23 @@ def _rebase_list(base: list[Any], ours: list[Any], theirs: list[Any]) -> list[An
     for key in _KEYS:
         old, new, other = (_by_key(items, key) for items in (base, ours, theirs))
         if old is not None and new is not None and other is not None:
-            merged = other | {name: item for name, item in new.items() if item != old.get(name)}
+            changed = {name: item for name, item in new.items() if item != old.get(name)}
+            if key != "type":  # the fields of a condition belong together
+                changed = {name: rebase(old.get(name), item, other.get(name)) for name, item in changed.items()}
+            merged = other | changed
             return [item for name, item in merged.items() if name in new or name not in old]
-    kept = [item for item in theirs if item in ours or item not in base]
-    return kept + [item for item in ours if item not in base and item not in theirs]
+    added, also_added = _without(ours, base), _without(theirs, base)
+    removed, also_removed = _without(base, ours), _without(base, theirs)
+    return _without(theirs, _without(removed, also_removed)) + _without(added, also_added)
+
+
+def _without(items: list[Any], others: list[Any]) -> list[Any]:
+    """Return `items` without one occurrence for each of `others`. A history may have the same item twice."""
+    result = [*items]
+    for other in others:
+        if other in result:
+            result.remove(other)
+    return result
 
 
 def _by_key(items: list[Any], key: str) -> dict[str, Any] | None:
