@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import threading
 import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -20,6 +21,7 @@ from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.changes import merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
+_AWAITED_EVENTS = 64  # per object; a new list skips events, so some never come
 _CHECKED_WRITES = 4  # then the changed fields are written whatever the version
 
 
@@ -67,7 +69,8 @@ class StatusWriter:
         self.fields = frozenset(fields)
         """Loses the fields that the schema turns out not to allow."""
         self._name, self._custom, self._shard = name, custom, shard
-        self._replaced: dict[ObjectKey, str] = {}  # the version that a write replaces, until its event
+        self._lock = threading.Lock()
+        self._replaced: dict[ObjectKey, list[str]] = {}  # the versions that our writes replace, until their events
         self._unsaved: dict[str, Change] = {}  # by uid, after the server has failed
 
     def is_cause_to_reconcile(self, event: Event) -> bool:
@@ -76,17 +79,29 @@ class StatusWriter:
         Those are our own write, whose message may have a time in it, and another reconciler's answer to our verdict.
         """
         old, new = event.old, event.new
-        if old is None:
+        if old is None or new is None:
             return True
-        if new is None or self._replaced.get(old.key) == old.resource_version:
-            self._replaced.pop(old.key, None)
-        elif not (self.fields and status.only_replaces_verdict(status_of(old), status_of(new))):
-            return True
-        return new is None or _without_status(old) != _without_status(new)
+        if self._take_replaced(old) or (self.fields and _only_reports(old, new)):
+            return _without_status(old) != _without_status(new)
+        return True
 
     def forget(self, obj: Object) -> None:
         """Drop what is remembered of an object that is gone."""
         self._unsaved.pop(obj.uid, None)
+        with self._lock:
+            self._replaced.pop(obj.key, None)
+
+    def _note_replaced(self, obj: Object) -> None:
+        with self._lock:
+            self._replaced[obj.key] = [*self._replaced.get(obj.key, ()), obj.resource_version][-_AWAITED_EVENTS:]
+
+    def _take_replaced(self, obj: Object) -> bool:
+        """Return whether we have replaced this version, and forget it."""
+        with self._lock:
+            versions = self._replaced.pop(obj.key, [])
+            if others := [version for version in versions if version != obj.resource_version]:
+                self._replaced[obj.key] = others
+        return others != versions
 
     def flush(self, obj: Object, client: Client) -> Object:
         """Store the changes of an earlier reconcile that the server did not take, and return the object with them."""
@@ -138,7 +153,7 @@ class StatusWriter:
                 return
             version = {"resourceVersion": current.resource_version} if attempt < _CHECKED_WRITES else {}
             patch = {"metadata": {"uid": current.uid, **version}, "status": merge_patch(stored, wanted)}
-            self._replaced[current.key] = current.resource_version
+            self._note_replaced(current)
             try:
                 draft.current = resource.patch(current.key, patch, subresource=subresource, field_manager=self._name)
                 self._drop_pruned_fields(wanted, draft.current)
@@ -151,7 +166,7 @@ class StatusWriter:
                     raise
             finally:
                 if draft.current.resource_version == current.resource_version:
-                    self._replaced.pop(current.key, None)
+                    self._take_replaced(current)
             draft.current = live
 
     def _drop_pruned_fields(self, wanted: Json, written: Object) -> None:
@@ -177,6 +192,16 @@ def _wanted(
         return dated(fields=fields, generation=draft.obj.generation)
     wanted = dated(fields=fields, generation=draft.current.generation)
     return wanted if wanted == stored else dated(fields=fields, generation=draft.current.generation + 1)
+
+
+def _only_reports(old: Object, new: Object) -> bool:
+    """Whether another reconciler has only added its report. Without the subresource, that is a new generation."""
+    before, after = status_of(old), status_of(new)
+    if old.generation != new.generation:
+        before[status.GENERATION] = after[status.GENERATION] = None
+        if before == after:
+            return True
+    return status.only_replaces_verdict(before, after)
 
 
 def _has_generation(conditions: object) -> bool:
