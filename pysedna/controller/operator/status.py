@@ -16,7 +16,8 @@ RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed
 _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY = "ChildFailed", "ChildNotReady", "ChildrenReady"
 _REASONS = (*_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY)  # the worst first
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
-REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION})
+VERDICTS = "its own conditions"  # Ready and ChildrenLeft, as opposed to the dates of the others
+REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION, VERDICTS})
 MESSAGE_LIMIT = 1024
 _NAMED = 5  # children in a message
 
@@ -72,14 +73,18 @@ def with_report(
 ) -> Json:
     """Return `status` with the report. `stored` is on the server, and the kind has `fields` of `REPORTED_FIELDS`.
 
-    Conditions are never reordered. If a type occurs twice they are a history, to which the report adds nothing.
+    Conditions are never reordered. If a type occurs twice they are a history, which has no room for the report.
     """
     result = status | ({GENERATION: generation} if GENERATION in fields else {})
     conditions, previous = _conditions(status), _conditions(stored)
     if CONDITIONS not in fields or conditions is None:
         return result
     stamp = {GENERATION: generation} if CONDITION_GENERATION in fields else {}
-    if len({condition["type"] for condition in conditions}) < len(conditions):
+    is_history = len({condition["type"] for condition in conditions}) < len(conditions)
+    if report is not None and (is_history or VERDICTS not in fields):  # an earlier report would go stale
+        conditions = [each for each in conditions if not (each["type"] == READY and is_ours(each))]
+        conditions, report = _with_left(conditions, Report(report.reconciler, left=())), None
+    if is_history:
         dated = [each if each in (previous or ()) else _dated(each, {}, stamp, now) for each in conditions]
     else:
         last = {condition["type"]: condition for condition in previous or ()}

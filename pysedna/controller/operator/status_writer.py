@@ -115,25 +115,52 @@ class StatusWriter:
         """Store `change` and `report`. If the schema refuses the report, the change is stored without it."""
         resource = client.resource(draft.obj.api_version, draft.obj.kind)
         try:
-            try:
-                self._write(resource, draft, change, report, self.fields)
-            except InvalidError as error:
-                if not self.fields:
-                    raise
-                self._write_without_report(resource, draft, change, error)
+            self._write_what_fits(resource, draft, change, report)
         except RequestError as error:
             if error.retriable and change.old != change.new:
                 self._unsaved[draft.obj.uid] = change
             raise
         self._unsaved.pop(draft.obj.uid, None)
 
+    def _write_what_fits(self, resource: Resource, draft: Draft, change: Change, report: Reporter | None) -> None:
+        fields = self.fields
+        try:
+            self._write(resource, draft, change, report, fields)
+        except InvalidError as error:
+            if missing := _required_but_empty(error, draft.before, change.new):
+                self._write_what_fits(resource, draft, Change(change.old, change.new | missing), report)
+            elif not fields:
+                raise
+            elif not (
+                status.VERDICTS in fields and self._write_without_verdicts(resource, draft, change, report, error)
+            ):
+                self._write_without_report(resource, draft, change, error)
+
+    def _write_without_verdicts(
+        self, resource: Resource, draft: Draft, change: Change, report: Reporter | None, error: InvalidError
+    ) -> bool:
+        """Return whether that has helped. The conditions of the function may need their dates."""
+        if report is None or status.CONDITIONS not in _refused(error):
+            return False
+        try:
+            self._write(resource, draft, change, report, self.fields - {status.VERDICTS})
+        except InvalidError:
+            return False
+        self._give_up({status.VERDICTS}, error)
+        return True
+
+    def _give_up(self, fields: set[str], reason: object) -> None:
+        if fields := fields & self.fields:
+            self.fields -= fields
+            _log.warning("%s does not write %s, which the schema refuses: %s", self._name, " or ".join(fields), reason)
+
     def _write_without_report(self, resource: Resource, draft: Draft, change: Change, error: InvalidError) -> None:
+        refused = _refused(error)  # may also be a required field that the function has not set yet
         if change.old != change.new:
             self._write(resource, draft, change, None, ())
-        refused = {cause.get("field", "").removeprefix("status.").partition("[")[0] for cause in error.causes}
-        if refused := refused & self.fields:  # otherwise it lacks a required field that the function has not set yet
-            self.fields -= refused
-            _log.warning("%s does not write %s, which the schema refuses: %s", self._name, " or ".join(refused), error)
+        elif status.CONDITIONS in refused:  # nothing is known about the conditions of the function
+            refused = refused - {status.CONDITIONS} | {status.VERDICTS}
+        self._give_up(refused, error)
 
     def _write(
         self, resource: Resource, draft: Draft, change: Change, report: Reporter | None, fields: Collection[str]
@@ -157,6 +184,8 @@ class StatusWriter:
             try:
                 draft.current = resource.patch(current.key, patch, subresource=subresource, field_manager=self._name)
                 self._drop_pruned_fields(wanted, draft.current)
+                if status.is_ours(status.ready_of(wanted)):
+                    self._withdraw_unrecognizable(resource, draft)
                 return
             except (ConflictError, NotFoundError):
                 live = get_live(resource, current.key)
@@ -168,6 +197,14 @@ class StatusWriter:
                 if draft.current.resource_version == current.resource_version:
                     self._take_replaced(current)
             draft.current = live
+
+    def _withdraw_unrecognizable(self, resource: Resource, draft: Draft) -> None:
+        """Remove our condition Ready if it has lost its reason: it would pass for the function's, and never change."""
+        stored = status_of(draft.current)
+        if (ready := status.ready_of(stored)) is not None and "reason" not in ready:
+            self._give_up({status.VERDICTS}, "conditions have no field reason")
+            others = [condition for condition in stored[status.CONDITIONS] if condition is not ready]
+            self._write(resource, draft, Change(stored, stored | {status.CONDITIONS: others}), None, ())
 
     def _drop_pruned_fields(self, wanted: Json, written: Object) -> None:
         stored = written.get("status") or {}
@@ -192,6 +229,17 @@ def _wanted(
         return dated(fields=fields, generation=draft.obj.generation)
     wanted = dated(fields=fields, generation=draft.current.generation)
     return wanted if wanted == stored else dated(fields=fields, generation=draft.current.generation + 1)
+
+
+def _refused(error: InvalidError) -> set[str]:
+    return {cause.get("field", "").removeprefix("status.").partition("[")[0] for cause in error.causes}
+
+
+def _required_but_empty(error: InvalidError, model: Json, sent: Json) -> Json:
+    """Return the empty lists and maps of `model` that the schema requires. They are not sent otherwise."""
+    causes = [cause for cause in error.causes if cause.get("reason") == "FieldValueRequired"]
+    names = {cause.get("field", "").removeprefix("status.") for cause in causes}
+    return {name: model[name] for name in names - sent.keys() if model.get(name) in ([], {})}
 
 
 def _only_reports(old: Object, new: Object) -> bool:
