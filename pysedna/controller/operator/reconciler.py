@@ -103,6 +103,7 @@ class ObjectReconciler:
         if event.old is not None and (event.new is None or event.new.uid != event.old.uid):
             self._orphaning.discard(event.old.uid)
             shared.left.pop(event.old.uid, None)
+            shared.refused.pop(event.old.uid, None)
             shared.statuses.forget(event.old)
             shared.verdicts.forget(event.old, self.spec.name)
             shared.engine.kinds.forget(event.old.key)

@@ -39,6 +39,7 @@ class Shared:
 
     :param warned: the ignored fields that the log has named
     :param left: by the uid of an owner, the children that the log has named as left
+    :param refused: by the uid of an object, why the log has said that its status cannot be written
     """
 
     spec: ReconcilerSpec
@@ -47,6 +48,7 @@ class Shared:
     verdicts: Verdicts
     warned: set[str] = field(default_factory=set)
     left: dict[str, Sequence[ChildId]] = field(default_factory=dict)
+    refused: dict[str, type[Exception]] = field(default_factory=dict)
 
 
 class Run:
@@ -183,6 +185,8 @@ class Run:
             self._warn_of_left(left)
         client = self._attempt.client_for(_STATUS_SECONDS)
         self._shared.statuses.write(draft, change or self._change(), report, client)
+        if change is None:
+            self._shared.refused.pop(draft.obj.uid, None)
 
     def _current_draft(self) -> Draft:
         """Return the draft, with the version of the object that a write of its metadata has returned."""
@@ -234,7 +238,10 @@ class Run:
         try:
             write()
         except (InformersError, ControllerError, NotLeading, TypeError) as refusal:
-            self._attempt.log.warning("cannot write the status: %s", self._redacted(str(refusal)))
+            uid, refused = self._draft.obj.uid, self._shared.refused
+            level = logging.DEBUG if refused.get(uid) is type(refusal) else logging.WARNING
+            refused[uid] = type(refusal)
+            self._attempt.log.log(level, "cannot write the status: %s", self._redacted(str(refusal)))
             return refusal
         return None
 
