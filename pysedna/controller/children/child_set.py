@@ -23,6 +23,7 @@ from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.util.changes import merge_patch, with_changes
 
+_EDITABLE = ("labels", "annotations", "finalizers")  # in the metadata of a child that is passed back
 _DISCOVERY_SECONDS = 0.5  # until a kind whose CRD is established is served
 
 
@@ -132,7 +133,9 @@ class ChildSet:
         if not owned.cache.covers(result.id.key):
             raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:
-            return replace(result, read=read, edit=_edit(read, child, data))
+            if (edit := _edit(read, child, data)) and not owned.owns.update:
+                raise ValueError(f"{result.id} was edited, but its kind has update=False: write it with context.client")
+            return replace(result, read=read, edit=edit)
         labels = result.manifest["metadata"].get("labels", {}) | {marks.CONTROLLER: self._engine.name}
         if owned.owns.labels and not owned.cache.label_selector.matches(labels):
             raise ValueError(f"{result.id} would not be watched: its labels must match {owned.owns.labels}")
@@ -244,5 +247,5 @@ def _edit(read: Object, child: Child, data: Json) -> Json:
         return {}
     patch = merge_patch(with_changes(stored, before, before), with_changes(stored, before, data))
     patch.pop("status", None)
-    metadata = {name: value for name, value in patch.pop("metadata", {}).items() if name in ("labels", "annotations")}
+    metadata = {name: value for name, value in patch.pop("metadata", {}).items() if name in _EDITABLE}
     return patch | ({"metadata": metadata} if metadata else {})
