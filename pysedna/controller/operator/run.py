@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from informers import ConflictError, InformersError, Object, Resource
-from informers.errors import RequestError, describe_exception
+from informers.errors import describe_exception
 from informers.redaction import redact
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
@@ -22,7 +22,7 @@ from pysedna.controller.errors import Cancelled, ControllerError, TerminalError
 from pysedna.controller.operator import status
 from pysedna.controller.operator.spec import Function, ReconcilerSpec
 from pysedna.controller.operator.status import Report, Verdict
-from pysedna.controller.operator.status_writer import Change, Draft, StatusWriter, status_of
+from pysedna.controller.operator.status_writer import Change, Draft, StatusWriter, is_temporary, status_of
 from pysedna.controller.operator.subject import Subject, UndecodableObject
 from pysedna.controller.operator.verdicts import Verdicts
 from pysedna.controller.reconcile import result as results
@@ -224,7 +224,7 @@ class Run:
         failure = Verdict(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message)
         self._attempt.recorder.event(obj, "Warning", *failure)
         refusal = self._try(lambda: self._write_status(failure))
-        if refusal is not None and not (isinstance(refusal, RequestError) and refusal.retriable):
+        if refusal is not None and not is_temporary(refusal):
             base = self._draft.base  # the function's status may be what is wrong
             refusal = self._try(lambda: self._write_status(failure, Change(base, base)))
         if refusal is not None and isinstance(error, TerminalError):

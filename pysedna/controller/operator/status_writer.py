@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import re
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
@@ -21,6 +22,7 @@ from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.changes import merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
+_TOO_LARGE = re.compile(r"request is too large|larger than max")  # etcd refuses these, so they have the code 500
 _AWAITED_EVENTS = 64  # per object; a new list skips events, so some never come
 _CHECKED_WRITES = 4  # then the changed fields are written whatever the version
 
@@ -60,6 +62,11 @@ class Draft:
 def status_of(obj: Object) -> Json:
     """Return a copy of the status; empty if there is none."""
     return (obj.to_dict().get("status") or {}) if "status" in obj else {}
+
+
+def is_temporary(error: Exception) -> bool:
+    """Whether the same status may be accepted later."""
+    return isinstance(error, RequestError) and error.retriable and not _TOO_LARGE.search(error.message)
 
 
 class StatusWriter:
@@ -117,7 +124,7 @@ class StatusWriter:
         try:
             self._write_what_fits(resource, draft, change, report)
         except RequestError as error:
-            if error.retriable and change.old != change.new:
+            if is_temporary(error) and change.old != change.new:
                 self._unsaved[draft.obj.uid] = change
             raise
         self._unsaved.pop(draft.obj.uid, None)
