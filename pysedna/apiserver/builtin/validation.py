@@ -3,6 +3,7 @@
 Intentionally incomplete. Messages and field paths are those of a real API server.
 """
 
+import re
 from collections.abc import Callable, Iterator
 
 from informers.errors import SelectorError
@@ -16,6 +17,14 @@ _POD_IMMUTABLE = (
     "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,"
     "`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),"
     "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
+)
+_STATEFUL_SET_IMMUTABLE = (
+    "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', "
+    "'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"
+)
+_BAD_KEY = (
+    "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  or "
+    "'key-name', regex used for validation is '[-._a-zA-Z0-9]+')"
 )
 _CHANGEABLE = ("activeDeadlineSeconds", "schedulingGates", "tolerations")
 
@@ -87,6 +96,7 @@ def pod_spec_problems(spec: Json, path: str) -> Iterator[FieldError]:
                 yield FieldError.required(f"{where}.image")
             yield from _port_problems(container.get("ports") or [], where, "containerPort")
             yield from _env_problems(container.get("env") or [], where)
+            yield from _probe_problems(container, where)
     for index, volume in enumerate(spec.get("volumes") or []):
         name, where = volume.get("name") or "", f"{path}.volumes[{index}].name"
         if not name:
@@ -103,6 +113,13 @@ def _env_problems(variables: list[Json], path: str) -> Iterator[FieldError]:
         if variable.get("value") and variable.get("valueFrom"):
             where = f"{path}.env[{index}].valueFrom"
             yield FieldError.invalid(where, "", "may not be specified when `value` is not empty")
+
+
+def _probe_problems(container: Json, path: str) -> Iterator[FieldError]:
+    for probe in ("livenessProbe", "readinessProbe", "startupProbe"):
+        handlers = [name for name in ("exec", "httpGet", "tcpSocket", "grpc") if name in (container.get(probe) or {})]
+        for name in handlers[1:]:
+            yield FieldError.forbidden(f"{path}.{probe}.{name}", "may not specify more than 1 handler type")
 
 
 def _port_problems(ports: list[Json], path: str, field: str) -> Iterator[FieldError]:
@@ -136,6 +153,18 @@ def _workload(obj: Json, old: Json | None) -> Iterator[FieldError]:
         yield FieldError.unsupported("spec.template.spec.restartPolicy", policy, ["Always"])
     if old is not None and old["spec"].get("selector") != selector:
         yield FieldError("spec.selector", f"Invalid value: {quote(selector or None)}: field is immutable")
+
+
+def _stateful_set(obj: Json, old: Json | None) -> Iterator[FieldError]:
+    yield from _workload(obj, old)
+    spec = obj["spec"]
+    strategy = spec.get("updateStrategy") or {}
+    if strategy.get("type") == "OnDelete" and (rolling := strategy.get("rollingUpdate")):
+        text = "only allowed for updateStrategy 'RollingUpdate'"
+        yield FieldError.invalid("spec.updateStrategy.rollingUpdate", rolling, text)
+    fixed = ("serviceName", "volumeClaimTemplates", "podManagementPolicy")
+    if old is not None and any((spec.get(name) or None) != (old["spec"].get(name) or None) for name in fixed):
+        yield FieldError.forbidden("spec", _STATEFUL_SET_IMMUTABLE)
 
 
 def _job(obj: Json, old: Json | None) -> Iterator[FieldError]:
@@ -229,6 +258,8 @@ def _service(obj: Json, old: Json | None) -> Iterator[FieldError]:
     for index, port in enumerate(ports):
         if len(ports) > 1 and not port.get("name"):
             yield FieldError.required(f"spec.ports[{index}].name")
+        elif any(other.get("name") == port.get("name") for other in ports[:index]):
+            yield FieldError(f"spec.ports[{index}].name", f'Duplicate value: "{port["name"]}"', "FieldValueDuplicate")
     yield from _port_problems(ports, "spec", "port")
     before = ((old or {}).get("spec") or {}).get("clusterIP")
     if before and spec.get("clusterIP") != before:
@@ -236,6 +267,9 @@ def _service(obj: Json, old: Json | None) -> Iterator[FieldError]:
 
 
 def _data(obj: Json, old: Json | None) -> Iterator[FieldError]:
+    for key in obj.get("data") or {}:
+        if not re.fullmatch(r"[-._a-zA-Z0-9]+", key):
+            yield FieldError.invalid(f"data[{key}]", key, _BAD_KEY)
     if old is not None and old.get("type") != obj.get("type"):
         yield FieldError.invalid("type", obj.get("type"), "field is immutable")
     if old is not None and old.get("immutable"):
@@ -273,5 +307,5 @@ _CHECKS: dict[str, Callable[[Json, Json | None], Iterator[FieldError]]] = {
     "replicasets.apps": _workload,
     "secrets": _data,
     "services": _service,
-    "statefulsets.apps": _workload,
+    "statefulsets.apps": _stateful_set,
 }

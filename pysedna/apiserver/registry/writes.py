@@ -84,8 +84,9 @@ class Writes:
         def change(old: Json) -> Json:
             with decoding(kind.resource.kind):
                 new = patches.apply(media_type, patch, old, schema_of(kind.resource))
-            uid = metadata_of(new).get("uid")
-            if uid and uid != old["metadata"]["uid"]:
+            uid, version = metadata_of(new).get("uid"), metadata_of(new).get("resourceVersion")
+            is_stale = version and version != old["metadata"]["resourceVersion"]  # that conflict comes first
+            if uid and uid != old["metadata"]["uid"] and not is_stale:
                 problem = FieldError.invalid("metadata.uid", uid, "field is immutable")
                 raise invalid(kind.resource.group, kind.resource.kind, key.name, [problem])
             try:

@@ -172,14 +172,14 @@ class Store:
             if not name:
                 name = metadata.generate_name(draft["metadata"]["generateName"], self._new_suffix())
             taken = table.get(resource.key(namespace, name))
-            if taken is None:
+            if taken is None or draft["metadata"].get("name"):
                 break
-            if draft["metadata"].get("name"):
-                raise failures.already_exists(resource, name, deleting="deletionTimestamp" in taken.object["metadata"])
         else:
             raise failures.already_exists(resource, name)
         new = metadata.set_identity(draft, name=name, uid=self._new_uid(), now=self._now())
         new = _prepare(table, new, None, None)
+        if taken is not None:  # a real server validates an object before etcd tells it that the name is taken
+            raise failures.already_exists(resource, name, deleting="deletionTimestamp" in taken.object["metadata"])
         return self._commit("ADDED", table, resource.key(namespace, name), new, None, dry_run)
 
     def store_draft(self, resource: ResourceType, draft: Stored) -> Stored:
