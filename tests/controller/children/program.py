@@ -1,0 +1,53 @@
+"""A manager without threads on a fake client, for tests of what it remembers between reconciles."""
+
+from collections.abc import Callable
+from contextlib import ExitStack
+from typing import Any, cast
+
+from informers import Client
+from informers.rest.request import Backend
+from pysedna.controller import Controller, Manager
+from pysedna.controller.reconcile.controller import stepping
+from pysedna.testing import FakeClient, FakeRecorder
+from pysedna.testing.convergence.process import Connection
+from pysedna.testing.fake_client import backend_of
+from workqueue.testing import FakeClock
+
+MOST_RECONCILES = 40
+
+
+class Programs(ExitStack):
+    """Reconcilers that each have their own manager, and take turns."""
+
+    def __init__(self, client: FakeClient) -> None:
+        super().__init__()
+        self.client, self.clock, self.recorder = client, FakeClock(), FakeRecorder()
+        self._running: list[tuple[Manager, Controller, Callable[..., object]]] = []
+
+    def start(self, kind: Any, reconcile: Any, **options: Any) -> None:
+        server = backend_of(self.client)
+        client = Client(cast(Backend, Connection(server, lambda request: server.call(request, None))), compress=False)
+        manager = Manager(client, name=f"program-{len(self._running)}", http=None, clock=self.clock)
+        manager.recorder = lambda _: self.recorder  # type: ignore[method-assign,assignment]
+        controller = manager.reconciler(kind, reconcile, **options)
+        for informer in manager.informers.informers():
+            informer.step()
+        self._running.append((manager, controller, self.enter_context(stepping(controller))))
+
+    def settle(self, seconds: float = 0.0) -> int:
+        """Let `seconds` pass, reconcile until nothing is due, and return the number of reconciles."""
+        self.clock.advance(seconds)
+        count = 0
+        while done := sum(self._step(*running) for running in self._running):
+            count += done
+            assert count < MOST_RECONCILES, "the reconcilers do not come to rest"
+        return count
+
+    def _step(self, manager: Manager, controller: Controller, process: Callable[..., object]) -> bool:
+        for informer in manager.informers.informers():
+            informer.step()
+        if not len(controller.queue):
+            return False
+        process(key := controller.queue.get(0))
+        controller.queue.done(key)
+        return True

@@ -1,0 +1,236 @@
+"""What a reconcile has changed in the status is stored: with other writers, failures and hand-written CRDs."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from informers import InternalError, RequestTimeout, ServiceUnavailableError
+from pysedna.controller import Context, CustomResource, Result, Status, TemporaryError
+from pysedna.controller.util.changes import rebase
+from pysedna.testing import Cluster, FakeClient
+from tests.controller.children.apps import (
+    ANYTHING,
+    APP,
+    DEPLOYMENT,
+    MAP,
+    App,
+    Json,
+    child,
+    condition,
+    definition,
+    naming,
+    new_kind,
+    workload,
+)
+from tests.controller.children.program import Programs
+
+TEXT = {"type": "string"}
+
+
+def record(*required: str, **properties: Json) -> Json:
+    return {"type": "object", "properties": properties, "required": [*required]}
+
+
+def conditions(*required: str, **properties: Json) -> Json:
+    return {"type": "array", "items": record(*required, **{"type": TEXT, "status": TEXT} | properties)}
+
+
+def hand_written(cluster: Cluster, namespace: str, status: Json | None, *, subresource: bool = True) -> App:
+    cluster.install_crds([definition(kind := new_kind(), status, subresource=subresource)])
+    return App(cluster.client, namespace, kind)
+
+
+@pytest.fixture(params=[True, False], ids=["subresource", "no subresource"])
+def programs(request: pytest.FixtureRequest) -> Iterator[Programs]:
+    with Programs(FakeClient(kinds=[definition(subresource=request.param)])) as programs:
+        yield programs
+
+
+@pytest.fixture
+def app(programs: Programs) -> App:
+    return App(programs.client)
+
+
+@pytest.mark.parametrize(
+    ("schema", "subresource"),
+    [
+        (record("phase", phase=TEXT), True),
+        (record(phase=TEXT, conditions=ANYTHING, observedGeneration=TEXT), False),
+        (record(phase=TEXT, conditions={"type": "array", "items": TEXT}), True),
+        (record(phase=TEXT, conditions=conditions("lastProbeTime", lastProbeTime=TEXT)), True),
+    ],
+    ids=["a required field", "other types", "strings as conditions", "a required field in conditions"],
+)
+def test_a_schema_without_room_for_the_report_gets_the_changes(
+    cluster: Cluster, namespace: str, schema: Json, subresource: bool
+) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        context.apply_children([])
+        obj["status"]["phase"] = "Done"
+
+    app = hand_written(cluster, namespace, schema, subresource=subresource)
+    app.reconcile(naming([]))
+    app.reconcile(reconcile)
+    assert app.get().to_dict()["status"] == {"phase": "Done"}
+
+
+def test_a_condition_is_dated_even_if_the_schema_refuses_ready(cluster: Cluster, namespace: str) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        context.apply_children([])
+        obj["status"]["conditions"] = [{"type": "Available", "status": "True"}]
+
+    schema = conditions("lastTransitionTime", type=TEXT | {"enum": ["Available"]}, lastTransitionTime=TEXT)
+    app = hand_written(cluster, namespace, record(conditions=schema))
+    app.reconcile(reconcile)
+    assert [each["type"] for each in app.get()["status"]["conditions"]] == ["Available"]
+
+
+def test_conditions_are_still_dated_after_a_report_that_lacked_a_required_field() -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        context.apply_children([])
+        if "spec" in obj:
+            obj["status"] = {"phase": "Done", "conditions": [{"type": "Available", "status": "True"}]}
+
+    schema = conditions(type=TEXT | {"enum": ["Available"]}, lastTransitionTime=TEXT)
+    with Programs(FakeClient(kinds=[definition(status=record("phase", phase=TEXT, conditions=schema))])) as programs:
+        app = App(programs.client)
+        programs.start(APP, reconcile)
+        programs.settle()
+        app.edit(APP, {"spec": {}})
+        programs.settle()
+    assert "lastTransitionTime" in condition(app.get(), "Available")
+
+
+def test_ready_does_not_go_stale_if_the_schema_prunes_its_reason(cluster: Cluster, namespace: str) -> None:
+    app = hand_written(cluster, namespace, record(conditions=conditions()))
+    app.apply([child(MAP)])
+    app.apply([workload()])
+    assert condition(app.get()) is None
+
+
+def test_a_required_list_is_stored_even_if_it_is_empty(cluster: Cluster, namespace: str) -> None:
+    app = hand_written(cluster, namespace, record("members", phase=TEXT, members={"type": "array", "items": TEXT}))
+
+    class ThingStatus(Status):
+        phase: str = ""
+        members: list[str] = []  # noqa: RUF012
+
+    class Thing(CustomResource):
+        api_version = app.kind[0]
+        status: ThingStatus
+
+    def reconcile(thing: Thing, _: Context) -> None:
+        thing.status.phase, thing.status.members = "Empty", []
+
+    app.reconcile(reconcile, model=Thing)
+    assert app.get().to_dict()["status"] == {"phase": "Empty", "members": []}
+
+
+def test_the_status_of_a_deleted_object_does_not_reach_its_successor(cluster: Cluster, namespace: str) -> None:
+    def reconcile(obj: Json, _: Context) -> None:
+        app.client.resource(app.kind).delete(app.key)
+        App(app.client, namespace, app.kind)
+        obj["status"]["phase"] = "Done"
+
+    app = hand_written(cluster, namespace, ANYTHING)
+    app.reconcile(reconcile)
+    assert "status" not in app.get()
+
+
+@pytest.mark.parametrize("schema", [None, record(observedGeneration={"type": "integer"})])
+def test_two_programs_whose_fields_are_pruned_come_to_rest(schema: Json | None) -> None:
+    with Programs(FakeClient(kinds=[definition(status=schema, subresource=False)])) as programs:
+        App(programs.client)
+        for _ in range(2):
+            programs.start(APP, lambda obj, _: obj["status"].update(phase="Done"))
+        assert programs.settle() < 10
+
+
+def test_a_history_of_conditions_does_not_keep_an_old_verdict(app: App) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        context.apply_children([])
+        obj["status"]["conditions"] += [{"type": name, "status": "True"} for name in ("Running", "Failed", "Running")]
+
+    app.apply([workload()])
+    app.reconcile(reconcile, DEPLOYMENT)
+    assert [each["type"] for each in app.get()["status"]["conditions"]] == ["Running", "Failed", "Running"]
+
+
+@pytest.mark.parametrize(
+    ("base", "ours", "theirs", "merged"),
+    [
+        ({"a": 1, "b": 1}, {"a": 2}, {"a": 3, "b": 1, "c": 1}, {"a": 2, "c": 1}),
+        (["ok"], ["ok", "ok"], ["ok", "failed"], ["ok", "failed", "ok"]),
+        (["ok", "ok"], ["ok"], ["ok", "ok", "failed"], ["ok", "failed"]),
+        (["a"], ["a", "b"], ["a", "b", "c"], ["a", "b", "c"]),
+        ([{"name": "n"}], [{"name": "n", "a": 1}], [{"name": "n", "b": 1}], [{"name": "n", "a": 1, "b": 1}]),
+        ([{"type": "T"}], [{"type": "T", "status": 1}], [{"type": "T", "reason": 2}], [{"type": "T", "status": 1}]),
+    ],
+)
+def test_changes_go_on_top_of_those_of_another_writer(base: Any, ours: Any, theirs: Any, merged: Any) -> None:
+    assert rebase(base, ours, theirs) == merged
+
+
+@pytest.mark.parametrize("applied", [False, True])
+@pytest.mark.parametrize("error", [ServiceUnavailableError("down"), RequestTimeout("no answer")])
+def test_a_step_runs_once_although_the_write_of_its_result_fails(
+    app: App, programs: Programs, error: Exception, applied: bool
+) -> None:
+    steps = []
+
+    def reconcile(obj: Json, context: Context) -> None:
+        if obj["status"].get("phase") != "Done":
+            obj["status"]["phase"] = "Running"
+            context.save_status()
+            steps.append(app.get()["status"]["phase"])
+            subresource = "status" if "status" in app.client.resource(APP).info().subresources else None
+            app.edit(APP, {"status": {"theirs": 1}}, subresource=subresource)
+            programs.client.fail_next("patch", "App", error, times=3, applied=applied)
+            obj["status"]["phase"] = "Done"
+
+    programs.start(APP, reconcile)
+    for _ in range(4):
+        programs.settle(60)
+    status = app.get()["status"]
+    assert (steps, status["phase"], status["theirs"], condition(app.get())) == (["Running"], "Done", 1, None)
+
+
+def test_a_status_that_is_too_large_does_not_block_later_reconciles(app: App, programs: Programs) -> None:
+    def reconcile(obj: Json, _: Context) -> None:
+        obj["status"]["log"] = "short" if "spec" in obj else "long"
+
+    programs.start(APP, reconcile)
+    programs.client.fail_next("patch", "App", InternalError("etcdserver: request is too large"), times=2)
+    programs.settle()
+    assert "too large" in condition(app.get())["message"]
+    app.edit(APP, {"spec": {}})
+    programs.settle()
+    assert app.get()["status"]["log"] == "short"
+
+
+def test_saving_progress_does_not_cause_another_reconcile(app: App, programs: Programs) -> None:
+    def reconcile(obj: Json, context: Context) -> Result:
+        obj["status"]["phase"] = "Checking"
+        context.save_status()
+        obj["status"]["phase"] = "Idle"
+        return Result(requeue_after=60)
+
+    programs.start(APP, reconcile)
+    assert programs.settle() == 1
+
+
+def fail(*_: object) -> None:
+    raise TemporaryError("not yet")
+
+
+def set_ready(obj: Json, _: Context) -> None:
+    obj["status"]["conditions"] = [{"type": "Ready", "status": "True", "reason": "Mine"}]
+
+
+@pytest.mark.parametrize("other", [naming([]), fail, set_ready, lambda *_: None])
+@pytest.mark.parametrize("first", [naming([workload()]), fail])
+def test_two_programs_that_disagree_on_ready_come_to_rest(app: App, programs: Programs, first: Any, other: Any) -> None:
+    programs.start(APP, first, owns=[DEPLOYMENT])
+    programs.start(APP, other)
+    assert programs.settle() < 10
