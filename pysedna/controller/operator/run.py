@@ -157,8 +157,8 @@ class Run:
         if not (children.is_applied and self._spec.reports_status) or (self._subject and self._subject.sets_ready()):
             return None
         if unready := first_unready([*children.outcomes.values()]):
-            verdict = status.not_ready(*unready)
-            return verdict._replace(message=self._redacted(verdict.message))
+            child, state = unready  # the name of a child is no secret, even if a Secret has it as a host name
+            return status.not_ready(child, Readiness(state.state, self._redacted(state.message)))
         return status.ALL_READY if children.is_complete else status.INCOMPLETE
 
     def _change(self) -> Change:
