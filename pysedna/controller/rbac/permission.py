@@ -24,7 +24,7 @@ RBAC_GROUP = "rbac.authorization.k8s.io"
 class Permission:
     """One verb on one resource, in the terms of Kubernetes RBAC. See `Manager.permissions`.
 
-    As in a role, "*" stands for all API groups, resources or verbs, and "*/scale" for a subresource of all resources.
+    As in a role, ``*`` stands for all API groups, resources or verbs, and ``*/scale`` for that subresource of all.
 
     :param api_group: such as "apps"; empty for the core group
     :param resource: the plural, with its subresource if any: "deployments" or "deployments/status"
