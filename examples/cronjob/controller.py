@@ -87,6 +87,7 @@ def reconcile(cron: CronJob, context: Context) -> Result:
     cron.status.active = [job.name for job in stored][: len(active)]
     if started and due > since:
         cron.status.last_schedule_time = due
+    cron.status.set("Ready", True, reason="Suspended" if spec.suspend else "Scheduled")  # whatever its Jobs do
     return Result(requeue_after=(upcoming - now).total_seconds())
 
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 
 import pytest
-from controller import CRD, last_and_next, setup
+from controller import CRD, CronJob, last_and_next, setup
 from lightkube.models.batch_v1 import Job
 
 from pysedna.controller import TerminalError
@@ -19,7 +19,7 @@ Step = Callable[[FakeClient], object]
 
 
 def create(**spec: object) -> Step:
-    spec |= {"schedule": "0 12 * * *", "job": {"template": {"spec": POD}}}
+    spec = {"schedule": "0 12 * * *", "job": {"template": {"spec": POD}}} | spec
     return lambda client: client.resource(KIND).create(
         {"metadata": {"name": "report", "namespace": "default"}, "spec": spec}
     )
@@ -88,6 +88,25 @@ def test_a_changed_schedule_does_not_move_the_last_run_back() -> None:
         assert client.resource(KIND).get(KEY)["status"]["lastScheduleTime"] == "2026-01-02T12:00:00Z"
 
     steps: list[Step | timedelta] = [create(), DAY, DAY, reschedule("0 12 1 * *"), last_run_is_on_day_2]
+    assert_converges(setup, steps, kinds=[CRD], skip=["*"])
+
+
+def test_it_is_ready_while_a_job_runs_and_after_one_has_failed() -> None:
+    def is_ready(client: FakeClient) -> None:
+        assert client.resource(CronJob).get(KEY).status.is_true("Ready")
+
+    assert_converges(setup, [create(), DAY, is_ready, finish("Failed"), is_ready], kinds=[CRD], skip=["*"])
+
+
+@pytest.mark.parametrize("outcome", ["Complete", "Failed"])
+def test_a_job_that_its_ttl_has_removed_does_not_run_again(outcome: str) -> None:
+    def expire(client: FakeClient) -> None:
+        [job] = client.resource("batch/v1", "Job").list().items
+        assert job["spec"]["ttlSecondsAfterFinished"] == 60
+        client.resource(Job).delete(job.key)
+
+    job = {"template": {"spec": POD}, "ttlSecondsAfterFinished": 60}
+    steps: list[Step | timedelta] = [create(job=job), DAY, finish(outcome), expire, has_jobs_of(), DAY, has_jobs_of(2)]
     assert_converges(setup, steps, kinds=[CRD], skip=["*"])
 
 
