@@ -23,6 +23,7 @@ class AppSpec(msgspec.Struct):
 
 class AppStatus(Status):
     replicas: int = 0
+    log: str = ""  # the last line of the first pod, while the app is not ready
 
 
 class App(CustomResource):
@@ -58,13 +59,10 @@ def children(app: App) -> Iterator[Child]:
 
 
 def reconcile(app: App, context: Context) -> None:
-    status = context.apply_children(children(app))[apps_v1.StatefulSet].status
+    stored = context.apply_children(children(app))
+    status = stored[apps_v1.StatefulSet].status  # None on the embedded cluster, which runs no StatefulSets
     app.status.replicas = (status and status.readyReplicas) or 0
-    if app.status.replicas == app.spec.replicas:  # not on the embedded cluster, which runs no StatefulSets
-        app.status.set("Ready", True, reason="Running")
-    else:
-        last_line = context.client.logs(f"{app.key}-0", tail=1, default="")
-        app.status.set("Ready", False, reason="Starting", message=last_line)
+    app.status.log = "" if stored.ready else context.client.logs(f"{app.key}-0", tail=1, default="")
 
 
 def finalize(app: App, context: Context) -> None:

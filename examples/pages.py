@@ -21,7 +21,6 @@ CRD = crd(Page)
 
 def reconcile(page: Page, context: Context) -> None:
     context.apply_children([ConfigMap(data={"index.md": f"# {page.spec.title}"})])
-    page.status.set("Ready", True, reason="Published")
 
 
 def setup(manager: Manager) -> None:

@@ -35,9 +35,12 @@ def delete(kind: tuple[str, str], key: str) -> Step:
 
 PAGE = ("example.com/v1", "Page"), "default/welcome"
 APP = ("example.com/v1", "App"), "default/shop"
+SHOP = ("example.com/v1", "Shop"), "default/books"
 SHARED = ("example.com/v1", "SharedSecret"), "token"
 SECRET = ("v1", "Secret"), "shared-secrets/token"
 NAMESPACE = ("v1", "Namespace"), "web"
+ONE_READY = dict.fromkeys(["replicas", "readyReplicas", "currentReplicas", "updatedReplicas"], 1)
+COMPLETE = {"conditions": [{"type": "Complete", "status": "True"}]}
 SCENARIOS = {
     "pages.py": [create(*PAGE, spec={"title": "Hello"}), patch(*PAGE, spec={"title": "Bye"}), delete(*PAGE)],
     "application.py": [
@@ -45,6 +48,13 @@ SCENARIOS = {
         patch(*APP, spec={"replicas": 1, "host": None}),
         patch(("apps/v1", "StatefulSet"), "default/shop", status={"replicas": 1, "readyReplicas": 1}),
         delete(*APP),
+    ],
+    "shop.py": [
+        create(*SHOP, spec={"image": "shop:1"}),
+        patch(("apps/v1", "StatefulSet"), "default/books-db", status=ONE_READY),
+        patch(*SHOP, spec={"image": "shop:2"}),
+        patch(("batch/v1", "Job"), "default/books-migrate", status=COMPLETE),
+        delete(*SHOP),
     ],
     "shared_secrets.py": [
         create(*SHARED, spec={"secretName": "token", "namespaceSelector": "team=web"}),
@@ -62,7 +72,8 @@ SCENARIOS = {
 )
 def test_an_operator_converges(example: str) -> None:
     module = runpy.run_path(str(EXAMPLES / example))
-    assert_converges(module["setup"], SCENARIOS[example], kinds=[module["CRD"]])
+    kept = ["Secret"] if example == "shop.py" else []
+    assert_converges(module["setup"], SCENARIOS[example], kinds=[module["CRD"]], ignore=kept)
 
 
 def test_the_cron_job_passes_its_own_tests() -> None:

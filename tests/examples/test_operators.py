@@ -46,7 +46,13 @@ def reports(reason: str) -> Callable[[Object], bool]:
 
 @pytest.mark.parametrize(
     ("example", "limit"),
-    [("pages.py", 25), ("shared_secrets.py", 40), ("application.py", 62), ("cronjob/controller.py", 100)],
+    [
+        ("pages.py", 25),
+        ("shared_secrets.py", 40),
+        ("application.py", 60),
+        ("shop.py", 50),
+        ("cronjob/controller.py", 100),
+    ],
 )
 def test_an_operator_stays_short(example: str, limit: int) -> None:
     assert sum(map(bool, (EXAMPLES / example).read_text().splitlines())) <= limit
@@ -56,7 +62,7 @@ def test_a_config_map_comes_back_and_follows_its_page(cluster: Cluster, namespac
     key, config_maps = f"{namespace}/welcome", cluster.client.resource("v1", "ConfigMap")
     with operator(cluster, "pages.py", namespace) as pages:
         pages.create({"metadata": {"name": "welcome", "namespace": namespace}, "spec": {"title": "Hello"}})
-        wait_for(pages, key, reports("Published"))
+        wait_for(pages, key, reports("ChildrenReady"))
         config_maps.delete(key)
         assert wait_for(config_maps, key)["data"] == {"index.md": "# Hello"}
         pages.patch(key, {"spec": {"title": "Bye"}})
@@ -70,7 +76,7 @@ def test_the_children_of_an_app_follow_its_spec_and_its_password_stays(cluster: 
     spec = {"image": "shop:1", "replicas": 2, "host": "shop.example.com", "resources": {"limits": {"cpu": "0.5"}}}
     with operator(cluster, "application.py", namespace) as apps:
         app = apps.create({"metadata": {"name": "shop", "namespace": namespace}, "spec": spec})
-        wait_for(apps, key, reports("Starting"))
+        wait_for(apps, key, reports("ChildNotReady"))
         for children in (secrets, resource("v1", "Service"), stateful_sets, budgets, ingresses):
             assert children.get(key).controller.uid == app.uid
         password = secrets.get(key)["data"]["PASSWORD"]
@@ -81,7 +87,7 @@ def test_the_children_of_an_app_follow_its_spec_and_its_password_stays(cluster: 
 
         apps.patch(key, {"spec": {"host": None}})
         apps.patch(key, {"spec": {"replicas": 0}}, subresource="scale")
-        wait_for(apps, key, reports("Running"))
+        wait_for(apps, key, reports("ChildrenReady"))
         wait_for_deletion(budgets, key)
         wait_for_deletion(ingresses, key)
         assert stateful_sets.get(key)["spec"]["replicas"] == 0
@@ -112,6 +118,63 @@ def test_an_app_recovers_when_a_wrong_image_is_corrected() -> None:
             eventually(lambda: "typo" in images_after_kubelet(), "a pod has the wrong image")
             apps.patch("default/shop", {"spec": {"image": image}})
             eventually(lambda: images_after_kubelet() == [image] * 3, f"all pods have {image}")  # noqa: B023
+
+
+@pytest.mark.kube
+def test_a_shop_installs_upgrades_survives_a_failed_migration_and_rolls_back() -> None:
+    def finish(tier: str, image: str, phase: str) -> None:
+        """Play the kubelet until a pod of this tier and image is in this phase."""
+
+        def patch() -> list[Object]:
+            listed = pods.list(label_selector=f"tier={tier}")
+            found = [pod for pod in listed if image_of(pod) == image and pod["status"]["phase"] == "Pending"]
+            status = {"phase": phase, "conditions": [{"type": "Ready", "status": str(phase == "Running")}]}
+            return [pods.patch(pod.key, {"status": status}, subresource="status") for pod in found[:1]]
+
+        eventually(patch, f"a pod of {tier} with {image} is pending")
+
+    def image_of(pod: Any) -> Any:
+        return pod["spec"]["containers"][0]["image"]
+
+    def waits_for(child: str) -> None:
+        wait_for(shops, key, lambda shop: reports("ChildNotReady")(shop) and child in str(shop["status"]))
+
+    def roll_out(image: str) -> Any:
+        waits_for("Job default/books-migrate")
+        assert image not in [image_of(each["spec"]["template"]) for each in deployments.list()]
+        finish("migrate", image, "Succeeded")
+        waits_for("Deployment default/books")
+        for _ in range(2):
+            finish("web", image, "Running")
+        wait_for(shops, key, reports("ChildrenReady"))
+        assert [image_of(pod) for pod in pods.list(label_selector="tier=web")] == [image] * 2
+        return deployments.get(key)
+
+    key, controllers = "default/books", ["statefulset", "job", "deployment", "replicaset", "garbagecollector"]
+    with ControlPlane(controllers=controllers) as plane, operator(plane, "shop.py") as shops:
+        pods, secrets = plane.client.resource("v1", "Pod"), plane.client.resource("v1", "Secret")
+        jobs, deployments = plane.client.resource("batch/v1", "Job"), plane.client.resource("apps/v1", "Deployment")
+        shops.create({"metadata": {"name": "books", "namespace": "default"}, "spec": {"image": "shop:1"}})
+        waits_for("StatefulSet default/books-db")
+        assert not jobs.list().items
+        finish("db", "postgres:18", "Running")
+        roll_out("shop:1")
+        password, database = secrets.get(key)["data"], pods.get("default/books-db-0").uid
+
+        shops.patch(key, {"spec": {"image": "shop:2"}})
+        web = roll_out("shop:2")
+
+        shops.patch(key, {"spec": {"image": "shop:3"}})
+        finish("migrate", "shop:3", "Failed")
+        [ready] = wait_for(shops, key, reports("ChildFailed"))["status"]["conditions"]
+        assert ready["message"].startswith("Job default/books-migrate has failed: BackoffLimitExceeded")
+        assert deployments.get(key).generation == web.generation
+
+        shops.patch(key, {"spec": {"image": "shop:2"}})
+        wait_for(shops, key, reports("ChildrenReady"))
+        assert not jobs.list().items  # the migration of shop:2 has completed before
+        assert deployments.get(key).generation == web.generation
+        assert (secrets.get(key)["data"], pods.get("default/books-db-0").uid) == (password, database)
 
 
 def test_copies_follow_the_secret_and_the_labels_of_namespaces(cluster: Cluster, namespace: str) -> None:

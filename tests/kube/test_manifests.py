@@ -38,7 +38,7 @@ def test_a_shard_of_a_new_project_works_with_its_arguments_and_roles(
     control_plane: ControlPlane, tmp_path: Path
 ) -> None:
     def is_starting(plan: Object | None) -> bool:
-        return plan is not None and "Starting" in str(plan.get("status"))
+        return plan is not None and "ChildNotReady" in str(plan.get("status"))
 
     kubectl, project = Kubectl(control_plane.kubeconfig, tmp_path), tmp_path / "backups"
     subprocess.run([*PYSEDNA, "new", "backups"], cwd=tmp_path, check=True)

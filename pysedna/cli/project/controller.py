@@ -60,12 +60,8 @@ def deployment_of(plan: BackupPlan) -> Deployment:
 
 
 def reconcile(plan: BackupPlan, context: Context) -> None:
-    """Bring the cluster into the state that the plan asks for, and report on it."""
-    deployment = context.apply_children([deployment_of(plan)])[Deployment]
-    if deployment.status and deployment.status.readyReplicas:
-        plan.status.set("Ready", True, reason="Running")
-    else:
-        plan.status.set("Ready", False, reason="Starting", message="no pod is ready")
+    """Bring the cluster into the state that the plan asks for. The plan is Ready when its children are."""
+    context.apply_children([deployment_of(plan)])
 
 
 def setup(manager: Manager) -> None:
