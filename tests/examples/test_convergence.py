@@ -72,8 +72,7 @@ SCENARIOS = {
 )
 def test_an_operator_converges(example: str) -> None:
     module = runpy.run_path(str(EXAMPLES / example))
-    kept = ["Secret"] if example == "shop.py" else []
-    assert_converges(module["setup"], SCENARIOS[example], kinds=[module["CRD"]], ignore=kept)
+    assert_converges(module["setup"], SCENARIOS[example], kinds=[module["CRD"]])
 
 
 def test_the_cron_job_passes_its_own_tests() -> None:

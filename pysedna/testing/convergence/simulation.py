@@ -13,11 +13,12 @@ from functools import partial
 
 import time_machine
 
-from informers import ApiError, NotFoundError, ObjectKey, RequestTimeout, ServiceUnavailableError
+from informers import ApiError, NotFoundError, Object, ObjectKey, RequestTimeout, ServiceUnavailableError
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
 from informers.rest.request import Request
-from pysedna.controller import Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
+from pysedna.controller import Controller, CustomResource, Manager, Owns, TemporaryError, TerminalError, crd
+from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.reconcile.request_pool import Task, one_by_one
 from pysedna.testing.convergence import states
@@ -364,7 +365,7 @@ class _Simulation:
                 held = record.manifest.get("metadata", {}).get("finalizers")
                 if finalizers and finalizers != held and self._step == len(self._scenario.steps):
                     left.append(f"+ {states.title(record.obj)} with the finalizers {', '.join(finalizers)}")
-            elif record.creator and record.creator.kind in gone and not record.owned:
+            elif record.creator and record.creator.kind in gone and not record.owned and not _is_kept(record):
                 left.append(f"+ {states.title(record.obj)}")
         if gone and not remaining:
             left += states.difference(self._run.external, state[:1])
@@ -379,8 +380,18 @@ def _describe(request: Request) -> str:
     return f"{request.verb} {f'the {request.subresource} of ' if request.subresource else ''}{target}"
 
 
-def _is_updated(child: Record) -> bool:
-    """Whether the controller means to keep the child as it was written; see `Owns`."""
+def _declaration(child: Record) -> Owns | None:
     reconciler = child.creator and child.creator.reconciler
     owns = reconciler.owns if isinstance(reconciler, ObjectReconciler) else ()
-    return all(owned.update for owned in owns if kind_of(owned.kind) == child.kind)
+    return next((owned for owned in owns if kind_of(owned.kind) == child.kind), None)
+
+
+def _is_updated(child: Record) -> bool:
+    """Whether the controller means to keep the child as it was written."""
+    return (owns := _declaration(child)) is None or owns.update
+
+
+def _is_kept(child: Record) -> bool:
+    """Whether the child is meant to outlive its owner."""
+    owns = _declaration(child)
+    return owns is not None and Stored(Object.from_dict(child.obj), owns).retention is Retention.KEEP
