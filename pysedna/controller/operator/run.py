@@ -154,8 +154,11 @@ class Run:
 
     def _verdict_on_children(self) -> Verdict | None:
         children = self._children
-        if not (children.is_applied and self._spec.reports_status) or (self._subject and self._subject.sets_ready()):
+        if not self._spec.reports_status or (self._subject and self._subject.sets_ready()):
             return None
+        if not children.is_applied:  # Flux would take a new observedGeneration beside the old Ready for success
+            is_outdated = self._spec.owns and status.is_outdated(self._draft.base, self._draft.obj.generation)
+            return status.INCOMPLETE if is_outdated else None
         if unready := first_unready([*children.outcomes.values()]):
             child, state = unready  # the name of a child is no secret, even if a Secret has it as a host name
             return status.not_ready(child, Readiness(state.state, self._redacted(state.message)))

@@ -104,6 +104,12 @@ def is_ours(ready: Json | None) -> bool:
     return ready is not None and ready.get("reason") in _REASONS
 
 
+def is_outdated(status: Json, generation: int) -> bool:
+    """Whether `status` says that the children of an earlier generation are ready."""
+    ready = ready_of(status) or {}
+    return ready.get("reason") == _CHILDREN_READY and ready.get(GENERATION, generation) != generation
+
+
 def only_replaces_verdict(old: Json, new: Json) -> bool:
     """Whether `new` differs from `old` only in that another writer has replaced our verdict, or removed our failure."""
     before, after = ready_of(old), ready_of(new)

@@ -292,3 +292,12 @@ def test_an_owner_with_finalize_can_be_deleted(app: App, propagation: Any) -> No
         assert not app.get(MAP).owner_references
     else:
         eventually(lambda: app.get(MAP) is None)
+
+
+def test_a_spec_whose_children_were_never_named_is_not_ready(app: App) -> None:
+    app.apply([child(MAP)])
+    app.reconcile(lambda *_: None, MAP)
+    assert condition(app.get())["status"] == "True"
+    app.edit(app.kind, {"spec": {"paused": True}})
+    app.reconcile(lambda *_: None, MAP)
+    assert condition(app.get())["status"] == "False"
