@@ -1,4 +1,4 @@
-"""The chart of the README: the table of the operators as bars, legible on light and on dark pages."""
+"""The chart of the README: the operators with and without a delay as bars, legible on light and on dark pages."""
 
 from __future__ import annotations
 
@@ -6,36 +6,39 @@ import statistics
 from pathlib import Path
 
 import matplotlib
-from matplotlib.figure import Figure
-from operators import CLOUDCOIL, CONVERGED, CPU, GO, KOPF, MEMORY, OURS, REQUESTS
+from latency import AT_ONCE, BURST, TEN, TWO
+from matplotlib.figure import Figure, SubFigure
+from operators import CLOUDCOIL, CONVERGED, CPU, GO, GO_WAVES, KOPF, MEMORY, OURS, REQUESTS
 from report import Table, number
 
-ROWS = {GO: "controller-runtime (Go)", OURS: OURS, KOPF: KOPF, CLOUDCOIL: CLOUDCOIL}
-PANELS = {
-    CONVERGED: "Seconds until all are Ready",
-    CPU: "CPU ms per object",
-    REQUESTS: "Requests per object",
-    MEMORY: "Peak memory, MB",
-}
+ROWS = {GO: "controller-runtime (Go)", GO_WAVES: "the same, side by side", OURS: OURS, KOPF: KOPF, CLOUDCOIL: CLOUDCOIL}
+DELAYED = {TWO: "2 children, ms", TEN: "10 children, ms", BURST: f"{AT_ONCE} objects of 10, seconds"}
+DIRECT = {CONVERGED: "Seconds for all", CPU: "CPU ms per object", REQUESTS: "Requests per object", MEMORY: "Peak MB"}
 # The background is transparent. This grey has a contrast of more than 4:1 with both white and near-black.
 TEXT, OUR_BAR, OTHER_BAR = "#747e8a", "#2f81f7", "#747e8a99"
 
 
-def draw(table: Table, file: Path) -> None:
+def draw(delayed: Table, direct: Table, file: Path) -> None:
     """Write the chart, in the format that the file's suffix names."""
     with matplotlib.rc_context({"font.size": 11, "text.color": TEXT, "svg.hashsalt": "pysedna"}):
-        figure = Figure(figsize=(8.6, 4.2), layout="constrained")
-        figure.supxlabel(f"{table.caption} Shorter is better.", fontsize=10)
-        panels = figure.subplots(2, 2, sharey=True, gridspec_kw={"hspace": 0.1}).flat
-        colors = [OUR_BAR if row == OURS else OTHER_BAR for row in ROWS]
-        for axes, (column, title) in zip(panels, PANELS.items(), strict=True):
-            medians = [statistics.median(table.values(row, column) or [0]) for row in ROWS]
-            bars = axes.barh([*ROWS.values()], medians, height=0.68, color=colors)
-            labels = axes.bar_label(bars, [number(value) if value else "not measured" for value in medians], padding=4)
-            axes.set_title(title, loc="left", fontsize=12, fontweight="bold", color=TEXT)
-            axes.set(xticks=[], xlim=(0, 1.2 * max(medians) or 1), ylim=(len(ROWS) - 0.5, -0.5), frame_on=False)
-            axes.tick_params(length=0, pad=8, labelcolor=TEXT)
-            ours = [*ROWS].index(OURS)
-            for label in (labels[ours], *axes.get_yticklabels()[ours : ours + 1]):
-                label.set(color=OUR_BAR, fontweight="bold")
+        figure = Figure(figsize=(9.2, 4.8), layout="constrained")
+        figure.supxlabel("One operator in four libraries, on a real kube-apiserver. Shorter is better.", fontsize=10)
+        upper, lower = figure.subfigures(2, 1, height_ratios=(7, 6), hspace=0.06, facecolor="none")
+        _draw_table(upper, delayed, DELAYED)
+        _draw_table(lower, direct, DIRECT)
         figure.savefig(file, transparent=True, metadata={"Date": None, "Creator": None})
+
+
+def _draw_table(figure: SubFigure, table: Table, panels: dict[str, str]) -> None:
+    rows = [row for row in ROWS if row in table.builds]
+    colors, ours = [OUR_BAR if row == OURS else OTHER_BAR for row in rows], rows.index(OURS)
+    figure.suptitle(table.caption, x=0.005, horizontalalignment="left", fontsize=12, fontweight="bold")
+    for axes, (column, title) in zip(figure.subplots(1, len(panels), sharey=True), panels.items(), strict=True):
+        medians = [statistics.median(table.values(row, column) or [0]) for row in rows]
+        bars = axes.barh([ROWS[row] for row in rows], medians, height=0.68, color=colors)
+        labels = axes.bar_label(bars, [number(value) if value else "not measured" for value in medians], padding=4)
+        axes.set_title(title, loc="left", fontsize=11, color=TEXT)
+        axes.set(xticks=[], xlim=(0, 1.35 * max(medians) or 1), ylim=(len(rows) - 0.5, -0.5), frame_on=False)
+        axes.tick_params(length=0, pad=8, labelcolor=TEXT)
+        for label in (labels[ours], *axes.get_yticklabels()[ours : ours + 1]):
+            label.set(color=OUR_BAR, fontweight="bold")

@@ -7,11 +7,14 @@ from __future__ import annotations
 
 import base64
 import time
+from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from cluster import Cluster
-from peers.ours import CRD
+from peers.application import KINDS, manifests
+from peers.page import CRD
 from process import Process
 from programs import PEERS, Programs, version
 from report import Figures, Goal, Table
@@ -19,16 +22,22 @@ from setting import Setting
 
 from informers import Event, Object
 
-GO, GO_APPLY = "controller-runtime", "controller-runtime, apply"
+GO, GO_APPLY, GO_WAVES = "controller-runtime", "controller-runtime, apply", "controller-runtime, side by side"
 OURS, OURS_ASYNC, KOPF, CLOUDCOIL = "pysedna", "pysedna, async", "kopf", "cloudcoil"
 CONVERGED, CPU, SERVER_CPU = "converged, s", "CPU ms per object", "server's CPU ms per object"
 REQUESTS, RESTART, MEMORY, REPAIR = "requests per object", "restart, s", "peak MB", "repair p50, ms"
 
 PAGE, CONFIG_MAP, SECRET = ("example.com/v1", "Page"), ("v1", "ConfigMap"), ("v1", "Secret")
 TEXT = "Coming soon. " * 40
-REPAIRS = 40
+COUNT, REPAIRS = 500, 40
+# Where etcd keeps the Pages and their children.
+FOLDERS = (
+    *("example.com/pages", "configmaps", "secrets", "serviceaccounts", "roles", "rolebindings", "deployments"),
+    *("services/specs", "ingress", "poddisruptionbudgets", "horizontalpodautoscalers"),
+)
 
 ABOUT = """
+With the API server on loopback, only CPU time counts.
 Each of {count:,} Pages gets a ConfigMap, a Secret, and a status with a Ready condition and observedGeneration; all of
 this is checked afterwards. The Pages exist before the operator starts. Every operator has 4 workers, and neither
 leader election, Events nor a rate limit. The programs are in `benchmarks/peers`.
@@ -49,21 +58,13 @@ leader election, Events nor a rate limit. The programs are in `benchmarks/peers`
 
 def compare(setting: Setting) -> Table:
     """Measure all operators."""
-    count, programs = setting.size(1000), setting.programs
+    count, programs = setting.size(COUNT), setting.programs
     table = Table("Operators", ABOUT.format(count=count))
-    table.caption = (
-        f"One operator in four libraries: {count:,} objects with two children each, on a real kube-apiserver."
-    )
-    table.builds = {
-        **dict.fromkeys((GO, GO_APPLY), f"{version(GO)}, {programs.go.build}"),
-        **dict.fromkeys((OURS, OURS_ASYNC), programs.ours.build),
-        KOPF: f"{version(KOPF)} with kubernetes {version('kubernetes')}, {programs.python_peers.build}",
-        CLOUDCOIL: f"{version(CLOUDCOIL)}, {programs.python_peers.build}",
-    }
+    table.caption = f"With the API server on the same machine: {count:,} objects with two children each"
+    table.builds = builds(programs, (GO, GO_APPLY, OURS, OURS_ASYNC, KOPF, CLOUDCOIL))
     for row, cpu in ((OURS, 2.0), (OURS_ASYNC, 2.5)):
         limits = {REQUESTS: 1.0, CONVERGED: 1.3, CPU: cpu, MEMORY: 1.0, REPAIR: 1.2}
         table.goals += [Goal(row, column, limit, GO) for column, limit in limits.items()]
-        table.goals.append(Goal(row, CONVERGED, 0.5, KOPF))
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, row, count) for row in table.builds}, setting.rounds)
     return table
@@ -71,7 +72,7 @@ def compare(setting: Setting) -> Table:
 
 def scale(setting: Setting) -> Table:
     """Measure pysedna's operator with ten times as many objects."""
-    counts = {f"{count:,} objects": count for count in (setting.size(1000), setting.size(10_000))}
+    counts = {f"{count:,} objects": count for count in (setting.size(COUNT), setting.size(10 * COUNT))}
     few, many = counts
     table = Table("Ten times the objects", f"The same operator in pysedna, on {setting.programs.ours.build}.")
     table.goals = [Goal(many, column, 1.25, few) for column in (CPU, REQUESTS)]
@@ -84,16 +85,16 @@ def measure(setting: Setting, row: str, count: int) -> Figures:
     """Let an operator converge in a new namespace, restart it, and delete some of its children."""
     cluster = setting.cluster
     namespace = cluster.new_namespace()
-    start = partial(Process, _command(setting.programs, row, namespace), cluster.kubeconfig, NAMESPACE=namespace)
+    start = partial(Process, command(setting.programs, row, namespace), cluster.kubeconfig, NAMESPACE=namespace)
     _create_pages(cluster, namespace, count)
     ready: dict[str, float] = {}
 
     def observe(event: Event) -> None:
-        if _is_ready(event.object):
+        if is_ready(event.object):
             ready.setdefault(event.object.name, time.monotonic())
 
     with cluster.watching(PAGE, namespace, observe):
-        requests, server_cpu = _requests(cluster), cluster.cpu()
+        sent, server_cpu = requests(cluster), cluster.cpu()
         with start() as first:
             first.wait_until(lambda: len(ready) == count, "all Pages were Ready")
             first.wait_until_idle()
@@ -101,7 +102,7 @@ def measure(setting: Setting, row: str, count: int) -> Figures:
                 CONVERGED: max(ready.values()) - min(first.lines.values()),
                 CPU: 1000 * (first.cpu() - first.start_cpu) / count,
                 SERVER_CPU: 1000 * (cluster.cpu() - server_cpu) / count,
-                REQUESTS: (_requests(cluster) - requests) / count,
+                REQUESTS: (requests(cluster) - sent) / count,
             }
             peak = first.peak_mb()
     config_maps = check(cluster, namespace)
@@ -116,31 +117,58 @@ def measure(setting: Setting, row: str, count: int) -> Figures:
         }
 
 
-def check(cluster: Cluster, namespace: str) -> list[Object]:
-    """Return the ConfigMaps. Raises RuntimeError unless every Page is Ready and has exactly its two children."""
-    pages, config_maps, secrets = (
-        [*cluster.client.resource(*kind).iterate(namespace=namespace)] for kind in (PAGE, CONFIG_MAP, SECRET)
-    )
-    wanted = {
-        **{("ConfigMap", page.name): (page.uid, {"index.md": f"# {page.name}\n{TEXT}"}) for page in pages},
-        **{("Secret", page.name): (page.uid, {"id": base64.b64encode(page.uid.encode()).decode()}) for page in pages},
-    }
+def check(cluster: Cluster, namespace: str, *, application: bool = False) -> list[Object]:
+    """Return the ConfigMaps. Raises RuntimeError unless every Page is Ready and has exactly its two or ten children."""
+    pages = [*cluster.client.resource(*PAGE).iterate(namespace=namespace)]
+    wanted: dict[tuple[str, str], dict[str, Any]] = {}
+    for page in pages:
+        children: list[dict[str, Any]] = [
+            {"kind": "ConfigMap", "data": {"index.md": f"# {page.name}\n{TEXT}"}},
+            {"kind": "Secret", "data": {"id": base64.b64encode(page.uid.encode()).decode()}},
+            *(manifests(page.name, namespace) if application else ()),
+        ]
+        owned = {"metadata": {"ownerReferences": [{"uid": page.uid, "controller": True}]}}
+        wanted |= {(child["kind"], page.name): child | owned for child in children}
     found = {
-        (child.kind, child.name): (child.controller and child.controller.uid, dict(child["data"]))
-        for child in (*config_maps, *secrets)
+        (child.kind, child.name): child
+        for kind in (CONFIG_MAP, SECRET, *KINDS)
+        for child in cluster.client.resource(*kind).iterate(namespace=namespace)
     }
-    wrong = {key for key in wanted | found if wanted.get(key) != found.get(key)}
-    wrong |= {("Page", page.name) for page in pages if not _is_ready(page)}
+    wrong = wanted.keys() ^ found.keys()
+    wrong |= {key for key in wanted.keys() & found.keys() if not _contains(found[key].to_dict(), wanted[key])}
+    wrong |= {("Page", page.name) for page in pages if not is_ready(page)}
     if wrong:
         raise RuntimeError(f"{len(wrong)} objects are wrong or missing, such as {' '.join(min(wrong))}")
-    return config_maps
+    return [child for child in found.values() if child.kind == "ConfigMap"]
 
 
-def _command(programs: Programs, row: str, namespace: str) -> list[str | Path]:
+def _contains(stored: object, wanted: object) -> bool:
+    """Whether `stored` is `wanted`, apart from further fields such as the server's defaults."""
+    if isinstance(stored, dict) and isinstance(wanted, dict):
+        return all(_contains(stored.get(name), value) for name, value in wanted.items())
+    if isinstance(stored, list) and isinstance(wanted, list):
+        return len(stored) == len(wanted) and all(map(_contains, stored, wanted))
+    return stored == wanted
+
+
+def builds(programs: Programs, rows: Iterable[str]) -> dict[str, str]:
+    """Return the versions that these rows run with."""
+    known = {
+        **dict.fromkeys((GO, GO_APPLY, GO_WAVES), f"{version(GO)}, {programs.go.build}"),
+        **dict.fromkeys((OURS, OURS_ASYNC), programs.ours.build),
+        KOPF: f"{version(KOPF)} with kubernetes {version('kubernetes')}, {programs.python_peers.build}",
+        CLOUDCOIL: f"{version(CLOUDCOIL)}, {programs.python_peers.build}",
+    }
+    return {row: known[row] for row in rows}
+
+
+def command(programs: Programs, row: str, namespace: str) -> list[str | Path]:
+    """Return the command that runs the operator of a row."""
     pysedna = ("-m", "pysedna", "run", "--no-leader-elect", "--namespace", namespace)
     kopf = ("-m", "kopf", "run", "--standalone", "--quiet", "--namespace", namespace)
     program, arguments = {
         GO: (programs.go, ["operator", namespace]),
+        GO_WAVES: (programs.go, ["waves", namespace]),
         GO_APPLY: (programs.go, ["apply", namespace]),
         OURS: (programs.ours, [*pysedna, f"{PEERS}/ours.py"]),
         OURS_ASYNC: (programs.ours, [*pysedna, f"{PEERS}/ours_async.py"]),
@@ -150,22 +178,36 @@ def _command(programs: Programs, row: str, namespace: str) -> list[str | Path]:
     return program.command(*arguments)
 
 
+def clear(cluster: Cluster) -> None:
+    """Delete the objects of earlier rows, so that the server holds as much for each contender."""
+    cluster.clear(*FOLDERS)
+
+
+def new_page(name: str, namespace: str) -> dict[str, Any]:
+    """Return the manifest of a Page."""
+    return {"metadata": {"name": name, "namespace": namespace}, "spec": {"title": name, "text": TEXT}}
+
+
 def _create_pages(cluster: Cluster, namespace: str, count: int) -> None:
-    cluster.clear("example.com/pages", "configmaps", "secrets")  # the server holds as much for each contender
-    page = {"metadata": {"name": "page-xxxxx", "namespace": namespace}, "spec": {"title": "page-xxxxx", "text": TEXT}}
-    cluster.multiply(cluster.client.resource(*PAGE).create(page), "example.com/pages", count)
+    clear(cluster)
+    cluster.multiply(cluster.client.resource(*PAGE).create(new_page("page-xxxxx", namespace)), FOLDERS[0], count)
 
 
-def _is_ready(page: Object) -> bool:
+def is_ready(page: Object) -> bool:
+    """Whether the status of a Page has been written."""
     status = page.get("status", {})
     conditions = {condition["type"]: condition["status"] for condition in status.get("conditions", ())}
     return conditions == {"Ready": "True"} and status.get("observedGeneration") == page.generation
 
 
-def _requests(cluster: Cluster) -> float:
+def requests(cluster: Cluster) -> float:
+    """Return how many requests the server has had for Pages, children and Events, without lists and watches."""
+    resources = {
+        "events",
+        *(cluster.client.resource(*kind).info().plural for kind in (PAGE, CONFIG_MAP, SECRET, *KINDS)),
+    }
     return sum(
         count
         for labels, count in cluster.metric("apiserver_request_total")
-        if labels["resource"] in ("pages", "configmaps", "secrets", "events")
-        and labels["verb"] not in ("LIST", "WATCH")
+        if labels["resource"] in resources and labels["verb"] not in ("LIST", "WATCH")
     )

@@ -82,13 +82,13 @@ class Process:
         if self._process.returncode is not None:
             raise RuntimeError(f"the process exited before {what}; the log ends with:\n{self._log_tail()}")
 
-    def wait_until_idle(self) -> None:
-        """Wait until it uses less than 3% of a core, so that work after its last write counts too."""
+    def wait_until_idle(self, seconds: float = 0.3) -> None:
+        """Wait until it uses less than 3% of a core for that long, so that work after its last write counts too."""
 
         def idle() -> bool:
             before = self.cpu()
-            time.sleep(0.3)
-            return self.cpu() - before < 0.009
+            time.sleep(seconds)
+            return self.cpu() - before < 0.03 * seconds
 
         self.wait_until(idle, "it was idle")
 

@@ -37,7 +37,7 @@ class Table:
     title: str
     about: str
     caption: str = ""
-    """One sentence for a chart."""
+    """The heading of its part of the chart."""
     goals: list[Goal] = field(default_factory=list)
     builds: dict[str, str] = field(default_factory=dict)
     """The versions that each row ran with."""
@@ -70,17 +70,20 @@ class Table:
         return [value / other for value, other in zip(values, self.values(base, column), strict=False)]
 
     def markdown(self) -> str:
-        """Return the section: the description, the medians, the goals and the stamp."""
+        """Return the section: the description, the medians, the goals, each round and the stamp."""
         parts = [f"## {self.title}", *map(paragraph, self.about.strip().split("\n\n"))]
+        columns = [*next(iter(self.rounds.values()), [{}])[0]]
         if self.rounds:
-            columns = [*next(iter(self.rounds.values()))[0]]
             medians = [[row, *(number(statistics.median(self.values(row, c))) for c in columns)] for row in self.rounds]
             parts.append(_grid(["", *columns], medians))
         notes = [f"- {row}: {build}" for row, build in self.builds.items() if row in self.rounds]
         notes += [f"- {row}: **not measured**, {reason}" for row, reason in self.missing.items()]
         parts.append("\n".join(notes))
         if self.goals:
-            parts.append(_grid(["goal", "limit", "measured", ""], [self._outcome(goal) for goal in self.goals]))
+            parts.append(_grid(["goal", "limit", "each round", ""], [self._outcome(goal) for goal in self.goals]))
+        if any(len(rounds) > 1 for rounds in self.rounds.values()):
+            each = [[row, *(_series(self.values(row, column)) for column in columns)] for row in self.rounds]
+            parts += ["<details><summary>Each round</summary>", _grid(["", *columns], each), "</details>"]
         return "\n\n".join(part for part in (*parts, paragraph(self.stamp)) if part)
 
     def _outcome(self, goal: Goal) -> list[str]:
@@ -89,10 +92,9 @@ class Table:
         values = self.values(goal.row, goal.column, goal.base)
         if not values:
             return [name, limit, "", "not measured"]
-        median = statistics.median(values)
-        spread = f" ({number(min(values))} to {number(max(values))})" if len(values) > 1 else ""
-        reached = median >= goal.limit if goal.at_least else median <= goal.limit
-        return [name, limit, number(median) + spread, "reached" if reached else "**missed**"]
+        reached = sum(value >= goal.limit if goal.at_least else value <= goal.limit for value in values)
+        verdict = {0: "**missed**", len(values): "reached"}.get(reached, f"**{reached} of {len(values)} rounds**")
+        return [name, limit, _series(values), verdict]
 
 
 def number(value: float) -> str:
@@ -111,6 +113,10 @@ def paragraph(text: str) -> str:
         )
         for item in items
     )
+
+
+def _series(values: list[float]) -> str:
+    return " / ".join(map(number, values))
 
 
 def _grid(header: list[str], rows: list[list[str]]) -> str:

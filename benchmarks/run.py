@@ -12,7 +12,9 @@ from pathlib import Path
 
 import busy
 import click
+import latency
 import lists
+import msgspec
 import operators
 import sedna
 from cluster import Cluster
@@ -23,6 +25,7 @@ from setting import Setting
 from pysedna.testing import BinariesMissingError, ControlPlane
 
 TABLES: dict[str, Callable[[Setting], Table]] = {
+    "latency": latency.compare,
     "operators": operators.compare,
     "scale": operators.scale,
     "lists": lists.compare,
@@ -34,34 +37,42 @@ ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 
 INTRODUCTION = """
-`make bench` measures all of this in about 13 minutes on two idle cores, and writes this page; do not edit it. The
-first time, it also installs the other libraries into `~/.cache/pysedna/benchmarks`. To measure one table, name it:
-`make bench BENCH_ARGS=lists`.
+`make bench` measures all of this in about 12 minutes on two idle cores, and writes this page; do not edit it. The
+first time, it also installs the other libraries into `~/.cache/pysedna/benchmarks`. To measure only some tables again,
+name them: `make bench BENCH_ARGS="latency lists"`. The others are then taken from `build/benchmarks`, so each table
+states its own date and load.
 
-Each table has a new kube-apiserver and etcd, on the same machine as the clients, over TLS. There is no network delay,
-and etcd does not wait for the disk. The rows take turns, and a figure is the median of its rounds. Times vary from run
-to run, so compare only within a table. A goal shows the median of the rounds' ratios, with the lowest and the highest.
-Goals were set before measuring, and missed ones stay on the page. MB means MiB.
+Each table has a new kube-apiserver and etcd, on the same machine as the clients, over TLS. Only the first has a network
+delay, and etcd does not wait for the disk. The rows take turns, and a figure is the median of its rounds. Times vary
+from run to run, so compare only within a table. A goal is reached only if it holds in every round. Goals were set
+before measuring, and missed ones stay on the page. MB means MiB.
 """
-QUICK = "**This was a quick run, which only checks that everything works. Its figures mean nothing.**"
+TRIAL = "**This is a trial, which only checks that everything works. Its figures mean nothing.**"
 
 
-@click.command(help=f"{__doc__}\n\nOnly a complete run writes into docs/. TABLES: {', '.join(TABLES)}.")
-@click.argument("names", nargs=-1, metavar="[TABLES]...", type=click.Choice([*TABLES]))
+@click.command(help=f"{__doc__}\n\nA trial with --quick, --no-peers or fewer rounds leaves docs/ alone.")
+@click.argument("names", nargs=-1, type=click.Choice([*TABLES]))
 @click.option("--rounds", type=click.IntRange(1), default=ROUNDS, show_default=True, help="Turns of each row.")
 @click.option("--quick", is_flag=True, help="Only check that everything works: one round, a fiftieth of the objects.")
 @click.option("--peers/--no-peers", default=True, help="Without peers, install nothing and measure only pysedna.")
 def main(names: tuple[str, ...], rounds: int, quick: bool, peers: bool) -> None:
     """Measure and print the tables."""
     programs = Programs.install() if peers else Programs()
-    tables = {}
+    is_trial = quick or not peers or rounds < ROUNDS
+    results = ROOT / "build" / "benchmarks" / ("trial" if is_trial else "")
+    results.mkdir(parents=True, exist_ok=True)
+    failed = False
     for name in names or TABLES:
-        tables[name] = measure(name, programs, rounds=1 if quick else rounds, quick=quick)
-        click.echo(tables[name].markdown() + "\n")
-    if not names:
-        complete = peers and not quick and rounds >= ROUNDS
-        publish(tables, ROOT / ("docs" if complete else "build/benchmarks"), quick=quick)
-    if any(table.failed for table in tables.values()):
+        table = measure(name, programs, rounds=1 if quick else rounds, quick=quick)
+        (results / f"{name}.json").write_bytes(msgspec.json.encode(table))
+        click.echo(table.markdown() + "\n")
+        failed |= table.failed
+    if absent := [name for name in TABLES if not (results / f"{name}.json").exists()]:
+        click.echo(f"The page is written when these have been measured too: {' '.join(absent)}")
+    else:
+        tables = {name: msgspec.json.decode((results / f"{name}.json").read_bytes(), type=Table) for name in TABLES}
+        publish(tables, results if is_trial else ROOT / "docs", is_trial=is_trial)
+    if failed:
         sys.exit("A contender failed; see above.")
 
 
@@ -84,7 +95,7 @@ def measure(name: str, programs: Programs, *, rounds: int, quick: bool) -> Table
     return table
 
 
-def publish(tables: dict[str, Table], folder: Path, *, quick: bool) -> None:
+def publish(tables: dict[str, Table], folder: Path, *, is_trial: bool) -> None:
     """Write the page and the chart."""
     import chart  # only this needs matplotlib
 
@@ -92,8 +103,8 @@ def publish(tables: dict[str, Table], folder: Path, *, quick: bool) -> None:
     machine = f"{len(os.sched_getaffinity(0))} cores of {models[0]}"
     parts = [
         "# Benchmarks",
-        *[QUICK] * quick,
-        f"![The table of the operators as bar charts](../{CHART})",
+        *[TRIAL] * is_trial,
+        f"![The first two tables as bar charts](../{CHART})",
         *map(paragraph, INTRODUCTION.strip().split("\n\n")),
         f"Measured on {machine}, Linux {platform.release().partition('-')[0]}.",
         *(table.markdown() for table in tables.values()),
@@ -101,7 +112,7 @@ def publish(tables: dict[str, Table], folder: Path, *, quick: bool) -> None:
     for file in (PAGE, CHART):
         (folder / file).parent.mkdir(parents=True, exist_ok=True)
     (folder / PAGE).write_text("\n\n".join(parts) + "\n")
-    chart.draw(tables["operators"], folder / CHART)
+    chart.draw(tables["latency"], tables["operators"], folder / CHART)
     click.echo(f"wrote {folder / PAGE} and {folder / CHART}")
 
 

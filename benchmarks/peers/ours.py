@@ -3,30 +3,18 @@
 import base64
 import os
 
-import msgspec
+from application import IS_APPLICATION, KINDS, manifests
 from lightkube.models.core_v1 import ConfigMap, Secret
+from page import Page
 
-from pysedna.controller import Context, CustomResource, Manager, Status, crd
-
-
-class PageSpec(msgspec.Struct):
-    title: str
-    text: str
+from pysedna.controller import Child, Context, Manager
 
 
-class Page(CustomResource):
-    api_version = "example.com/v1"
-    spec: PageSpec
-    status: Status
-
-
-CRD = crd(Page)
-
-
-def children(page: Page) -> list[ConfigMap | Secret]:
+def children(page: Page) -> list[Child]:
     return [
         ConfigMap(data={"index.md": f"# {page.spec.title}\n{page.spec.text}"}),
         Secret(data={"id": base64.b64encode(page.metadata.uid.encode()).decode()}),
+        *(manifests(page.metadata.name, page.metadata.namespace) if IS_APPLICATION else ()),
     ]
 
 
@@ -37,4 +25,4 @@ def reconcile(page: Page, context: Context) -> None:
 
 
 def setup(manager: Manager) -> None:
-    manager.reconciler(Page, reconcile, owns=[ConfigMap, Secret], workers=4)
+    manager.reconciler(Page, reconcile, owns=[ConfigMap, Secret, *(KINDS if IS_APPLICATION else ())], workers=4)

@@ -3,7 +3,8 @@
 import os
 
 from lightkube.models.core_v1 import ConfigMap, Secret
-from ours import Page, children
+from ours import children
+from page import Page
 
 from pysedna.controller import Context, Manager
 

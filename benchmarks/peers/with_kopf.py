@@ -1,7 +1,7 @@
 """The operator in kopf, which writes its children with the official client.
 
 After a restart it reads each child from the server. Keeping them in a `kopf.index` saves these requests, but takes
-longer.
+longer. The eight further children of an application are only created, which is all that is measured of them.
 """
 
 import base64
@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 
 import kopf
 import kubernetes
+from application import IS_APPLICATION, manifests
 
 PAGES = ("example.com", "v1", "pages")
 kubernetes.config.load_kube_config()
@@ -22,6 +23,18 @@ REQUESTS = {
     ),
     "secrets": (core.create_namespaced_secret, core.read_namespaced_secret, core.patch_namespaced_secret),
 }
+if IS_APPLICATION:
+    rbac = kubernetes.client.RbacAuthorizationV1Api()
+    CREATE = {
+        "ServiceAccount": core.create_namespaced_service_account,
+        "Role": rbac.create_namespaced_role,
+        "RoleBinding": rbac.create_namespaced_role_binding,
+        "Deployment": kubernetes.client.AppsV1Api().create_namespaced_deployment,
+        "Service": core.create_namespaced_service,
+        "Ingress": kubernetes.client.NetworkingV1Api().create_namespaced_ingress,
+        "PodDisruptionBudget": kubernetes.client.PolicyV1Api().create_namespaced_pod_disruption_budget,
+        "HorizontalPodAutoscaler": kubernetes.client.AutoscalingV2Api().create_namespaced_horizontal_pod_autoscaler,
+    }
 
 
 @kopf.on.startup()
@@ -54,9 +67,12 @@ def ensure(plural, page, *, new):
 @kopf.on.create(*PAGES)
 @kopf.on.update(*PAGES)
 @kopf.on.resume(*PAGES)
-def reconcile(body, name, meta, status, patch, reason, **_):
+def reconcile(body, name, namespace, meta, status, patch, reason, **_):
     for plural in REQUESTS:
         ensure(plural, body, new=reason == "create")
+    for child in manifests(name, namespace) if IS_APPLICATION and reason == "create" else ():
+        kopf.adopt(child, owner=body)
+        CREATE[child["kind"]](namespace, child)
     if status.get("observedGeneration") != meta["generation"]:
         observed = {"observedGeneration": meta["generation"]}
         now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

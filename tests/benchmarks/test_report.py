@@ -12,18 +12,19 @@ def taking(*seconds: float) -> Callable[[], Figures]:
 
 
 def last_cells(table: Table) -> list[str]:
-    return [cell.strip() for cell in table.markdown().splitlines()[-1].strip("|").split("|")][1:]
+    goal = next(line for line in table.markdown().splitlines() if line.startswith("| ours: "))
+    return [cell.strip() for cell in goal.strip("|").split("|")][1:]
 
 
 @pytest.mark.parametrize(
     ("goal", "cells"),
     [
-        (Goal("ours", "s", 2, "theirs"), ["at most 2", "2.00 (0.750 to 3.00)", "reached"]),
-        (Goal("ours", "s", 1.9, "theirs"), ["at most 1.9", "2.00 (0.750 to 3.00)", "**missed**"]),
-        (Goal("ours", "s", 4, at_least=True), ["at least 4", "3.00 (2.00 to 9.00)", "**missed**"]),
+        (Goal("ours", "s", 3, "theirs"), ["at most 3", "2.00 / 0.750 / 3.00", "reached"]),
+        (Goal("ours", "s", 2, "theirs"), ["at most 2", "2.00 / 0.750 / 3.00", "**2 of 3 rounds**"]),
+        (Goal("ours", "s", 10, at_least=True), ["at least 10", "2.00 / 3.00 / 9.00", "**missed**"]),
     ],
 )
-def test_a_goal_is_judged_by_the_median_of_the_rounds_ratios(goal: Goal, cells: list[str]) -> None:
+def test_a_goal_is_reached_only_if_it_holds_in_every_round(goal: Goal, cells: list[str]) -> None:
     table = Table("Title", "About.", goals=[goal])
     table.measure({"ours": taking(2, 3, 9), "theirs": taking(1, 4, 3)}, rounds=3)
     assert last_cells(table) == cells

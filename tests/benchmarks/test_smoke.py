@@ -2,10 +2,11 @@
 
 from collections.abc import Iterator
 
+import latency
 import operators
 import pytest
 from cluster import Cluster
-from peers.ours import CRD
+from peers.page import CRD
 from programs import Programs
 from run import TABLES
 from setting import Setting
@@ -38,3 +39,4 @@ def test_our_rows_are_measured_and_wrong_results_are_refused(setting: Setting) -
         table = TABLES[name](setting)
         assert table.rounds, table.markdown()
         assert not table.failed, table.markdown()
+    assert latency.measure(setting, operators.OURS, cluster.kubeconfig)[operators.REQUESTS] == 11  # without the proxy

@@ -1,9 +1,11 @@
 // The contenders in Go. See ../../operators.py and ../../lists.py for how they are measured.
 //
 //	peer operator NAMESPACE   the operator, with CreateOrUpdate
+//	peer waves NAMESPACE      the same, side by side
 //	peer apply NAMESPACE      the operator, with server-side apply
 //	peer list NAMESPACE       an informer of pods
 //	peer strip NAMESPACE      the same without managedFields
+//	peer delay ADDRESS TIME   no contender: the proxy of ../../latency.py
 package main
 
 import (
@@ -11,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"time"
 
 	"github.com/go-logr/logr"
 	"k8s.io/client-go/informers"
@@ -25,15 +28,21 @@ func main() {
 	ctrl.SetLogger(logr.FromSlogHandler(slog.NewTextHandler(os.Stderr, nil)))
 	switch mode, namespace := os.Args[1], os.Args[2]; mode {
 	case "operator":
-		runOperator(namespace, createOrUpdateChildren)
+		runOperator(namespace, writeOneByOne)
+	case "waves":
+		runOperator(namespace, writeSideBySide)
 	case "apply":
 		runOperator(namespace, applyChildren)
 	case "list":
 		listPods(namespace, nil)
 	case "strip":
 		listPods(namespace, cache.TransformStripManagedFields())
+	case "delay":
+		roundTrip, err := time.ParseDuration(os.Args[3])
+		check(err)
+		runDelay(os.Args[2], roundTrip)
 	default:
-		panic("expected operator, apply, list or strip, got " + mode)
+		panic("expected operator, waves, apply, list, strip or delay, got " + mode)
 	}
 }
 

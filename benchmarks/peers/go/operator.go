@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,10 +34,11 @@ func runOperator(namespace string, writeChildren childWriter) {
 		Cache:   cache.Options{DefaultNamespaces: map[string]cache.Config{namespace: {}}},
 	})
 	check(err)
-	check(ctrl.NewControllerManagedBy(manager).
-		For(&Page{}).Owns(&corev1.ConfigMap{}).Owns(&corev1.Secret{}).
-		WithOptions(controller.Options{MaxConcurrentReconciles: 4}).
-		Complete(reconciler{manager.GetClient(), writeChildren}))
+	builder := ctrl.NewControllerManagedBy(manager).For(&Page{}).WithOptions(controller.Options{MaxConcurrentReconciles: 4})
+	for _, child := range slices.Concat(waves(&Page{})...) {
+		builder.Owns(child.object)
+	}
+	check(builder.Complete(reconciler{manager.GetClient(), writeChildren}))
 	check(manager.Start(ctrl.SetupSignalHandler()))
 }
 
@@ -57,26 +60,34 @@ func (r reconciler) Reconcile(ctx context.Context, req ctrl.Request) (ctrl.Resul
 	return ctrl.Result{}, r.Status().Patch(ctx, page, client.MergeFrom(before))
 }
 
-func files(page *Page) map[string]string {
-	return map[string]string{"index.md": "# " + page.Spec.Title + "\n" + page.Spec.Text}
-}
-
-func secrets(page *Page) map[string][]byte {
-	return map[string][]byte{"id": []byte(page.UID)}
-}
-
-func createOrUpdateChildren(ctx context.Context, c client.Client, page *Page) error {
-	name := metav1.ObjectMeta{Name: page.Name, Namespace: page.Namespace}
-	configMap, secret := &corev1.ConfigMap{ObjectMeta: name}, &corev1.Secret{ObjectMeta: name}
-	if _, err := ctrl.CreateOrUpdate(ctx, c, configMap, func() error {
-		configMap.Data = files(page)
-		return ctrl.SetControllerReference(page, configMap, c.Scheme())
-	}); err != nil {
-		return err
+func writeOneByOne(ctx context.Context, c client.Client, page *Page) error {
+	for _, child := range slices.Concat(waves(page)...) {
+		if err := createOrUpdate(ctx, c, page, child); err != nil {
+			return err
+		}
 	}
-	_, err := ctrl.CreateOrUpdate(ctx, c, secret, func() error {
-		secret.Data = secrets(page)
-		return ctrl.SetControllerReference(page, secret, c.Scheme())
+	return nil
+}
+
+func writeSideBySide(ctx context.Context, c client.Client, page *Page) error {
+	for _, wave := range waves(page) {
+		var group errgroup.Group
+		for _, child := range wave {
+			group.Go(func() error { return createOrUpdate(ctx, c, page, child) })
+		}
+		if err := group.Wait(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func createOrUpdate(ctx context.Context, c client.Client, page *Page, child child) error {
+	child.object.SetName(page.Name)
+	child.object.SetNamespace(page.Namespace)
+	_, err := ctrl.CreateOrUpdate(ctx, c, child.object, func() error {
+		child.mutate()
+		return ctrl.SetControllerReference(page, child.object, c.Scheme())
 	})
 	return err
 }

@@ -1,0 +1,139 @@
+"""The operators of operators.py with the API server 10 ms away, as in a cluster, and with two or ten children."""
+
+from __future__ import annotations
+
+import re
+import statistics
+import tempfile
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+
+import operators
+from operators import CLOUDCOIL, CPU, GO, GO_WAVES, KOPF, OURS, PAGE, REQUESTS, SERVER_CPU
+from peers.page import CRD
+from process import Process
+from report import Figures, Goal, NotAvailableError, Table
+from setting import Setting
+
+from informers import Event
+
+TWO, TEN, BURST = "2 children, ms", "10 children, ms", "burst, s"
+ROUND_TRIP_MS, AT_ONCE, ONE_BY_ONE, WARM_UP = 10, 150, 9, 3
+ROWS = (GO, GO_WAVES, OURS, KOPF, CLOUDCOIL)
+
+ABOUT = """
+In a cluster, each write waits for the network and for etcd. Here a proxy adds {delay} ms to each round trip between the
+operator and the API server. The operator is running, with 4 workers, when a Page is created. The time ends when its
+status is written, since no pod starts here. Every child is checked afterwards.
+
+- *2 children* are a ConfigMap and a Secret. *10 children* add a ServiceAccount, Role, RoleBinding, Deployment, headless
+  Service, Ingress, PodDisruptionBudget and HorizontalPodAutoscaler. A round is the median of {singles} Pages, one at a
+  time, after {warm_up} that do not count.
+- *Burst* is the time for {count} Pages with ten children each, created as fast as one client can. CPU time and requests
+  are those of the burst. Operator and server share the cores, so it can be limited by the CPU time of both.
+- pysedna gets all children in one list, and writes the ten in three waves: the RoleBinding after its Role, and the
+  Deployment last.
+- controller-runtime calls `CreateOrUpdate` for one child after the other, as most operators do. The row "side by side"
+  writes pysedna's waves with an `errgroup`. It shows that the gain comes from the waves, and that Go can have it too.
+- kopf and cloudcoil write one child after the other, as their documentation does. cloudcoil reads each child from
+  the server first.
+"""
+
+
+def compare(setting: Setting) -> Table:
+    """Measure the operators behind the proxy."""
+    about = ABOUT.format(delay=ROUND_TRIP_MS, singles=ONE_BY_ONE, warm_up=WARM_UP, count=setting.size(AT_ONCE))
+    table = Table(f"With the API server {ROUND_TRIP_MS} ms away", about)
+    table.caption = f"With the API server {ROUND_TRIP_MS} ms away: time until the status is written"
+    table.builds = operators.builds(setting.programs, ROWS)
+    table.goals = [Goal(OURS, column, limit, GO) for column, limit in {TWO: 0.9, TEN: 0.5, BURST: 1.0}.items()]
+    setting.cluster.install_crds([CRD])
+    try:
+        with _delayed(setting) as kubeconfig:
+            table.measure({row: partial(measure, setting, row, kubeconfig) for row in ROWS}, setting.rounds)
+    except NotAvailableError as error:
+        table.missing = dict.fromkeys(ROWS, f"the proxy is written in Go: {error}")
+    return table
+
+
+def measure(setting: Setting, row: str, kubeconfig: str) -> Figures:
+    """Run an operator with two children per Page, and again with ten."""
+    cluster, count = setting.cluster, setting.size(AT_ONCE)
+    with _running(setting, row, kubeconfig, children=2) as operator:
+        two = operator.median_ms()
+    with _running(setting, row, kubeconfig, children=10) as operator:
+        ten = operator.median_ms()
+        requests = operators.requests(cluster) + count  # those that create the Pages are not the operator's
+        cpu, server_cpu = operator.process.cpu(), cluster.cpu()
+        burst = operator.seconds_for(count)
+        operator.process.wait_until_idle()
+        return {
+            TWO: two,
+            TEN: ten,
+            BURST: burst,
+            CPU: 1000 * (operator.process.cpu() - cpu) / count,
+            SERVER_CPU: 1000 * (cluster.cpu() - server_cpu) / count,
+            REQUESTS: (operators.requests(cluster) - requests) / count,
+        }
+
+
+class _Operator:
+    """A running operator, and when each of its Pages became Ready."""
+
+    def __init__(self, setting: Setting, namespace: str, process: Process, ready: Mapping[str, float]) -> None:
+        self.process = process
+        self._pages, self._namespace, self._ready = setting.cluster.client.resource(*PAGE), namespace, ready
+
+    def seconds_for(self, count: int) -> float:
+        """Create Pages. Return the time from the server's response to the first one until all are Ready."""
+        names = [f"page-{len(self._ready) + number}" for number in range(count)]
+        created = []
+        for name in names:
+            self._pages.create(operators.new_page(name, self._namespace))
+            created.append(time.monotonic())
+        self.process.wait_until(lambda: all(name in self._ready for name in names), "all Pages were Ready")
+        return max(self._ready[name] for name in names) - created[0]
+
+    def median_ms(self) -> float:
+        """Create Pages one at a time, each after the work for the previous one has ended."""
+        seconds = []
+        for _ in range(WARM_UP + ONE_BY_ONE):
+            seconds.append(self.seconds_for(1))
+            self.process.wait_until_idle(0.04)
+        return 1000 * statistics.median(seconds[WARM_UP:])
+
+
+@contextmanager
+def _running(setting: Setting, row: str, kubeconfig: str, *, children: int) -> Iterator[_Operator]:
+    cluster = setting.cluster
+    operators.clear(cluster)
+    namespace = cluster.new_namespace()
+    command = operators.command(setting.programs, row, namespace)
+    ready: dict[str, float] = {}
+
+    def observe(event: Event) -> None:
+        if operators.is_ready(event.object):
+            ready.setdefault(event.object.name, time.monotonic())
+
+    with (
+        cluster.watching(PAGE, namespace, observe),
+        Process(command, kubeconfig, NAMESPACE=namespace, CHILDREN=str(children)) as process,
+    ):
+        cluster.wait_until_idle()
+        yield _Operator(setting, namespace, process, ready)
+    operators.check(cluster, namespace, application=children == 10)
+
+
+@contextmanager
+def _delayed(setting: Setting) -> Iterator[str]:
+    """Run the proxy, and yield the path of a kubeconfig that leads through it."""
+    direct = Path(setting.cluster.kubeconfig).read_text()
+    server = re.findall(r"https://([\w.]+:\d+)", direct)[0]
+    command = setting.programs.go.command("delay", server, f"{ROUND_TRIP_MS}ms")
+    with Process(command, "") as proxy, tempfile.NamedTemporaryFile("w") as file:
+        proxy.wait_until(lambda: proxy.lines, "the proxy was listening")
+        print(direct.replace(server, next(iter(proxy.lines))), file=file, flush=True)
+        yield file.name
