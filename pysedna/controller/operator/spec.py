@@ -6,6 +6,7 @@ import hashlib
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any
 
 from informers.objects.models import Kind, kind_of
@@ -31,7 +32,7 @@ def default_name(kind: Kind, manager: str) -> str:
     return name if len(name) <= 63 else f"{name[:54]}-{hashlib.sha256(name.encode()).hexdigest()[:8]}"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ReconcilerSpec:
     """See `Manager.reconciler`."""
 
@@ -53,7 +54,7 @@ class ReconcilerSpec:
         valid = not isinstance(names, str) and is_collection(names, lambda name: isinstance(name, str))
         expect(valid, "former_finalizers", "a list of names", names)
 
-    @property
+    @cached_property
     def reports_status(self) -> bool:
         """Whether the library adds to the status. That of a built-in kind belongs to its own controller."""
         return self.report_status and is_custom(self.kind) and has_status(self.kind)
