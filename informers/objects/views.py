@@ -74,7 +74,8 @@ class MappingView(Mapping[str, V]):
         :param key: the name of the field
         :param default: returned if the field is missing
         """
-        return self[key] if key in self._data else default
+        value = self._data.get(key, default)
+        return value if value is default or type(value) is str else view(value)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._data)

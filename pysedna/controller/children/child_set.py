@@ -18,7 +18,7 @@ from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
 from pysedna.controller.children.wanted import Wanted, refers_to, wanted
 from pysedna.controller.children.writer import ChildWriter, Engine
-from pysedna.controller.errors import TemporaryError
+from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.util.changes import merge_patch, with_changes
@@ -200,10 +200,12 @@ class ChildSet:
         """Whether `child` needs a request, and can have it now."""
         outcome = self.outcomes[child.id]
         stored, owner = outcome.stored, self.owner
-        if stored is not None and marks.relation(stored, owner) is Relation.FOREIGN:
-            return True  # the cache may be stale
         lacks_finalizer = self._engine.finalizer not in owner.obj.finalizers and plan.needs_finalizer(owner, child)
-        if stored is not None and not lacks_finalizer and plan.next_write(owner, child, stored) is None:
+        try:
+            is_current = stored is not None and plan.next_write(owner, child, stored) is None
+        except OwnershipConflict:
+            return True  # the cache may be stale
+        if is_current and not lacks_finalizer:
             self._engine.fights.rest(owner, child.id)
             return False
         # A pod must not mount the Secret that has just turned out to be another owner's.

@@ -86,11 +86,13 @@ LISTED = (Relation.OWN, Relation.RESTORED, Relation.HANDED_OVER)
 def relation(child: Object, owner: Owner) -> Relation:
     """Return what `child` is to `owner`."""
     marks, controller = child.annotations, child.controller
-    marked_by = {child.labels.get(CONTROLLER), marks.get(CONTROLLER)}
-    if rival_of(child, owner) or (controller is not None and controller.uid != owner.obj.uid):
+    if controller is not None and controller.uid != owner.obj.uid:
         return Relation.FOREIGN
     if all(marks.get(name) == value for name, value in owner.annotations(child.key).items()):
         return Relation.OWN
+    if rival_of(child, owner):
+        return Relation.FOREIGN
+    marked_by = {child.labels.get(CONTROLLER), marks.get(CONTROLLER)}
     only_ours = marked_by <= {None, owner.reconciler}
     is_copy = marks.get(WRITTEN_FOR) not in (None, str(child.key))
     if controller is not None or (owner.adopt and owner.is_referenced_by(child)):
