@@ -11,8 +11,8 @@ from matplotlib.figure import Figure, SubFigure
 from operators import CLOUDCOIL, CONVERGED, CPU, GO, GO_WAVES, KOPF, MEMORY, OURS, REQUESTS
 from report import Table, number
 
-ROWS = {GO: "controller-runtime (Go)", GO_WAVES: "the same, side by side", OURS: OURS, KOPF: KOPF, CLOUDCOIL: CLOUDCOIL}
-DELAYED = {TWO: "2 children, ms", TEN: "10 children, ms", BURST: f"{AT_ONCE} objects of 10, seconds"}
+ROWS = {GO: "controller-runtime (Go)", GO_WAVES: "Go, side by side", OURS: OURS, KOPF: KOPF, CLOUDCOIL: CLOUDCOIL}
+DELAYED = {TWO: "2 children, ms", TEN: "10 children, ms", BURST: f"{AT_ONCE} with 10 children, s"}
 DIRECT = {CONVERGED: "Seconds for all", CPU: "CPU ms per object", REQUESTS: "Requests per object", MEMORY: "Peak MB"}
 # The background is transparent. This grey has a contrast of more than 4:1 with both white and near-black.
 TEXT, OUR_BAR, OTHER_BAR = "#747e8a", "#2f81f7", "#747e8a99"
@@ -23,9 +23,9 @@ def draw(delayed: Table, direct: Table, file: Path) -> None:
     with matplotlib.rc_context({"font.size": 11, "text.color": TEXT, "svg.hashsalt": "pysedna"}):
         figure = Figure(figsize=(9.2, 4.8), layout="constrained")
         figure.supxlabel("One operator in four libraries, on a real kube-apiserver. Shorter is better.", fontsize=10)
-        upper, lower = figure.subfigures(2, 1, height_ratios=(7, 6), hspace=0.06, facecolor="none")
-        _draw_table(upper, delayed, DELAYED)
-        _draw_table(lower, direct, DIRECT)
+        grid = figure.add_gridspec(2, 1, height_ratios=(7, 6), hspace=0.06)
+        _draw_table(figure.add_subfigure(grid[0], facecolor="none"), delayed, DELAYED)
+        _draw_table(figure.add_subfigure(grid[1], facecolor="none"), direct, DIRECT)
         figure.savefig(file, transparent=True, metadata={"Date": None, "Creator": None})
 
 

@@ -37,7 +37,7 @@ ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 
 INTRODUCTION = """
-`make bench` measures all of this in about 12 minutes on two idle cores, and writes this page; do not edit it. The
+`make bench` measures all of this in about 13 minutes on two idle cores, and writes this page; do not edit it. The
 first time, it also installs the other libraries into `~/.cache/pysedna/benchmarks`. To measure only some tables again,
 name them: `make bench BENCH_ARGS="latency lists"`. The others are then taken from `build/benchmarks`, so each table
 states its own date and load.
