@@ -136,6 +136,7 @@ class ReflectorCore:
         self._unavailable = False  # the server cannot use the last version: request a consistent list
         self._unpaged = False  # a continue token expired or was repeated: request the list in one piece
         self._list_once = False  # the streamed list failed: request a normal one this time
+        self._missing = False  # the kind did not exist, and has not been listed since
         self._cut_short = 0  # number of consecutive streamed lists that ended early
         self._snapshot_at: float | None = None
         self._listed_version = ""  # of the last complete list
@@ -232,7 +233,7 @@ class ReflectorCore:
         self.failure = None
         self._snapshot_at = self._last_sign = now
         self._continue = None
-        self._unavailable = self._unpaged = self._list_once = False
+        self._unavailable = self._unpaged = self._list_once = self._missing = False
 
     def _refuse_stale(self, now: float, version: str) -> None:
         self._continue = None
@@ -525,7 +526,9 @@ class ReflectorCore:
             self._pause(now, failure)
 
     def _pause(self, now: float, failure: Failure | None, *, cap: float | None = None) -> None:
-        if failure is not None and failure.kind is FailureKind.NOT_FOUND:
+        # While a new CRD is being established, the server answers 503. Do not let the earlier 404s lengthen that wait.
+        self._missing |= failure is not None and failure.kind is FailureKind.NOT_FOUND
+        if failure is not None and self._missing and failure.kind in (FailureKind.NOT_FOUND, FailureKind.UNAVAILABLE):
             cap = self._config.not_found_cap
         elif failure is not None and failure.kind in (FailureKind.TLS, FailureKind.UNAUTHORIZED):
             cap = self._config.credentials_cap

@@ -17,6 +17,7 @@ from informers.errors import (
     GoneError,
     InternalError,
     InvalidError,
+    KindNotFoundError,
     ServerTimeoutError,
     ServiceUnavailableError,
     TooManyRequestsError,
@@ -586,3 +587,19 @@ def test_during_a_new_list_the_cache_is_as_current_as_the_end_of_the_last_watch(
     assert (core.phase, core.current_at, core.snapshots) == (Phase.LISTING, 60, 1)
     core.on_page(80, "20", None)
     assert (core.phase, core.current_at, core.snapshots) == (Phase.WATCHING, 80, 2)
+
+
+def test_a_kind_that_is_being_installed_is_retried_as_often_as_one_that_is_missing() -> None:
+    core, now = protocol(watch_list=False, not_found_cap=2.0), 0.0
+
+    def wait_after(error: ApiError) -> float:
+        nonlocal now
+        _, failed_at = next_request(core, now)
+        core.on_error(failed_at, error)
+        _, now = next_request(core, failed_at)
+        return now - failed_at
+
+    unavailable = ServiceUnavailableError("discovery does not confirm the 404")
+    assert max(map(wait_after, [*[KindNotFoundError("no such kind")] * 6, unavailable, unavailable])) <= 2.0
+    assert core.on_page(now, "10", None) is Verdict.SNAPSHOT
+    assert wait_after(unavailable) > 2.0
