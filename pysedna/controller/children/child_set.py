@@ -12,7 +12,7 @@ from informers.objects.models import from_object, to_json
 from pysedna.controller.arguments import expect
 from pysedna.controller.children import jobs, marks, plan, retention
 from pysedna.controller.children.marks import ChildId, Json, Owner, Relation
-from pysedna.controller.children.order import CRD, defined_kind, waves
+from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
@@ -43,6 +43,7 @@ class ChildSet:
         self._engine, self._attempt = engine, attempt
         self._read: dict[tuple[str, str], Object] = {}  # what the reconcile may pass back, by uid and version
         self._definitions: dict[tuple[str, str], Wanted] = {}  # the CRDs among the children, by what they define
+        self._unserved: list[ChildId] = []  # the children whose kind is about to be served
         self._has_final_call = self._has_failed = self._has_waiting_stage = False
 
     @property
@@ -215,6 +216,11 @@ class ChildSet:
         definition = self._definitions.get(child.id[:2])
         if definition and not ((crd := self.outcomes[definition.id].stored) and readiness(crd).ready):
             outcome.waiting = f"it waits for {definition.id}"
+            if crd and readiness(crd).state == "InProgress":
+                self._unserved.append(child.id)
+        # Until its server runs, a new webhook would refuse the objects that are about to be created.
+        if stored is None and self._unserved and wave_of(child.id) is Wave.WEBHOOKS:
+            outcome.waiting = f"it waits for {min(self._unserved)}"
         return not outcome.waiting
 
     def _converge(self, child: Wanted) -> None:
@@ -226,6 +232,7 @@ class ChildSet:
         except (ApiError, TemporaryError) as error:
             if isinstance(error, KindNotFoundError) and child.id[:2] in self._definitions:
                 self.writer.delays.append(_DISCOVERY_SECONDS)
+                self._unserved.append(child.id)
                 outcome.waiting = "its kind is not served yet"
             else:
                 outcome.error = error

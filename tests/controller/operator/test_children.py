@@ -7,7 +7,7 @@ import pytest
 
 from informers import LabelSelector, Object, SharedInformerFactory
 from informers.objects.models import kind_of
-from pysedna.controller import Cancelled, OwnershipConflict, Owns, Watch
+from pysedna.controller import Cancelled, Manager, OwnershipConflict, Owns, Watch
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.owned import OwnedKinds
@@ -16,8 +16,9 @@ from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.reconcile.watches import own_key
-from pysedna.testing import FakeClient
+from pysedna.testing import FakeClient, reconcile_once
 from tests.support.waiting import TIMEOUT
+from tests.support.widgets import widget, widget_definition
 from workqueue.testing import FakeClock
 
 MAP = kind_of(("v1", "ConfigMap"))
@@ -118,3 +119,32 @@ def test_the_child_of_an_owner_that_has_left_the_shard_is_not_touched(
     with pytest.raises(Cancelled, match="has left the shard"):
         stale.apply([named], prune=True) if named else stale.prune()
     assert client.stored(*MAP) == before
+
+
+def test_a_new_webhook_waits_for_the_objects_whose_definition_is_being_established() -> None:
+    """Its server does not run yet, so it would refuse them."""
+    hook = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
+    named = [hook, widget(), widget_definition()]
+    kinds = [(each["apiVersion"], each["kind"]) for each in named]
+    client = FakeClient({**CHILD, "metadata": {"name": "owner", "namespace": "default"}})
+    established = False
+
+    class Installing:
+        def __init__(self, backend: Any) -> None:
+            self.backend = backend
+
+        def __getattr__(self, name: str) -> Any:
+            return getattr(self.backend, name)
+
+        def call(self, request: Any, timeout: float | None) -> Any:
+            answer = self.backend.call(request, timeout)
+            return answer if established else answer.replace(b"Established", b"Installing")
+
+    def setup(manager: Manager) -> None:
+        manager.reconciler(MAP, lambda _, context: context.apply_children(named) and None, owns=kinds)
+
+    reconcile_once(setup, client.wrap(Installing), "default/owner", rbac=False)
+    assert [len(client.stored(*kind)) for kind in kinds] == [0, 0, 1]
+    established = True
+    reconcile_once(setup, client, "default/owner", rbac=False)
+    assert [len(client.stored(*kind)) for kind in kinds] == [1, 1, 1]
