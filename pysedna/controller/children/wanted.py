@@ -13,6 +13,7 @@ import msgspec
 from informers import GroupVersionKind, Object, ObjectKey
 from pysedna.controller.children import jobs
 from pysedna.controller.children.marks import ChildId, Json, Owner, without_marks
+from pysedna.controller.children.order import CRD
 from pysedna.controller.reconcile.watches import Owns
 
 _COPIED = ("labels", "annotations", "finalizers", "ownerReferences")
@@ -74,6 +75,7 @@ def wanted(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable:
     child_id = ChildId(manifest["apiVersion"].rpartition("/")[0], kind, key)
     if child_id[:2] == jobs.JOB:
         jobs.withhold_ttl(manifest)
+    _drop_placeholders(child_id, manifest)
     public = manifest
     if child_id[:2] == ("", "Secret"):
         # The server does not store stringData, so it could neither notice an edit nor remove a key.
@@ -122,6 +124,23 @@ def _normal(value: Any) -> Any:
             result["metadata"] = without_marks(result["metadata"])
         return result
     return [_normal(item) for item in value] if isinstance(value, list) else value
+
+
+def _drop_placeholders(child: ChildId, manifest: Json) -> None:
+    """Leave out the empty values that another controller fills in. Restoring them would undo its work."""
+    spec, clients = manifest.get("spec", {}), []
+    if child[:2] == ("rbac.authorization.k8s.io", "ClusterRole"):
+        if manifest.get("aggregationRule") and manifest.get("rules") == []:
+            del manifest["rules"]
+    elif child.group == "admissionregistration.k8s.io":
+        clients = [hook.get("clientConfig", {}) for hook in manifest.get("webhooks", ())]
+    elif child[:2] == CRD:
+        clients = [spec.get("conversion", {}).get("webhook", {}).get("clientConfig", {})]
+    elif child[:2] == ("apiregistration.k8s.io", "APIService"):
+        clients = [spec]
+    for client in clients:
+        if client.get("caBundle") in ("", "Cg=="):  # a line break, as in projects from earlier versions of Kubebuilder
+            del client["caBundle"]
 
 
 def _stored_data(data: Json, texts: Json) -> dict[str, str]:

@@ -11,6 +11,7 @@ from pysedna.controller import Cancelled, Manager, OwnershipConflict, Owns, Watc
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.wanted import wanted
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache
@@ -148,3 +149,38 @@ def test_a_new_webhook_waits_for_the_objects_whose_definition_is_being_establish
     established = True
     reconcile_once(setup, client, "default/owner", rbac=False)
     assert [len(client.stored(*kind)) for kind in kinds] == [1, 1, 1]
+
+
+RBAC, ADMISSION = "rbac.authorization.k8s.io/v1", "admissionregistration.k8s.io/v1"
+AGGREGATED = {"apiVersion": RBAC, "kind": "ClusterRole", "aggregationRule": {"clusterRoleSelectors": [{}]}}
+SERVICE = {"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService"}
+
+
+def webhooks(bundle: str) -> dict[str, Any]:
+    hook = {"name": "a.example.com", "clientConfig": {"url": "https://example.com", "caBundle": bundle}}
+    return {"apiVersion": ADMISSION, "kind": "MutatingWebhookConfiguration", "webhooks": [hook]}
+
+
+def conversion(bundle: str) -> dict[str, Any]:
+    spec = {"conversion": {"strategy": "Webhook", "webhook": {"clientConfig": {"caBundle": bundle}}}}
+    return {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "spec": spec}
+
+
+@pytest.mark.parametrize(
+    ("manifest", "field", "is_applied"),
+    [
+        (AGGREGATED | {"rules": []}, "rules", False),
+        ({"apiVersion": RBAC, "kind": "ClusterRole", "rules": []}, "rules", True),
+        (webhooks(""), "caBundle", False),
+        (webhooks("Cg=="), "caBundle", False),
+        (webhooks("Y2VydA=="), "caBundle", True),
+        (conversion("Cg=="), "caBundle", False),
+        (SERVICE | {"spec": {"caBundle": ""}}, "caBundle", False),
+        (CHILD | {"data": {"caBundle": ""}}, "caBundle", True),
+    ],
+)
+def test_a_placeholder_is_left_to_the_controller_that_fills_it_in(
+    children: ChildSet, manifest: dict[str, Any], field: str, is_applied: bool
+) -> None:
+    child = wanted(manifest, children.owner, Owns(MAP), namespaced=False)
+    assert (repr(field) in repr(child.manifest)) is is_applied
