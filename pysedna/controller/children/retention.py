@@ -11,7 +11,7 @@ from typing import NamedTuple
 from informers import ApiError, Object
 from pysedna.controller.children import marks
 from pysedna.controller.children.marks import ChildId, Owner, Relation
-from pysedna.controller.children.order import CRD, Wave, is_custom_group, wave_of, waves
+from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
 from pysedna.controller.children.wanted import Wanted, refers_to
 from pysedna.controller.reconcile.watches import Owns
 
@@ -144,7 +144,8 @@ def to_finalize(owner: Owner, children: Sequence[Stored]) -> list[Stored] | None
     far = [child for child in doomed if not owner.can_be_referenced(child.obj.namespace)]
     if not far and not any(child.id[:2] == CRD for child in ours):
         return []
-    return [*far, *(child for child in referenced if wave_of(child.id) >= Wave.WORKLOADS)]
+    defined = {defined_kind(child.obj) for child in ours if child.id[:2] == CRD}
+    return [*far, *(child for child in referenced if wave_of(child.id) >= Wave.WORKLOADS or child.id[:2] in defined)]
 
 
 def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, str]]) -> list[list[Stored]]:
@@ -153,9 +154,10 @@ def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, st
     :param defined: the kinds whose CRD is a child of the owner. Their objects get a wave of their own after the
         webhooks: the controller that removes their finalizers is probably a child too
     """
-    result = []
-    for wave in reversed(waves(children, lambda child: child.id)):
-        result += [[child for child in wave if (child.id[:2] in defined) is custom] for custom in (True, False)]
+    children = [*children]
+    custom = [child for child in children if child.id[:2] in defined]
+    result = waves((child for child in children if child.id[:2] not in defined), lambda child: child.id)[::-1]
+    result.insert(sum(wave_of(wave[0].id) is Wave.WEBHOOKS for wave in result), custom)
     return [wave for wave in result if wave]
 
 

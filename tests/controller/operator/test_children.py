@@ -11,6 +11,8 @@ from pysedna.controller import Cancelled, Manager, OwnershipConflict, Owns, Watc
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.plan import body_of
+from pysedna.controller.children.retention import Stored, deletion_order, to_finalize
 from pysedna.controller.children.wanted import wanted
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.reconcile.attempt import Attempt
@@ -184,3 +186,23 @@ def test_a_placeholder_is_left_to_the_controller_that_fills_it_in(
 ) -> None:
     child = wanted(manifest, children.owner, Owns(MAP), namespaced=False)
     assert (repr(field) in repr(child.manifest)) is is_applied
+
+
+def test_custom_objects_of_a_reserved_group_are_deleted_before_their_controller(children: ChildSet) -> None:
+    def stored(api_version: str, kind: str, **content: Any) -> Stored:
+        manifest = wanted({"apiVersion": api_version, "kind": kind, **content}, owner, Owns(MAP), namespaced=True)
+        body = body_of(owner, manifest, None)
+        return Stored(Object.from_dict(body | {"metadata": body["metadata"] | {"uid": kind}}), Owns(MAP))
+
+    owner, group = children.owner, "gateway.networking.k8s.io"
+    spec = {"group": group, "names": {"kind": "Gateway"}}
+    release = [
+        stored("apiextensions.k8s.io/v1", "CustomResourceDefinition", spec=spec),
+        stored("v1", "Service"),
+        stored("apps/v1", "Deployment"),
+        stored(f"{group}/v1", "Gateway"),
+        stored(ADMISSION, "MutatingWebhookConfiguration"),
+    ]
+    order = deletion_order(to_finalize(owner, release) or (), {(group, "Gateway")})
+    kinds = [[child.id.kind for child in wave] for wave in order]
+    assert kinds == [["MutatingWebhookConfiguration"], ["Gateway"], ["Deployment"]]
