@@ -28,7 +28,7 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test test-all soak kube test-kube test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
+.PHONY: help demo test test-all soak kube test-kube test-releases test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
 
 help:  ## what can be made
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-10s %s\n", $$1, $$2}'
@@ -54,6 +54,9 @@ kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
 # Nothing is downloaded if KUBEBUILDER_ASSETS has a whole control plane.
 test-kube: $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INSTALLED),kube)  ## run the tests on a real control plane
 	$(PYTEST) --durations 20 -m kube $(PYTEST_ARGS)
+
+test-releases:  ## install, upgrade and uninstall the releases of other projects (RELEASES=folder)
+	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m releases --numprocesses 0 $(PYTEST_ARGS)"
 
 test-e2e: kube  ## install everything on a real node in QEMU, and run out of memory (as root; E2E_TRIALS=20)
 	PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --verbose --durations 20 tests/e2e $(PYTEST_ARGS)

@@ -69,6 +69,12 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """The tests that are marked `releases` take minutes, so they run only if `-m` names that marker."""
+    if "releases" not in config.option.markexpr:
+        items[:] = [item for item in items if item.get_closest_marker("releases") is None]
+
+
 def pytest_xdist_auto_num_workers() -> int:
     """`-n auto`: more workers than CPUs, as many tests wait."""
     return len(os.sched_getaffinity(0)) + 2

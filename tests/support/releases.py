@@ -34,6 +34,12 @@ def published_examples() -> list[Json]:
     return list(_load("examples"))
 
 
+def projects() -> list[str]:
+    """Return the names of the projects that have releases; none without the variable."""
+    files = Path(folder).glob("*.json.xz") if (folder := os.environ.get("RELEASES")) else ()
+    return sorted({file.name.removesuffix(".json.xz") for file in files} - {"crds", "examples"})
+
+
 def releases(project: str) -> Releases:
     """Return the releases of a project, such as "istio"."""
     found = _load(project)
