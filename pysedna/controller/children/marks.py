@@ -1,7 +1,8 @@
 """The labels and annotations of a child, and what they prove about whose child an object is. Pure.
 
-Marks are copied along with an object, by a backup or by ``kubectl get -o yaml``. So they also name the object for which
-they were written. Only marks that still sit on that object, with the uid of the owner, allow a deletion.
+Marks are copied by a backup, by ``kubectl get -o yaml``, and by controllers that pass annotations on to an object of
+another kind. So they also name the object for which they were written. Only marks that still sit on that object, with
+the uid of the owner, allow a deletion.
 """
 
 from __future__ import annotations
@@ -36,6 +37,11 @@ class ChildId(NamedTuple):
     def of(cls, obj: Object) -> ChildId:
         return cls(obj.api_version.rpartition("/")[0], obj.kind, obj.key)
 
+    @property
+    def mark(self) -> str:
+        """The value of `WRITTEN_FOR`, such as "Deployment.apps shop/web"."""
+        return f"{self.kind}{'.' if self.group else ''}{self.group} {self.key}"
+
     def __str__(self) -> str:
         return f"{self.kind} {self.key}"
 
@@ -61,9 +67,9 @@ class Owner:
         """Whether the garbage collector would delete `child` with it."""
         return any(reference.uid == self.obj.uid for reference in child.owner_references)
 
-    def annotations(self, child: ObjectKey) -> dict[str, str]:
-        """Return the marks for the child with this key."""
-        return {CONTROLLER: self.reconciler, OWNER: str(self.obj.key), OWNER_UID: self.obj.uid, WRITTEN_FOR: str(child)}
+    def annotations(self, child: ChildId) -> dict[str, str]:
+        """Return the marks for a child."""
+        return {CONTROLLER: self.reconciler, OWNER: str(self.obj.key), OWNER_UID: self.obj.uid, WRITTEN_FOR: child.mark}
 
     def __str__(self) -> str:
         return f"{self.obj.kind} {self.obj.key}"
@@ -88,21 +94,22 @@ def relation(child: Object, owner: Owner) -> Relation:
     marks, controller = child.annotations, child.controller
     if controller is not None and controller.uid != owner.obj.uid:
         return Relation.FOREIGN
-    if all(marks.get(name) == value for name, value in owner.annotations(child.key).items()):
+    if all(marks.get(name) == value for name, value in owner.annotations(ChildId.of(child)).items()):
         return Relation.OWN
     if rival_of(child, owner):
         return Relation.FOREIGN
     marked_by = {child.labels.get(CONTROLLER), marks.get(CONTROLLER)}
     only_ours = marked_by <= {None, owner.reconciler}
-    is_copy = marks.get(WRITTEN_FOR) not in (None, str(child.key))
+    written_for = _written_for(child)
+    is_copy = written_for != child.key
     if controller is not None or (owner.adopt and owner.is_referenced_by(child)):
         if is_copy and owner_key(child) != owner.obj.key:
             return Relation.FREE
         return Relation.HANDED_OVER if only_ours else Relation.FREE
     if owner_key(child) == owner.obj.key:
         return Relation.RESTORED if only_ours else Relation.FREE
-    named, written_for = _key(marks.get(OWNER)), _key(marks.get(WRITTEN_FOR)) or child.key
-    if named is not None and (named.name, written_for.name) == (owner.obj.name, child.name):
+    named = _key(marks.get(OWNER))
+    if named is not None and written_for is not None and (named.name, written_for.name) == (owner.obj.name, child.name):
         return Relation.FREE if is_copy else Relation.RELOCATED
     return Relation.FREE if owner.adopt and (named is None or is_copy) else Relation.FOREIGN
 
@@ -115,9 +122,10 @@ def rival_of(child: Object, owner: Owner) -> str | None:
 
 def owner_key(child: Object) -> ObjectKey | None:
     """Return the key of the owner that the marks name. If a namespace was restored as another, it is in that one."""
-    marks = child.annotations
-    owner, written_for = _key(marks.get(OWNER)), _key(marks.get(WRITTEN_FOR)) or child.key
-    if owner is None or written_for == child.key:
+    owner, written_for = _key(child.annotations.get(OWNER)), _written_for(child)
+    if owner is None or written_for is None:
+        return None
+    if written_for == child.key:
         return owner
     moved_together = (written_for.name, written_for.namespace) == (child.name, owner.namespace)
     return ObjectKey(child.namespace, owner.name) if moved_together else None
@@ -156,6 +164,14 @@ def has_marks(obj: Object) -> bool:
 
 def _is_mark(name: str) -> bool:
     return name in _MARKS or name.startswith(COMPLETED)
+
+
+def _written_for(child: Object) -> ObjectKey | None:
+    """Return the key of the object for which the marks were written; None if that is of another kind."""
+    if (mark := child.annotations.get(WRITTEN_FOR)) is None:
+        return child.key
+    key = _key(mark.partition(" ")[2])
+    return key if key is not None and ChildId.of(child)._replace(key=key).mark == mark else None
 
 
 def _key(text: str | None) -> ObjectKey | None:

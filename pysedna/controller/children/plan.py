@@ -157,7 +157,7 @@ def body_of(owner: Owner, wanted: Wanted, stored: Object | None) -> Json:
     """Return the manifest with the marks, the digest and the owner reference."""
     metadata = dict(wanted.manifest["metadata"])
     metadata["labels"] = {**metadata.get("labels", {}), marks.CONTROLLER: owner.reconciler}
-    annotations = {**owner.annotations(wanted.id.key), marks.DIGEST: wanted.digest}
+    annotations = {**owner.annotations(wanted.id), marks.DIGEST: wanted.digest}
     metadata["annotations"] = metadata.get("annotations", {}) | annotations
     if _is_referenced(owner, wanted, stored):
         metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), owner_reference(owner.obj)]
@@ -172,7 +172,7 @@ def with_version(body: Json, version: dict[str, str]) -> Json:
 def _mark(owner: Owner, wanted: Wanted, stored: Object, relation: Relation) -> Write | None:
     """Bring the marks and the owner reference up to date. This changes no content, so nothing restarts."""
     patch: Json = {}
-    annotations = {} if relation is Relation.OWN else owner.annotations(stored.key)
+    annotations = {} if relation is Relation.OWN else owner.annotations(wanted.id)
     if not wanted.owns.update:  # no apply would add them
         named = wanted.manifest["metadata"].get("annotations", {})
         annotations |= {name: named[name] for name in KEEP_ANNOTATIONS if name in named}
