@@ -99,7 +99,7 @@ def inherit(stored: Json, manifest: Json, manager: str, *, unnamed: bool) -> lis
     fields = copy.deepcopy(ours.get("fieldsV1", {})) if ours else {}
     for entry in former:
         theirs = entry.get("fieldsV1", {})
-        _add(fields, _named(manifest, theirs))
+        _add(fields, _named(manifest, theirs, stored))
         if unnamed:
             _add(fields, _inheritable({member: below for member, below in theirs.items() if member != "f:metadata"}))
     others = [entry for entry in entries if entry is not ours and entry not in former]
@@ -217,13 +217,17 @@ def _shares(value: Any, fields: Json) -> bool:
     return False
 
 
-def _named(value: Any, fields: Json) -> Json:
-    """Return the members of `fields` that `value` names, as an apply of it would record them."""
+def _named(value: Any, fields: Json, stored: Any) -> Json:
+    """Return the members of `fields` that `value` names, as an apply of it would record them.
+
+    Those with another `stored` value are left out, so that `lost` finds them.
+    """
     result = {}
     for member, below in fields.items():
         if (part := _part(value, member)) is not None:
-            inner = _named(part, below) | ({".": {}} if member.startswith("k:") else {})
-            if inner or not below:
+            present = _part(stored, member)
+            inner = _named(part, below, present) | ({".": {}} if member.startswith("k:") else {})
+            if inner or (not below and part == present):
                 result[member] = inner
     return result
 
