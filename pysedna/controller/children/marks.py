@@ -142,7 +142,8 @@ def why_foreign(child: Object, owner: Owner) -> str:
     start = f"{what} already exists and does not belong to {owner}"
     if controller is None:
         other = f" but to {named}" if (named := owner_key(child)) else ""
-        return f"{start}{other}: use another name, or hand it over with the annotation {OWNER}={owner.obj.key}"
+        also = "" if _written_for(child) == child.key else f" and without {WRITTEN_FOR}"
+        return f"{start}{other}: use another name, or hand it over with the annotation {OWNER}={owner.obj.key}{also}"
     if (controller.kind, controller.name) == (owner.obj.kind, owner.obj.name):
         return f"{start} but to an earlier one of that name; the garbage collector is about to remove it"
     return f"{start} but to {controller.kind} {controller.name}: use another name"
