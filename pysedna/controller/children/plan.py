@@ -197,8 +197,9 @@ def _update(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:
     digest = stored.annotations.get(marks.DIGEST)
     changed = digest != wanted.digest
     if not (entries := present["metadata"].get("managedFields")):
-        # This apply makes the server list the other fields. The old digest stays until those have been dealt with.
-        body["metadata"]["annotations"][marks.DIGEST] = digest or ""
+        # This apply makes the server list the other fields. A new digest waits until those have been dealt with, and
+        # the old one would no longer describe the child.
+        body["metadata"]["annotations"][marks.DIGEST] = "" if changed else digest
         return Write("apply", with_version(body, _version(stored)), "updated", "it had no managedFields", last=False)
     unnamed = changed and wanted.id.kind not in _FIXED_AT_CREATION
     inherited = fields.inherit(present, body, manager, unnamed=unnamed)
