@@ -113,7 +113,7 @@ class ChildSet:
             if data["kind"] == CRD[1] and (kind := defined_kind(data)):
                 self._definitions[kind] = self._wanted(child, data)
         named = [[self._wanted(child, data) for child, data in stage] for stage in given]
-        named = retention.keep_namespaces(named)
+        named = retention.keep_namespaces(named, partial(self._engine.kinds.stored, self.owner, self.writer.resource))
         for each in chain(*named):
             if each.id in self.outcomes:
                 raise ValueError(f"{each.id} is named twice: give each child of a kind its own metadata.name")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import enum
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -67,13 +67,17 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
     return Retention.PRUNE if prune else Retention.WITH_OWNER
 
 
-def keep_namespaces(stages: list[list[Wanted]]) -> list[list[Wanted]]:
-    """Mark the Namespaces of the children that are kept to be kept too. Deleting one would delete all that is in it."""
+def keep_namespaces(stages: list[list[Wanted]], stored: Callable[[], Iterable[Stored]]) -> list[list[Wanted]]:
+    """Mark the Namespaces of the children that are kept to be kept too. Deleting one would delete all that is in it.
+
+    :param stored: returns the existing children, which may have been annotated by hand or no longer be named
+    """
     children = [child for stage in stages for child in stage]
     if not any(child.id[:2] == _NAMESPACE for child in children):
         return stages
     annotations = {child.id: child.manifest["metadata"].get("annotations", {}) for child in children}
     kept = {c.id.key.namespace for c in children if retention(c.id, c.owns, annotations[c.id]) is Retention.KEEP}
+    kept |= {child.obj.namespace for child in stored() if child.retention is Retention.KEEP}
 
     def marked(child: Wanted) -> Wanted:
         if child.id[:2] != _NAMESPACE or child.id.key.name not in kept:
