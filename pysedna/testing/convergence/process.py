@@ -81,12 +81,14 @@ class _PolledStream(WatchStream):
 class Process:
     """A manager on which the `setup` of a scenario has run, with synced caches. Close it after use."""
 
-    def __init__(self, scenario: Scenario, connection: Connection, clock: Clock, run_all: RunAll) -> None:
+    def __init__(
+        self, scenario: Scenario, connection: Connection, clock: Clock, run_all: RunAll, name: str = "test"
+    ) -> None:
         self.connection = connection
         self.errors: dict[tuple[str, ObjectKey], Exception] = {}
         """By controller and key, what the last reconcile has raised."""
         client = Client(cast(Backend, connection), compress=False)
-        self._manager = Manager(scenario.accesses.observe(client), name="test", http=None, clock=clock)
+        self._manager = Manager(scenario.accesses.observe(client), name=name, http=None, clock=clock)
         scenario.setup(self._manager)
         self.controllers = self._manager.controllers()
         self._deliver()
