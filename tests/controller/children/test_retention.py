@@ -1,0 +1,111 @@
+"""Which children are deleted, for the kinds and options that the other tests do not use."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from informers import Object, ObjectKey
+from pysedna.controller import Owns
+from pysedna.controller.children import retention
+from pysedna.controller.children.marks import ChildId, Owner
+from pysedna.controller.children.retention import KEEP, Retention, Stored, Unwritten
+from pysedna.controller.children.wanted import wanted
+from tests.controller.builders import make_object
+
+OWNER = Owner(make_object("app", kind="App"), "shop")
+MAP, SECRET, NAMESPACE = ("v1", "ConfigMap"), ("v1", "Secret"), ("v1", "Namespace")
+CRD, DEPLOYMENT = ("apiextensions.k8s.io/v1", "CustomResourceDefinition"), ("apps/v1", "Deployment")
+HELM = "helm.sh/resource-policy"
+PRUNE, WITH_OWNER, KEPT = Retention
+
+
+def child(kind: tuple[str, str], key: str, *, keep: bool = False, referenced: bool = False, **options: Any) -> Stored:
+    namespace, name = identity = ObjectKey.parse(key)
+    marks = OWNER.annotations(ChildId(kind[0].rpartition("/")[0], kind[1], identity))
+    reference = {"apiVersion": "v1", "kind": "App", "name": "app", "uid": OWNER.obj.uid}
+    metadata = {"annotations": marks | ({KEEP: "true"} if keep else {}), "ownerReferences": [reference] * referenced}
+    obj = make_object(name, namespace=namespace, apiVersion=kind[0], kind=kind[1], metadata=metadata)
+    return Stored(obj, Owns(kind, **options))
+
+
+@pytest.mark.parametrize(
+    ("kind", "options", "annotations", "expected"),
+    [
+        (SECRET, {}, {}, PRUNE),
+        (MAP, {"update": False}, {}, PRUNE),
+        (MAP, {"prune": False}, {}, WITH_OWNER),
+        (NAMESPACE, {}, {}, WITH_OWNER),
+        (("v1", "PersistentVolume"), {}, {}, WITH_OWNER),
+        (("example.com/v1", "Namespace"), {}, {}, PRUNE),
+        (CRD, {}, {}, KEPT),
+        (CRD, {"keep": False}, {}, WITH_OWNER),
+        (CRD, {"prune": True}, {}, PRUNE),
+        (CRD, {}, {KEEP: "false"}, WITH_OWNER),
+        (MAP, {"keep": True}, {}, KEPT),
+        (MAP, {"keep": True}, {KEEP: "false"}, PRUNE),
+        (MAP, {"prune": True}, {KEEP: "yes"}, KEPT),
+        (MAP, {"prune": True}, {HELM: " Keep"}, KEPT),
+        (MAP, {}, {HELM: "delete"}, PRUNE),
+        (MAP, {}, {HELM: "keep", KEEP: "false"}, PRUNE),
+    ],
+)
+def test_annotations_come_before_owns_and_owns_before_the_kind(
+    kind: tuple[str, str], options: dict[str, Any], annotations: dict[str, str], expected: Retention
+) -> None:
+    assert retention.retention(child(kind, "one").id, Owns(kind, **options), annotations) is expected
+
+
+def test_a_namespace_is_not_pruned_while_a_child_in_it_stays() -> None:
+    empty, with_named, with_kept = (child(NAMESPACE, name, prune=True) for name in ("empty", "named", "kept"))
+    pruned, kept = child(MAP, "empty/a"), child(MAP, "kept/a", keep=True)
+    result = retention.prunable(OWNER, [empty, with_named, with_kept, pruned, kept], [child(MAP, "named/a")])
+    assert result == ([empty, pruned], [kept, with_named, with_kept])
+
+
+def test_the_namespace_of_a_kept_child_is_marked_to_be_kept() -> None:
+    def named(kind: tuple[str, str], metadata: dict[str, Any]) -> Any:
+        manifest = {"apiVersion": kind[0], "kind": kind[1], "metadata": metadata}
+        return wanted(manifest, OWNER, Owns(kind), namespaced=kind != NAMESPACE)
+
+    namespaces = [named(NAMESPACE, {"name": name}) for name in ("a", "b")]
+    contents = [named(MAP, {"namespace": "a", "annotations": {HELM: "keep"}}), named(MAP, {"namespace": "b"})]
+    (first, second), _ = retention.keep_namespaces([namespaces, contents], list)
+    assert (first.manifest["metadata"]["annotations"], second) == ({KEEP: "true"}, namespaces[1])
+    assert first.digest != namespaces[0].digest
+
+
+NEAR, WEB = child(MAP, "ns/a", referenced=True), child(DEPLOYMENT, "ns/a", referenced=True)
+FAR = child(MAP, "far/a")
+
+
+@pytest.mark.parametrize(
+    ("children", "expected"),
+    [
+        pytest.param([NEAR, WEB], [], id="left to the garbage collector"),
+        pytest.param([NEAR, WEB, FAR], [FAR, WEB], id="workloads end before what they use"),
+        pytest.param([WEB, child(CRD, "a")], [WEB], id="a CRD is kept"),
+        pytest.param([child(MAP, "ns/a"), FAR], None, id="orphaned"),
+        pytest.param([child(MAP, "ns/a", keep=True), FAR], [FAR], id="a kept child is no sign of orphaning"),
+        pytest.param([child(NAMESPACE, "far"), child(MAP, "far/a", keep=True)], [], id="namespace with a kept child"),
+    ],
+)
+def test_the_finalizer_deletes_what_the_garbage_collector_cannot(
+    children: list[Stored], expected: list[Stored] | None
+) -> None:
+    assert retention.to_finalize(OWNER, children) == expected
+
+
+@pytest.mark.parametrize(
+    ("other", "stored", "needed"),
+    [
+        pytest.param(child(MAP, "ns/b"), None, True, id="successor of the same kind"),
+        pytest.param(child(SECRET, "ns/a"), None, True, id="successor of the same name"),
+        pytest.param(child(SECRET, "ns/b"), None, False, id="unrelated"),
+        pytest.param(WEB, make_object(spec={"volumes": [{"configMap": {"name": "a"}}]}), True, id="still mounted"),
+        pytest.param(WEB, make_object(spec={"volumes": [{"configMap": {"name": "b"}}]}), False, id="not mounted"),
+    ],
+)
+def test_a_child_stays_while_one_that_was_refused_needs_it(other: Stored, stored: Object | None, needed: bool) -> None:
+    assert retention.is_still_needed(NEAR, [Unwritten(other.id, stored, None)]) is needed
