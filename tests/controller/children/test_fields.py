@@ -10,14 +10,14 @@ from pysedna.controller.children import fields
 from pysedna.controller.children.fields import Json
 
 PORT = 'k:{"port":80,"protocol":"TCP"}'
-PORTS = {PORT: {".": {}, "f:port": {}, "f:name": {}}}
+PORTS: Json = {PORT: {".": {}, "f:port": {}, "f:name": {}}}
 WEB = {"port": 80, "name": "web"}
 MANIFEST = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "a"}, "spec": {"a": 1}}
 
 
 def entry(manager: str, *names: str, **more: str) -> Json:
     """Return an entry for fields of the spec. Only "us" applies."""
-    owned = {"f:spec": {f"f:{name}": {} for name in names}}
+    owned: Json = {"f:spec": {f"f:{name}": {} for name in names}}
     return {"manager": manager, "operation": "Apply" if manager == "us" else "Update", "fieldsV1": owned, **more}
 
 

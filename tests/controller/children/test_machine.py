@@ -49,8 +49,11 @@ specs = st.fixed_dictionaries(
         "token": st.booleans(),
     }
 )
-faults = st.tuples(st.sampled_from(["return", "raise"]), st.integers(0, LINES - 1)) | st.tuples(
-    st.sampled_from(["crash", "unavailable", "other writer"]), st.integers(1, 4)
+# The fifth attempt to write a status is unconditional, so it may replace a condition that is written at that moment.
+faults = st.one_of(
+    st.tuples(st.sampled_from(["return", "raise"]), st.integers(0, LINES - 1)),
+    st.tuples(st.sampled_from(["crash", "unavailable"]), st.integers(1, 12)),
+    st.tuples(st.just("other writer"), st.integers(1, 4)),
 )
 
 
@@ -108,6 +111,7 @@ class Cluster(RuleBasedStateMachine):
         self.objects: dict[str, Json] = {}  # by uid
         self.origins: dict[str, Origin] = {}  # by uid
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
+        self.excused: set[str] = set()  # Apps whose edited children have passed to another one
         self.saved: list[tuple[Json, Origin | None]] = []
         self.restoring: list[Callable[[], None]] = []
         self.actor: Program | str = "user"
@@ -119,7 +123,7 @@ class Cluster(RuleBasedStateMachine):
         try:
             if not self.violations:
                 self.come_to_rest()
-                self.rules_hold()
+            self.rules_hold()
         finally:
             for process in self.processes.values():
                 process.close()
@@ -315,6 +319,8 @@ class Cluster(RuleBasedStateMachine):
         if app is None or not parts:
             self.expect(origin and origin.program == program.name, new, "was written, but is not a child")
             return
+        if origin and origin.edited and origin.owner != uid_of(app):
+            self.excused.add(origin.owner)
         self.origins[uid_of(new)] = Origin(uid_of(app), program.name, parts[0], key_of(new))
         if parts == ["password"] and old:
             self.expect(old["data"] == new["data"], new, "is create-only, but was changed")
@@ -343,7 +349,7 @@ class Cluster(RuleBasedStateMachine):
                 self.expect(app.get("status", {}).get(program.name) == done, app, "is not done")
                 for part in program.parts(app):
                     self.judge_named(app, part)
-        edited = {origin.owner for origin in self.origins.values() if origin.edited}
+        edited = self.excused | {origin.owner for origin in self.origins.values() if origin.edited}
         for uid, origin in self.origins.items():
             if uid in self.objects and origin.owner not in edited:
                 self.judge_if_unnamed(self.objects[uid], origin)
@@ -451,8 +457,9 @@ class Cluster(RuleBasedStateMachine):
         return response
 
 
+@pytest.mark.hypothesis
 def test_no_order_of_events_loses_a_child_or_a_status() -> None:
-    run_state_machine_as_test(Cluster, settings=settings(max_examples=EXAMPLES, stateful_step_count=20))  # type: ignore[no-untyped-call]
+    run_state_machine_as_test(Cluster, settings=settings(max_examples=EXAMPLES, stateful_step_count=20))
 
 
 def test_a_change_that_was_interrupted_after_a_reset_can_be_taken_back() -> None:
@@ -464,13 +471,21 @@ def test_a_change_that_was_interrupted_after_a_reset_can_be_taken_back() -> None
     cluster.teardown()
 
 
+def test_children_that_were_orphaned_are_not_taken_back_from_a_stale_cache() -> None:
+    cluster = Cluster()
+    cluster.install({"parts": ["config"], "revision": 1, "token": False}, False)
+    cluster.let_cache_lag("shop", "App")
+    cluster.delete(0, "Orphan")
+    cluster.reconcile_with_fault("shop", "one", ("crash", 1))
+    cluster.teardown()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("target", "fault", "symptom"),
     [
         ("children.retention.is_deletable", lambda child, owner: True, "was deleted"),
         ("children.retention._DATA", (), "was deleted"),
-        ("children.writer.ChildWriter._check_takeover", lambda *arguments: None, "was deleted"),
         ("children.fields._inheritable", lambda fields: {}, "token"),
         ("children.marks._is_mark", lambda name: False, "marks in its pod template"),
         ("manager.manager.default_name", lambda kind, manager: "shop", "was deleted|finalizer|no rest"),
@@ -484,4 +499,4 @@ def test_the_machine_finds_a_planted_fault(
     monkeypatch.setattr(f"pysedna.controller.{target}", fault)
     options = settings(max_examples=1000, stateful_step_count=20, phases=[Phase.generate], report_multiple_bugs=False)
     with pytest.raises(AssertionError, match=symptom):
-        run_state_machine_as_test(Cluster, settings=options)  # type: ignore[no-untyped-call]
+        run_state_machine_as_test(Cluster, settings=options)

@@ -268,7 +268,8 @@ def test_a_former_finalizer_counts_as_ours(site: Site, already_deleted: bool) ->
 
 
 def test_children_with_data_are_left_and_reported_until_the_author_prunes_them(site: Site) -> None:
-    site.apply([claim(), secret(), child(MAP)], owns := [CLAIM, Owns(SECRET, update=False), MAP])
+    owns: list[Kind | Owns] = [CLAIM, Owns(SECRET, update=False), MAP]
+    site.apply([claim(), secret(), child(MAP)], owns)
     site.apply([], owns)
     assert [site.has(kind) for kind in (CLAIM, SECRET, MAP)] == [True, True, False]
     assert f"PersistentVolumeClaim {site.namespace}/a, Secret {site.namespace}/a" in site.left()
