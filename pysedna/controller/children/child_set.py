@@ -176,17 +176,18 @@ class ChildSet:
             self._attempt.run_all([partial(self._converge, child) for child in due])
         for child in stage:
             outcome = self.outcomes[child.id]
-            if outcome.stored is not None and marks.relation(outcome.stored, self.owner) not in marks.LISTED:
-                outcome.stored = None
-            elif outcome.stored is None and outcome.error is None and not outcome.waiting:
+            if outcome.error is not None or outcome.waiting:
+                outcome.stored = self._if_listed(outcome.stored)
+            elif outcome.stored is None:
                 run = plan.completed_run(self.owner, child)
                 outcome.stored = jobs.stand_in(child.manifest, run) if run else child.read
 
     def _put_off(self, stage: Sequence[Wanted], reason: str) -> None:
         for child in stage:
-            stored = self._cached(child)
-            listed = stored is not None and marks.relation(stored, self.owner) in marks.LISTED
-            self.outcomes[child.id] = Outcome(child.id, child.owns, stored if listed else None, reason)
+            self.outcomes[child.id] = Outcome(child.id, child.owns, self._if_listed(self._cached(child)), reason)
+
+    def _if_listed(self, stored: Object | None) -> Object | None:
+        return stored if stored is not None and marks.relation(stored, self.owner) in marks.LISTED else None
 
     def _cached(self, child: Wanted) -> Object | None:
         """Return the child as far as it is known. If it is missing by mistake, its creation meets a conflict."""
