@@ -34,8 +34,8 @@ status is written, since no pod starts here. Every child is checked afterwards.
   time, after {warm_up} that do not count.
 - *Burst* is the time for {count} Pages with ten children each, created as fast as one client can. CPU time and requests
   are those of the burst. Operator and server share the cores, so it can be limited by the CPU time of both.
-- pysedna gets all children in one list, and writes the ten in three waves: the RoleBinding after its Role, and the
-  Deployment last.
+- pysedna gets all children in one list, and writes the ten in two waves: the RoleBinding and the Deployment come
+  after the others.
 - controller-runtime calls `CreateOrUpdate` for one child after the other, as most operators do. The row "side by side"
   writes pysedna's waves with an `errgroup`. It shows that the gain comes from the waves, and that Go can have it too.
 - kopf and cloudcoil write one child after the other, as their documentation does. cloudcoil reads each child from

@@ -75,7 +75,7 @@ func waves(page *Page) [][]child {
 	deploy := set(&deployment.Spec, appsv1.DeploymentSpec{
 		Selector: selector, Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels}, Spec: pod},
 	})
-	return [][]child{first, {{binding, bind}}, {{deployment, deploy}}}
+	return [][]child{first, {{binding, bind}, {deployment, deploy}}}
 }
 
 // set leaves a spec alone if it differs only by the server's defaults. Otherwise each reconcile would send an update.

@@ -53,9 +53,17 @@ def wave_of(child: ChildId) -> Wave:
     return Wave.WORKLOADS if is_custom_group(child.group) else _WAVES.get(child.kind, Wave.NEEDS)
 
 
-def waves(items: Iterable[T], id_of: Callable[[T], ChildId]) -> list[list[T]]:
-    """Group `items` into waves, in the order of writing. Each keeps the order of `items`."""
+def waves(items: Iterable[T], id_of: Callable[[T], ChildId], *, deleting: bool = False) -> list[list[T]]:
+    """Group `items` into waves, in the order of writing or of `deleting`. Each keeps the order of `items`.
+
+    Bindings are written together with workloads that restart their pods, which saves a round trip: no container starts
+    that fast. A Job or a Pod may have only one try, so it waits for them.
+    """
     grouped: dict[Wave, list[T]] = {}
     for item in items:
         grouped.setdefault(wave_of(id_of(item)), []).append(item)
-    return [grouped[wave] for wave in sorted(grouped)]
+    if Wave.BINDINGS in grouped and not deleting:
+        workloads = grouped.get(Wave.WORKLOADS, [])
+        if not any(id_of(item).kind in ("Job", "Pod") for item in workloads):
+            grouped[Wave.WORKLOADS] = grouped.pop(Wave.BINDINGS) + workloads
+    return [grouped[wave] for wave in sorted(grouped, reverse=deleting)]

@@ -161,7 +161,7 @@ def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, st
     """
     children = [*children]
     custom = [child for child in children if child.id[:2] in defined]
-    result = waves((child for child in children if child.id[:2] not in defined), lambda child: child.id)[::-1]
+    result = waves((child for child in children if child.id[:2] not in defined), lambda child: child.id, deleting=True)
     result.insert(sum(wave_of(wave[0].id) is Wave.WEBHOOKS for wave in result), custom)
     return [wave for wave in result if wave]
 

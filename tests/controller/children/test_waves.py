@@ -8,10 +8,12 @@ from typing import Any, cast
 
 import pytest
 
-from informers import Client
+from informers import Client, ObjectKey
 from informers.rest.request import Backend, Request
 from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context, Manager, Owns
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.order import waves
 from pysedna.controller.reconcile.request_pool import THREADS, RequestPool
 from pysedna.testing import FakeClient, assert_converges
 from pysedna.testing.convergence.scenario import FAULTS
@@ -158,6 +160,19 @@ def test_kinds_are_written_in_waves_and_deleted_the_other_way(app: App) -> None:
         app.reconcile(naming(named), *(Owns(kind, prune=True) for kind in kinds))
     order = [kind for _, kind in kinds]
     assert [write.kind for write in client.writes if write.kind != "App"] == [*order, *reversed(order)]
+
+
+@pytest.mark.parametrize(
+    ("kinds", "deleting", "expected"),
+    [
+        ("Deployment RoleBinding Role", False, ["Role", "RoleBinding Deployment"]),
+        ("Job Deployment RoleBinding Role", False, ["Role", "RoleBinding", "Job Deployment"]),
+        ("Role RoleBinding Deployment", True, ["Deployment", "RoleBinding", "Role"]),
+    ],
+)
+def test_a_binding_follows_its_role_and_precedes_a_job(kinds: str, deleting: bool, expected: list[str]) -> None:
+    found = waves(kinds.split(), lambda kind: ChildId("", kind, ObjectKey("default", "a")), deleting=deleting)
+    assert [" ".join(wave) for wave in found] == expected
 
 
 def test_a_workload_is_deleted_after_the_objects_of_a_definition_that_came_with_it() -> None:
