@@ -23,6 +23,8 @@ from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.util.changes import merge_patch, with_changes
 
+Given = Sequence[tuple[Child, Json]]  # the children of a stage, each also as plain data
+
 _EDITABLE = ("labels", "annotations", "finalizers")  # in the metadata of a child that is passed back
 _DISCOVERY_SECONDS = 0.5  # until a kind whose CRD is established is served
 
@@ -68,19 +70,9 @@ class ChildSet:
                 "stages, or add prune=False to all calls but the last"
             )
         self.is_applied, self._has_final_call = True, prune
-        named = self._name(stages)
-        blocked = ""
-        for stage in named:
-            outcomes = [self.outcomes[child.id] for child in stage]
-            if blocked:
-                self._put_off(stage, blocked)
-                continue
-            self._apply_stage(stage)
-            if stage is not named[-1] and (unready := first_unready(outcomes)):
-                blocked = f"its stage waits for {unready[0]}"
-        outcomes = [self.outcomes[child.id] for stage in named for child in stage]
+        given = self._serialize(stages)
+        outcomes = self._apply_one(given[0]) if len(given) == 1 and not self.outcomes else self._apply_all(given)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
-        self._has_waiting_stage |= bool(blocked)
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
         if errors := [outcome.error for outcome in outcomes if outcome.error is not None]:
             self.error = errors[0]
@@ -102,13 +94,15 @@ class ChildSet:
 
     # Naming
 
-    def _name(self, stages: Sequence[Iterable[Child]]) -> list[list[Wanted]]:
-        """Check all children before the first is written."""
+    def _serialize(self, stages: Sequence[Iterable[Child]]) -> list[Given]:
         expect(stages, "children", "a list or a generator of objects", stages)
         for stage in stages:
             valid = isinstance(stage, Iterable) and not isinstance(stage, Mapping)
             expect(valid, "children", "a list or a generator of objects", type(stage))
-        given = [[(child, self._to_json(child)) for child in stage] for stage in stages]
+        return [[(child, self._to_json(child)) for child in stage] for stage in stages]
+
+    def _name(self, given: Sequence[Given]) -> list[list[Wanted]]:
+        """Check all children before the first is written."""
         for child, data in chain(*given):
             if data["kind"] == CRD[1] and (kind := defined_kind(data)):
                 self._definitions[kind] = self._wanted(child, data)
@@ -166,6 +160,29 @@ class ChildSet:
 
     # Writing
 
+    def _apply_one(self, stage: Given) -> list[Outcome]:
+        """Like `_apply_all`, with a shortcut for the reconcile after the one that has created all children."""
+        created, manifests = self._engine.created, [data for _, data in stage]
+        if (outcomes := created.take(self.owner.obj, manifests, self._engine.kinds)) is not None:
+            self.outcomes = {outcome.id: outcome for outcome in outcomes}
+            return outcomes
+        outcomes = self._apply_all([stage])
+        if outcomes and all(outcome.is_new for outcome in outcomes) and not self._definitions:
+            created.add(self.owner.obj, manifests, outcomes)
+        return outcomes
+
+    def _apply_all(self, given: Sequence[Given]) -> list[Outcome]:
+        named, blocked = self._name(given), ""
+        for stage in named:
+            if blocked:
+                self._put_off(stage, blocked)
+                continue
+            self._apply_stage(stage)
+            if stage is not named[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
+                blocked = f"its stage waits for {unready[0]}"
+        self._has_waiting_stage |= bool(blocked)
+        return [self.outcomes[child.id] for child in chain(*named)]
+
     def _apply_stage(self, stage: Sequence[Wanted]) -> None:
         for child in stage:
             self.outcomes[child.id].stored = self._cached(child)
@@ -192,10 +209,9 @@ class ChildSet:
     def _cached(self, child: Wanted) -> Object | None:
         """Return the child as far as it is known. If it is missing by mistake, its creation meets a conflict."""
         owned = self._engine.kinds[child.kind]
-        informer, key = owned.cache.informer, child.id.key
-        stored = informer.lister.get(key) if informer.has_synced(key.namespace) else None
+        stored = owned.cached(child.id.key)
         if stored is not None and owned.is_partial:
-            return get_live(self.writer.resource(child.kind), key)
+            return get_live(self.writer.resource(child.kind), child.id.key)
         return child.read if stored is None else stored
 
     def _is_due(self, child: Wanted, unwritten: Sequence[Outcome]) -> bool:

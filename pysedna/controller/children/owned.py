@@ -36,6 +36,11 @@ class OwnedKind(NamedTuple):
         """Whether the cache has only a part of each object."""
         return self.owns.metadata_only or self.owns.transform is not None
 
+    def cached(self, key: ObjectKey) -> Object | None:
+        """Return an object of this kind, if the cache has it."""
+        informer = self.cache.informer
+        return informer.lister.get(key) if informer.has_synced(key.namespace) else None
+
 
 def check_owns(owns: Sequence[Owns]) -> list[Owns]:
     """Return `owns`, with custom kinds as optional if their CRD may be a child. Raises ValueError."""

@@ -32,6 +32,7 @@ class Outcome:
     :param stored: None if it does not exist, or has another owner
     :param waiting: why it has not been written yet
     :param error: why it could not be written
+    :param is_new: whether this reconcile has created it
     """
 
     id: ChildId
@@ -39,6 +40,7 @@ class Outcome:
     stored: Object | None = None
     waiting: str = ""
     error: Exception | None = None
+    is_new: bool = False
 
     def readiness(self) -> Readiness:
         """Return whether what depends on this child can go ahead."""

@@ -9,7 +9,7 @@ import logging
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from informers import (
@@ -24,6 +24,7 @@ from informers import (
     ScopeError,
 )
 from pysedna.controller.children import fights, marks, plan
+from pysedna.controller.children.created import JustCreated
 from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.marks import ChildId, Json, Owner, Relation
 from pysedna.controller.children.owned import OwnedKinds
@@ -50,6 +51,7 @@ class Engine:
     kinds: OwnedKinds
     fights: Fights
     shard: Shard | None = None
+    created: JustCreated = field(default_factory=JustCreated)
 
     @property
     def finalizer(self) -> str:
@@ -99,10 +101,15 @@ class ChildWriter:
                     self._count(wanted.id, write)
                 outcome.stored = get_live(resource, wanted.id.key)
                 continue
-            if before and outcome.stored and before.resource_version == outcome.stored.resource_version:
+            if (
+                before is not None
+                and outcome.stored is not None
+                and before.resource_version == outcome.stored.resource_version
+            ):
                 self._engine.fights.rest(self.owner, wanted.id)  # the server only spells the value differently
             elif first:
                 self._count(wanted.id, write)
+            outcome.is_new = first and sent.cause == plan.MISSING
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
             first = False

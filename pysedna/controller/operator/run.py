@@ -130,7 +130,8 @@ class Run:
     def _call(self, function: Function) -> Result | None:
         obj = self._children.owner.obj
         subject = self._subject = Subject(obj, self._spec.kind)
-        self._draft = Draft(obj, obj, status_of(obj), subject.original_status)
+        stored = self._draft.base if obj is self._draft.obj else status_of(obj)
+        self._draft = Draft(obj, obj, stored, subject.original_status)
         reconciling = Reconciling(self._children, self._save_status)
         result: object = function(subject.model, context_of(self._attempt, reconciling))
         if inspect.isawaitable(result):

@@ -9,7 +9,9 @@ import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
+
+import msgspec
 
 from informers import Client, ConflictError, Event, InvalidError, NotFoundError, Object, ObjectKey, Resource
 from informers.errors import RequestError
@@ -59,9 +61,16 @@ class Draft:
         return Change(new if after == self.before else with_changes(self.base, self.before, self.before), new)
 
 
+class _OnlyStatus(msgspec.Struct, gc=False):
+    status: Any = None
+
+
+_decode_status = msgspec.json.Decoder(_OnlyStatus).decode  # skips the spec, which may be large
+
+
 def status_of(obj: Object) -> Json:
     """Return a copy of the status; empty if there is none."""
-    return (obj.to_dict().get("status") or {}) if "status" in obj else {}
+    return _decode_status(obj.raw).status or {}
 
 
 def is_temporary(error: Exception) -> bool:

@@ -17,7 +17,7 @@ def with_changes(stored: Any, before: Any, after: Any) -> Any:
     `before` is `stored` as a model sees it. What the model does not know, or spells differently, stays as it is.
     """
     if isinstance(after, dict):
-        stored, before = (value if isinstance(value, dict) else {} for value in (stored, before))
+        stored, before = stored if isinstance(stored, dict) else {}, before if isinstance(before, dict) else {}
         result = {name: value for name, value in stored.items() if before.get(name) is None}
         for name, value in after.items():
             if value is not None and (value not in ([], {}) or name in stored or value != before.get(name)):
