@@ -29,6 +29,7 @@ from tests.controller.children.apps import (
     new_kind,
     workload,
 )
+from tests.controller.children.program import Programs
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
 from workqueue.testing import FakeClock
@@ -205,3 +206,34 @@ def test_assert_converges_finds_a_reconcile_that_relies_on_the_order_within_a_wa
     assert check(skip=FAULTS.keys() - {"crash"}) >= len(MAPS)
     with pytest.raises(AssertionError, match="write 4 overtakes"):
         check(skip=FAULTS.keys() - {"overtake"})
+
+
+@pytest.mark.parametrize(
+    ("round_trip", "busy", "threads"), [(0.001, True, 0), (0.001, False, 1), (0.01, True, 1)], ids=str
+)
+def test_the_pool_is_left_alone_while_several_reconciles_keep_a_near_server_busy(
+    living_threads: Callable[[], list[str]], round_trip: float, busy: bool, threads: int
+) -> None:
+    clock = FakeClock()
+    pool = RequestPool("test", clock.now)
+    pool.run_all([lambda: clock.advance(round_trip)])
+    wave = partial(pool.run_all, [lambda: None] * 2)
+    pool.run_all([wave]) if busy else wave()  # the outer call stands for another reconcile
+    assert len(living_threads()) == threads
+    pool.close(wait=True)
+
+
+@pytest.mark.parametrize("change", ["manifest", "child"])
+def test_a_change_right_after_the_creation_is_not_missed(change: str) -> None:
+    app, data = App(FakeClient(kinds=[definition()])), {"key": "first"}
+
+    def reconcile(_: object, context: Context) -> None:
+        is_first = app.get(MAP) is None
+        context.apply_children([child(MAP, data=dict(data))])
+        if is_first:
+            data.update(key="second") if change == "manifest" else app.edit(MAP, {"data": {"key": "edited"}})
+
+    with Programs(cast(FakeClient, app.client)) as programs:
+        programs.start(APP, reconcile, owns=[MAP])
+        programs.settle()
+    assert app.get(MAP)["data"] == data
