@@ -98,7 +98,7 @@ class ChildSet:
         expect(stages, "children", "a list or a generator of objects", stages)
         for stage in stages:
             valid = isinstance(stage, Iterable) and not isinstance(stage, Mapping)
-            expect(valid, "children", "a list or a generator of objects", type(stage))
+            expect(valid, "children", "a list or a generator of objects, even for a single one", type(stage))
         return [[(child, self._to_json(child)) for child in stage] for stage in stages]
 
     def _name(self, given: Sequence[Given]) -> list[list[Wanted]]:

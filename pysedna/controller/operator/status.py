@@ -35,7 +35,7 @@ class Verdict(NamedTuple):
 
 
 ALL_READY = Verdict(_CHILDREN_READY)
-INCOMPLETE = Verdict(_CHILD_NOT_READY, "the reconcile has not named all children yet")
+INCOMPLETE = Verdict(_CHILD_NOT_READY, "the reconcile has not reached a call of apply_children without prune=False")
 
 
 @dataclass(frozen=True, slots=True)
