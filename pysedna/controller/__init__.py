@@ -9,6 +9,7 @@ from informers.objects.timestamps import rfc3339
 from leaderelection import NotLeading
 from pysedna.controller.children.readiness import Readiness, readiness
 from pysedna.controller.children.result import Child, Children
+from pysedna.controller.children.retries import Refusal
 from pysedna.controller.context import Context
 from pysedna.controller.custom_resource import Condition, CustomResource, ObjectMeta, Status
 from pysedna.controller.errors import (
@@ -24,8 +25,10 @@ from pysedna.controller.errors import (
     TemporaryError,
     TerminalError,
 )
+from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.manager.election import LeaderElection
+from pysedna.controller.manager.health import Response
 from pysedna.controller.manager.manager import Manager
 from pysedna.controller.manager.runnables import Runnable
 from pysedna.controller.rbac.permission import Permission, rbac_manifests
@@ -85,6 +88,7 @@ __all__ = [
     "Conversion",
     "CustomResource",
     "DuplicateName",
+    "EventRecord",
     "EventRecorder",
     "LeaderElection",
     "LeadershipLost",
@@ -100,6 +104,8 @@ __all__ = [
     "Readiness",
     "Reconcile",
     "Reconciler",
+    "Refusal",
+    "Response",
     "Result",
     "Runnable",
     "RunnableFailed",

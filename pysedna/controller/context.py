@@ -34,8 +34,13 @@ Labels = LabelSelector | str | None
 class Reconciling:
     """What a context has in a reconcile of `Manager.reconciler`, besides the attempt."""
 
-    def __init__(self, children: ChildSet, save_status: Callable[[], None]) -> None:
-        self.children, self.save_status = children, save_status
+    def __init__(
+        self,
+        children: ChildSet,
+        save_status: Callable[[], None],
+        update_status: Callable[[Callable[[Any], None]], bool],
+    ) -> None:
+        self.children, self.save_status, self.update_status = children, save_status, update_status
         self.coroutines: list[tuple[str, Coroutine[Any, Any, Any]]] = []
 
     def check_awaited(self) -> None:
@@ -228,7 +233,7 @@ class Context:
         """
         return [_decode(child, kind) for child in self._require("children").children.current(kind_of(kind))]
 
-    def apply_children(self, *stages: Iterable[Child], prune: bool = True) -> Children:
+    def apply_children(self, *stages: Iterable[Child], prune: bool = True, check: bool = True) -> Children:
         """Name all children of the object that is reconciled: create or update them, and return them as stored.
 
         Each gets its owner and, by default, the owner's name and namespace. It is written with a forced server-side
@@ -240,21 +245,26 @@ class Context:
             for that. Within a stage, the library finds the order and writes independent children side by side
         :param prune: False if another call follows, for children that depend on the result of this one. Nothing is
             deleted unless that last call is reached
+        :param check: with False, a write that fails does not raise, but is listed in `Children.refusals`. It is sent
+            again after 1 s, 2 s and so on up to a minute, or at once for a new spec. Other events do not shorten that
         :raises OwnershipConflict: an object of that name exists and does not belong to the owner
         :raises TemporaryError: an immutable field would change
         :raises ValueError: a child is named twice, its kind or namespace is not watched, or its metadata has an unknown
             field; or all children have been named already
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
-        return self._require("apply_children").children.apply(stages, prune=prune)
+        return self._require("apply_children").children.apply(stages, prune=prune, check=check)
 
-    def apply_children_async(self, *stages: Iterable[Child], prune: bool = True) -> Coroutine[Any, Any, Children]:
+    def apply_children_async(
+        self, *stages: Iterable[Child], prune: bool = True, check: bool = True
+    ) -> Coroutine[Any, Any, Children]:
         """Like `apply_children`, for `async` reconciles. If it is not awaited, the reconcile fails.
 
         :param stages: iterated on another thread
         :param prune: False if another call follows
+        :param check: False returns the writes that fail instead of raising
         """
-        return self._on_thread("apply_children_async", lambda: self.apply_children(*stages, prune=prune))
+        return self._on_thread("apply_children_async", lambda: self.apply_children(*stages, prune=prune, check=check))
 
     def save_status(self) -> None:
         """Store what the reconcile has changed in the status so far, for example before a long step.
@@ -266,6 +276,19 @@ class Context:
     def save_status_async(self) -> Coroutine[Any, Any, None]:
         """Like `save_status`, for `async` reconciles. If it is not awaited, the reconcile fails."""
         return self._on_thread("save_status_async", self.save_status)
+
+    def update_status(self, update: Callable[[Any], None]) -> bool:
+        """Change a status that cannot be merged with what others write, such as a state machine, and store it now.
+
+        Returns whether it has written. Unlike other changes of the status, this one causes another reconcile. After a
+        failure, it is skipped for as long as a refused child is (see ``check`` of `apply_children`). It blocks.
+
+        :param update: sets the status of the copy of the object that it gets. After a conflict it is called again with
+            the latest state, like the function of client-go's ``RetryOnConflict``
+        :raises Cancelled: the object has been deleted, or has a new spec
+        :raises ControllerError: the controller was not added with `Manager.reconciler`
+        """
+        return self._require("update_status").update_status(update)
 
     def remaining(self) -> float | None:
         """Return the seconds until the deadline, at least 0, or None if there is no deadline."""

@@ -16,6 +16,7 @@ from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, 
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
+from pysedna.controller.children.retries import Refusal, Request
 from pysedna.controller.children.wanted import Wanted, refers_to, wanted
 from pysedna.controller.children.writer import ChildWriter, Engine
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
@@ -46,6 +47,8 @@ class ChildSet:
         self._read: dict[tuple[str, str], Object] = {}  # what the reconcile may pass back, by uid and version
         self._definitions: dict[tuple[str, str], Wanted] = {}  # the CRDs among the children, by what they define
         self._unserved: list[ChildId] = []  # the children whose kind is about to be served
+        self._listed: dict[tuple[str, str], set[str]] = {}  # by group and kind, the uids that `current` has returned
+        self._refusals: list[Refusal] = []
         self._has_final_call = self._has_failed = self._has_waiting_stage = False
 
     @property
@@ -59,9 +62,10 @@ class ChildSet:
         stored = self._engine.kinds.stored(self.owner, self.writer.resource, kind)
         children = [child.obj for child in stored if marks.relation(child.obj, self.owner) in marks.LISTED]
         self._hand_out(children)
+        self._listed.setdefault((kind[0].rpartition("/")[0], kind[1]), set()).update(child.uid for child in children)
         return sorted(children, key=lambda child: child.key)
 
-    def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
+    def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool, check: bool = True) -> Children:
         """See `Context.apply_children`."""
         failed_before, self._has_failed = self._has_failed, True  # until every child has had its turn
         if self._has_final_call:
@@ -69,11 +73,13 @@ class ChildSet:
                 "apply_children was called again after a call that names all children. Pass the lists to one call as "
                 "stages, or add prune=False to all calls but the last"
             )
-        self.is_applied, self._has_final_call = True, prune
+        self.is_applied, self._has_final_call, self.writer.check = True, prune, check
         given = self._serialize(stages)
         outcomes = self._apply_one(given[0]) if len(given) == 1 and not self.outcomes else self._apply_all(given)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
+        if not check:
+            return Children(outcomes, [*self._refusals, *self._refused_deletions()])
         if errors := [outcome.error for outcome in outcomes if outcome.error is not None]:
             self.error = errors[0]
             raise self.error
@@ -82,10 +88,16 @@ class ChildSet:
     def prune(self) -> None:
         """Delete the children that were not named, if all have been. Call it when the reconcile has ended."""
         if self.is_complete and not self._has_failed:
-            self.pruner.prune(self.outcomes, only_obstacles=self._has_waiting_stage)
+            self.pruner.prune(self.outcomes, self._listed, only_obstacles=self._has_waiting_stage)
             if not self._has_waiting_stage:
                 named = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
                 self._record({key: run for key, run in jobs.record(self.owner).items() if key in named})
+
+    def _refused_deletions(self) -> list[Refusal]:
+        """Return what an earlier reconcile could not prune. This one will try only after the function has returned."""
+        stored = self._engine.kinds.stored(self.owner, self.writer.resource, known=self.outcomes)
+        ids = sorted(each.id for each in stored if each.id not in self.outcomes and not each.obj.deletion_timestamp)
+        return [refusal for each in ids if (refusal := self._engine.retries.refusal(self.owner, ("delete", each)))]
 
     def _hand_out(self, children: Sequence[Object]) -> None:
         for child in children:
@@ -128,7 +140,7 @@ class ChildSet:
         if not owned.cache.covers(result.id.key):
             raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:
-            if (edit := _edit(read, child, data)) and not owned.owns.update:
+            if (edit := _edit(read, child, data)).keys() - {"metadata"} and not owned.owns.update:
                 raise ValueError(f"{result.id} was edited, but its kind has update=False: write it with context.client")
             return replace(result, read=read, edit=edit)
         labels = result.manifest["metadata"].get("labels", {}) | {marks.CONTROLLER: self._engine.name}
@@ -190,7 +202,13 @@ class ChildSet:
         for wave in waves(stage, lambda child: child.id):
             unwritten = [each for each in self.outcomes.values() if each.error is not None or each.waiting]
             due = [child for child in wave if self._is_due(child, unwritten)]
-            self._attempt.run_all([partial(self._converge, child) for child in due])
+            if self.writer.check:
+                self._attempt.run_all([partial(self._converge, child) for child in due])
+                continue
+            refusals = self.writer.with_backoff({self._request(child): partial(self._converge, child) for child in due})
+            for (_, refused), refusal in refusals.items():
+                self.outcomes[refused].error = refusal.error
+                self._refusals.append(refusal)
         for child in stage:
             outcome = self.outcomes[child.id]
             if outcome.error is not None or outcome.waiting:
@@ -240,6 +258,11 @@ class ChildSet:
             outcome.waiting = f"it waits for {min(self._unserved)}"
         return not outcome.waiting
 
+    def _request(self, child: Wanted) -> Request:
+        stored = self.outcomes[child.id].stored
+        is_new = stored is None or marks.relation(stored, self.owner) is Relation.FOREIGN
+        return "create" if is_new else "update", child.id
+
     def _converge(self, child: Wanted) -> None:
         outcome = self.outcomes[child.id]
         try:
@@ -251,8 +274,10 @@ class ChildSet:
                 self.writer.delays.append(_DISCOVERY_SECONDS)
                 self._unserved.append(child.id)
                 outcome.waiting = "its kind is not served yet"
-            else:
+            elif self.writer.check:
                 outcome.error = error
+            else:
+                raise
 
     def _record_completed(self, stage: Sequence[Wanted]) -> None:
         stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]

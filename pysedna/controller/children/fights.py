@@ -12,7 +12,7 @@ from typing import NamedTuple
 from cachetools import TTLCache
 
 from pysedna.controller.children.marks import ChildId, Owner
-from pysedna.controller.children.plan import CHANGED, EDITED, Write, with_version
+from pysedna.controller.children.plan import CHANGED, EDITED, MISSING, Write, with_version
 from workqueue import Clock
 
 ROUNDS = 10  # writes for the same cause without a delay
@@ -55,9 +55,14 @@ class Fights:
         return rounds == ROUNDS
 
     def rest(self, owner: Owner, child: ChildId) -> None:
-        """Note that a child needs no write. Its manifest is stable then, but another controller may return."""
+        """Note that a child needs no write. Its manifest is stable then, but another controller may return.
+
+        That a pod has to be created again and again is no fight, if it lasts for a while: pods end and are evicted.
+        """
         with self._lock:
             self._fights.pop((owner.obj.uid, child, CHANGED), None)
+            if child[:2] == ("", "Pod"):
+                self._fights.pop((owner.obj.uid, child, MISSING), None)
             if (fight := self._fights.get(key := (owner.obj.uid, child, EDITED))) and not fight.has_rested:
                 self._fights[key] = fight._replace(has_rested=True)
 

@@ -10,12 +10,13 @@ from __future__ import annotations
 import enum
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from informers import Object, ObjectKey
 from informers.key import as_key
 
 Json = dict[str, Any]
+Adopt = bool | Literal["controlled"]
 
 CONTROLLER = "pysedna.io/controller"  # the label that the caches select, and an annotation
 OWNER = "pysedna.io/owner"  # an annotation, because a key does not fit into a label
@@ -52,7 +53,7 @@ class Owner:
 
     obj: Object
     reconciler: str
-    adopt: bool = False
+    adopt: Adopt = False
 
     @property
     def is_deleted(self) -> bool:
@@ -102,7 +103,7 @@ def relation(child: Object, owner: Owner) -> Relation:
     only_ours = marked_by <= {None, owner.reconciler}
     written_for = _written_for(child)
     is_copy = written_for != child.key
-    if controller is not None or (owner.adopt and owner.is_referenced_by(child)):
+    if controller is not None or (owner.adopt is True and owner.is_referenced_by(child)):
         if is_copy and owner_key(child) != owner.obj.key:
             return Relation.FREE
         return Relation.HANDED_OVER if only_ours else Relation.FREE
@@ -111,7 +112,7 @@ def relation(child: Object, owner: Owner) -> Relation:
     named = _key(marks.get(OWNER))
     if named is not None and written_for is not None and (named.name, written_for.name) == (owner.obj.name, child.name):
         return Relation.FREE if is_copy else Relation.RELOCATED
-    return Relation.FREE if owner.adopt and (named is None or is_copy) else Relation.FOREIGN
+    return Relation.FREE if owner.adopt is True and (named is None or is_copy) else Relation.FOREIGN
 
 
 def rival_of(child: Object, owner: Owner) -> str | None:

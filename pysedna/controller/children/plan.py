@@ -8,7 +8,7 @@ another owner's object. Everything that it needs to know is stored in the child,
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Object
@@ -68,9 +68,10 @@ def next_write(owner: Owner, wanted: Wanted, stored: Object | None) -> Write | N
         raise OwnershipConflict(marks.why_foreign(stored, owner))
     if stored.deletion_timestamp is not None:
         return None
-    if write := _mark(owner, wanted, stored, relation):
+    mark = _mark(owner, wanted, stored, relation)
+    if write := _edit(wanted, mark) or mark:
         return write
-    if wanted.owns.update and (write := _edit(wanted, stored) if wanted.read else _update(owner, wanted, stored)):
+    if wanted.owns.update and not wanted.read and (write := _update(owner, wanted, stored)):
         return write
     return _release_ttl(owner, wanted, stored) if wanted.id[:2] == jobs.JOB else None
 
@@ -219,13 +220,19 @@ def _update(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:
     return Write("apply", with_version(body, _version(stored)), verb, cause)
 
 
-def _edit(wanted: Wanted, stored: Object) -> Write | None:
-    """Write what the reconcile has changed in a child that it has read. The digest no longer describes that child."""
+def _edit(wanted: Wanted, mark: Write | None) -> Write | None:
+    """Write what the reconcile has changed in a child that it has read. The digest no longer describes that child.
+
+    `mark` is part of the same request, because after it the version that was read would be out of date.
+    """
     if not wanted.edit or wanted.read is None:
         return None
-    patch = with_version(wanted.edit, _version(wanted.read))  # lists are replaced whole, so it must not be older
-    patch["metadata"]["annotations"] = (patch["metadata"].get("annotations") or {}) | {marks.DIGEST: None}
-    return Write("patch", patch, "updated", EDITED)
+    edited, marked = wanted.edit.get("metadata", {}), mark.body["metadata"] if mark else {}
+    metadata = edited | marked | _version(wanted.read)  # lists are replaced whole, so it must not be older
+    for name, more in (("labels", {}), ("annotations", {marks.DIGEST: None} if wanted.owns.update else {})):
+        metadata[name] = (edited.get(name) or {}) | marked.get(name, {}) | more
+    write = mark or Write("patch", {}, "updated", EDITED)
+    return replace(write, body=wanted.edit | {"metadata": metadata}, last=True)
 
 
 def _release_ttl(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:

@@ -29,12 +29,23 @@ class Pruner:
         """A child that has to be gone before the others are deleted."""
         self._engine, self._writer, self._attempt = engine, writer, attempt
 
-    def prune(self, named: Mapping[ChildId, Outcome], *, only_obstacles: bool) -> None:
-        """Delete the children that are not `named`, or only those that keep a named one from being written."""
+    def prune(
+        self,
+        named: Mapping[ChildId, Outcome],
+        listed: Mapping[tuple[str, str], Collection[str]],
+        *,
+        only_obstacles: bool,
+    ) -> None:
+        """Delete the children that are not `named`, or only those that keep a named one from being written.
+
+        :param listed: by group and kind, the uids of the children that the reconcile has chosen from. One that has
+            reached the cache since then is left to the next reconcile
+        """
         owner = self._writer.owner
         stored = self._engine.kinds.stored(owner, self._writer.resource, known=named)
         uids = {outcome.stored.uid for outcome in named.values() if outcome.stored is not None}
         unnamed = [child for child in stored if child.id not in named and child.obj.uid not in uids]
+        unnamed = [child for child in unnamed if child.obj.uid in listed.get(child.id[:2], [child.obj.uid])]
         if not unnamed:
             self.left = []
             return
@@ -94,6 +105,8 @@ class Pruner:
             try:
                 left = self._writer.remove(child.obj, partial(self._deletion, child, cause))
             except ApiError as error:
+                if not self._writer.check:
+                    raise
                 errors.append(error)
                 left = child.obj
             if left is not None and child.id[:2] in defined:
@@ -101,7 +114,10 @@ class Pruner:
 
         order = retention.deletion_order(doomed, defined)
         for number, wave in enumerate(order, start=1):
-            self._attempt.run_all([partial(delete, child) for child in wave])
+            if self._writer.check:
+                self._attempt.run_all([partial(delete, child) for child in wave])
+            else:
+                self._writer.with_backoff({("delete", child.id): partial(delete, child) for child in wave})
             if not any(retention.runs_pods(child.id) for later in order[number:] for child in later):
                 self.waits_for = None  # its controller is not about to be deleted
             elif self.waits_for is not None:

@@ -11,6 +11,7 @@ from informers.objects.models import from_object, kind_of
 from pysedna.controller.arguments import expect
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.readiness import Readiness, readiness
+from pysedna.controller.children.retries import Refusal
 from pysedna.controller.reconcile.watches import Owns
 
 T = TypeVar("T")
@@ -70,9 +71,11 @@ class Children:
     reached; `get` returns None then. Iteration yields `informers.Object` values, in the order in which they were named.
 
     :param outcomes: one for each child that was named
+    :param refusals: with ``check=False``, the writes and deletions that have failed; kept as an attribute
     """
 
-    def __init__(self, outcomes: Sequence[Outcome]) -> None:
+    def __init__(self, outcomes: Sequence[Outcome], refusals: Sequence[Refusal] = ()) -> None:
+        self.refusals = refusals
         self._outcomes = outcomes
         self._objects = [outcome.stored for outcome in outcomes if outcome.stored is not None]
 

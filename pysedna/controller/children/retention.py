@@ -97,7 +97,7 @@ def is_deletable(child: Object, owner: Owner) -> bool:
     """Whether `child` is certain to be a child of `owner`."""
     relation = marks.relation(child, owner)
     is_shared = len(child.owner_references) > 1
-    return relation is Relation.OWN or (relation is Relation.HANDED_OVER and owner.adopt and not is_shared)
+    return relation is Relation.OWN or (relation is Relation.HANDED_OVER and bool(owner.adopt) and not is_shared)
 
 
 def prunable(owner: Owner, unnamed: Iterable[Stored], others: Iterable[Stored]) -> tuple[list[Stored], list[Stored]]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -26,15 +26,17 @@ from informers import (
 from pysedna.controller.children import fights, marks, plan
 from pysedna.controller.children.created import JustCreated
 from pysedna.controller.children.fights import Fights
-from pysedna.controller.children.marks import ChildId, Json, Owner, Relation
+from pysedna.controller.children.marks import Adopt, ChildId, Json, Owner, Relation
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.retries import Refusal, Request, Retries
 from pysedna.controller.children.wanted import Wanted
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.guarded_backend import is_held
+from pysedna.controller.reconcile.request_pool import Task
 from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.ownership import add_finalizer, write_checked
 
@@ -47,9 +49,10 @@ class Engine:
     """What the reconciles of one reconciler share. `name` and `adopt` are the options of `Manager.reconciler`."""
 
     name: str
-    adopt: bool
+    adopt: Adopt
     kinds: OwnedKinds
     fights: Fights
+    retries: Retries
     shard: Shard | None = None
     created: JustCreated = field(default_factory=JustCreated)
 
@@ -67,6 +70,10 @@ class ChildWriter:
         """Replaced when it is patched."""
         self.delays: list[float] = []
         """The seconds after which a write that was put off can be sent. No event announces that."""
+        self.check = True
+        """The option of `Context.apply_children`."""
+        self.errors: list[Exception] = []
+        """What the writes of `with_backoff` have raised in this reconcile."""
         self._engine, self._attempt = engine, attempt
         self._resources: dict[tuple[str, str], Resource] = {}
         self._lock = threading.Lock()
@@ -76,6 +83,20 @@ class ChildWriter:
         if kind not in self._resources:
             self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
         return self._resources[kind]
+
+    def with_backoff(self, writes: Mapping[Request, Task], *, check: bool = False) -> dict[Request, Refusal]:
+        """Send independent writes, except those that have failed a short while ago. Return those that are not done.
+
+        :param check: raise the error of a write that fails now
+        """
+        retries = self._engine.retries
+        errors = retries.send(self.owner, writes, self._attempt.run_all)
+        if errors and check:
+            raise errors[0]
+        self.errors += errors
+        refusals = {request: refusal for request in writes if (refusal := retries.refusal(self.owner, request))}
+        self.delays += [retries.delay(self.owner, request) for request in refusals]
+        return refusals
 
     def converge(self, wanted: Wanted, outcome: Outcome) -> None:
         """Write a child until it is as wanted. `outcome` has its state as far as it is known, and is updated."""
@@ -95,11 +116,15 @@ class ChildWriter:
             except (ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # its namespace does not exist
+                if wanted.edit and not self.check:
+                    raise Cancelled(f"{wanted.id} has changed since the reconcile read it") from error
                 if wanted.edit:
                     raise  # the edit was made to an older version: the reconcile has to decide again
                 if write.verb == "restored":  # the other controller may be faster than we are
                     self._count(wanted.id, write)
-                outcome.stored = get_live(resource, wanted.id.key)
+                was_missing, outcome.stored = outcome.stored is None, get_live(resource, wanted.id.key)
+                if was_missing and outcome.stored is None and not self.check:
+                    raise  # not a stale cache: a quota or a webhook answers with a conflict
                 continue
             if (
                 before is not None

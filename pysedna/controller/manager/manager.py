@@ -24,6 +24,7 @@ from informers.objects.models import Kind, kind_of
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
+from pysedna.controller.children.marks import Adopt
 from pysedna.controller.children.owned import check_owns
 from pysedna.controller.context import Context
 from pysedna.controller.errors import (
@@ -97,9 +98,10 @@ class ReconcilerOptions(WorkerOptions, total=False):
 
     owns: Sequence[Kind | Owns]
     name: str | None
-    adopt: bool
+    adopt: Adopt
     former_finalizers: Sequence[str]
     report_status: bool
+    forget: Callable[[ObjectKey], None] | None
     watches: Sequence[Watch]
     predicates: Sequence[Predicate]
     cache: CacheOptions | None
@@ -261,9 +263,10 @@ class Manager:
         finalize: Callable[[Any, Context], ReconcileResult] | None = None,
         owns: Sequence[Kind | Owns] = (),
         name: str | None = None,
-        adopt: bool = False,
+        adopt: Adopt = False,
         former_finalizers: Sequence[str] = (),
         report_status: bool = True,
+        forget: Callable[[ObjectKey], None] | None = None,
         watches: Sequence[Watch] = (),
         predicates: Sequence[Predicate] = (),
         cache: CacheOptions | None = None,
@@ -284,9 +287,12 @@ class Manager:
         :param name: also names the field manager, the finalizer and the children's label, so keep it stable. By
             default the manager's name, the kind and its group, such as "shop.app.example.com"
         :param adopt: take over from an earlier operator or Helm. An object without another owner becomes a child when
-            it is named, and one with a reference to the owner is a child already. All objects of `owns` are cached then
+            it is named, and one with a reference to the owner is a child already. All objects of `owns` are cached
+            then. "controlled" takes only the objects whose controller reference names the owner
         :param former_finalizers: those of an earlier operator, which count as that of this reconciler
         :param report_status: False adds nothing to the status, if it belongs to another program or has its own rules
+        :param forget: called instead of `reconcile` with the key of an object that is gone or has left the shard, to
+            drop what this process holds for it. It needs no finalizer, and may be called for a key that never existed
         :param watches: as for `controller`
         :param predicates: as for `controller`
         :param cache: as for `controller`
@@ -300,7 +306,7 @@ class Manager:
         function = reconcile_function(reconcile, "reconcile", "object")
         cleanup = finalize and reconcile_function(finalize, "finalize", "object")
         name = name or default_name(kind, self.name)
-        spec = ReconcilerSpec(name, kind, function, cleanup, owned, adopt, former_finalizers, report_status)
+        spec = ReconcilerSpec(name, kind, function, cleanup, owned, adopt, former_finalizers, report_status, forget)
         with self._adding(name, watches, options):
             handler = ObjectReconciler(
                 spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts, shard=shard
@@ -804,8 +810,10 @@ class Manager:
     def _bind(self, watch: Watch, own: Watch) -> Watch:
         if not isinstance(watch.map, NamedBy):
             return watch
-        model = own.kind if isinstance(own.kind, type) else Object
-        return replace(watch, map=watch.map.bind(self._informer(own), model))
+        via = watch.map.via and self._bind(watch.map.via, own)
+        referrers = via or own
+        model = referrers.kind if isinstance(referrers.kind, type) else Object
+        return replace(watch, map=watch.map.bind(self._informer(referrers), model, referrers.map))
 
     def _watch_children(self, child: Owns, owner: Kind) -> Watch:
         """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""

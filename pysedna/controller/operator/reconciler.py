@@ -16,6 +16,7 @@ from informers import Event, Object, ObjectKey, Reason
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.retries import Retries
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.operator import status
 from pysedna.controller.operator.run import Run, Shared
@@ -57,10 +58,11 @@ class ObjectReconciler:
     ) -> None:
         self.spec, self.owns = spec, spec.owns
         self._cache, self._shard = cache_of(own), shard
-        kinds = OwnedKinds(spec.name, spec.owns, self._cache, adopt=spec.adopt, cache_of=cache_of)
+        kinds = OwnedKinds(spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of)
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
         statuses = StatusWriter(spec.name, fields, custom=is_custom(spec.kind), shard=shard)
-        self._shared = Shared(spec, Engine(spec.name, spec.adopt, kinds, Fights(clock), shard), statuses, verdicts)
+        engine = Engine(spec.name, spec.adopt, kinds, Fights(clock), Retries(clock), shard)
+        self._shared = Shared(spec, engine, statuses, verdicts)
         predicates = [statuses.is_cause_to_reconcile, *own.predicates]
         self.watches = [replace(own, predicates=predicates, observers=[self._observe]), *kinds.watches]
         self._lock = threading.Lock()
@@ -76,6 +78,8 @@ class ObjectReconciler:
             obj = get_live(attempt.client.resource(cache.kind), key)  # the function expects all of it
         self._delete_latecomers(key, obj, attempt)
         if obj is None or (self._shard is not None and not self._shard.has(obj)):
+            if self.spec.forget is not None:
+                self.spec.forget(key)
             return None
         if self._missed_changes:
             engine.kinds.search(attempt.unguarded)

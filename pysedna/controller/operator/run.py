@@ -6,8 +6,9 @@ import inspect
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
-from informers import ConflictError, InformersError, Object, Resource
+from informers import AlreadyExistsError, ConflictError, ForbiddenError, InformersError, Object, Resource
 from informers.errors import describe_exception
 from informers.redaction import redact
 from leaderelection import NotLeading
@@ -18,7 +19,7 @@ from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.result import first_unready
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.context import Reconciling, context_of
-from pysedna.controller.errors import Cancelled, ControllerError, TerminalError
+from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError, TerminalError
 from pysedna.controller.operator import status
 from pysedna.controller.operator.spec import Function, ReconcilerSpec
 from pysedna.controller.operator.status import Report, Verdict
@@ -65,7 +66,10 @@ class Run:
 
     def reconcile(self) -> Result | None:
         """Reconcile an object that is not being deleted."""
-        return self._reported(self._reconcile)
+        result = self._reported(self._reconcile)
+        if errors := [error for error in self._children.writer.errors if not _is_expected(error)]:
+            raise TemporaryError(self._redacted("; ".join(map(str, errors))))  # for the log and the metrics
+        return result
 
     def finalize(self, *, orphaning: bool) -> Result | None:
         """Clean up after an object that is being deleted, and release it. With `orphaning`, its children stay."""
@@ -132,7 +136,7 @@ class Run:
         subject = self._subject = Subject(obj, self._spec.kind)
         stored = self._draft.base if obj is self._draft.obj else status_of(obj)
         self._draft = Draft(obj, obj, stored, subject.original_status)
-        reconciling = Reconciling(self._children, self._save_status)
+        reconciling = Reconciling(self._children, self._save_status, self._update_status)
         result: object = function(subject.model, context_of(self._attempt, reconciling))
         if inspect.isawaitable(result):
             result = self._attempt.run_coroutine(result, self._attempt)
@@ -173,6 +177,24 @@ class Run:
         change = draft.change(after)
         self._shared.statuses.write(self._current_draft(), change, None, self._attempt.client)
         draft.base, draft.before = change.new, after
+
+    def _update_status(self, update: Callable[[Any], None]) -> bool:
+        writer, shard, seen = self._children.writer, self._shared.engine.shard, self._children.owner.obj
+        written = False
+
+        def write(resource: Resource, current: Object) -> Object:
+            nonlocal written
+            is_same = (current.generation, current.deletion_timestamp) == (seen.generation, seen.deletion_timestamp)
+            if not is_same or (shard is not None and not shard.has(current)):
+                raise Cancelled("the object has changed")
+            subject = Subject(current, self._spec.kind)
+            update(subject.model)
+            result = self._shared.statuses.write_once(resource, current, subject.original_status, subject.status())
+            written = result is not current
+            return result
+
+        writer.with_backoff({("update", ChildId.of(seen)): lambda: writer.change_owner(write)}, check=True)
+        return written
 
     def _write_status(self, verdict: Verdict | None, change: Change | None = None) -> None:
         draft, left, name = self._current_draft(), self._children.pruner.left, self._spec.name
@@ -252,3 +274,9 @@ class Run:
     def _redacted(self, text: str) -> str:
         text = redact(text, self._attempt.seen_secrets.values())
         return text.encode(errors="backslashreplace").decode()[: status.MESSAGE_LIMIT]  # JSON has no lone surrogates
+
+
+def _is_expected(error: Exception) -> bool:
+    """Whether a write has failed only because another client was faster, or because its namespace is being deleted."""
+    is_ending = isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating")
+    return is_ending or isinstance(error, ConflictError | AlreadyExistsError)

@@ -9,9 +9,11 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
+from informers import ObjectKey
 from informers.objects.models import Kind, kind_of
 from pysedna.controller.arguments import expect, is_collection
 from pysedna.controller.children.jobs import JOB
+from pysedna.controller.children.marks import Adopt
 from pysedna.controller.children.order import CRD
 from pysedna.controller.context import Context
 from pysedna.controller.operator.subject import has_status, is_custom
@@ -41,15 +43,18 @@ class ReconcilerSpec:
     reconcile: Function
     finalize: Function | None
     owns: Sequence[Owns]
-    adopt: bool
+    adopt: Adopt
     former_finalizers: Sequence[str]
     report_status: bool
+    forget: Callable[[ObjectKey], None] | None = None
 
     def __post_init__(self) -> None:
         if not _NAME.fullmatch(self.name):
             raise ValueError(
                 f"name must be a label value (at most 63 letters, digits, '-', '_' or '.'), not {self.name!r}"
             )
+        expect(self.adopt in (True, False, "controlled"), "adopt", 'True, False or "controlled"', self.adopt)
+        expect(self.forget is None or callable(self.forget), "forget", "a function", self.forget)
         names = self.former_finalizers
         valid = not isinstance(names, str) and is_collection(names, lambda name: isinstance(name, str))
         expect(valid, "former_finalizers", "a list of names", names)
@@ -71,7 +76,9 @@ class ReconcilerSpec:
             yield for_selected(self.kind, options, ["patch"])
         for child in self.owns:
             # A server-side apply is a patch, and is also authorized as a create if the object is new.
-            yield for_selected(child.kind, child, ["get", "create", "patch", "delete"])
+            yield for_selected(child.kind, child, ["get", "create", "patch"])
+            if child.prune is not False or child.replace or any(self._is_noted(each, resources) for each in self.owns):
+                yield for_selected(child.kind, child, ["delete"])
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
         """Whether such a child may give its owner a finalizer, or the record of completed Jobs."""

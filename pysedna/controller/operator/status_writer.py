@@ -170,6 +170,18 @@ class StatusWriter:
             self.fields -= fields
             _log.warning("%s does not write %s, which the schema refuses: %s", self._name, " or ".join(fields), reason)
 
+    def write_once(self, resource: Resource, current: Object, before: Json, after: Json) -> Object:
+        """Store what has changed in the model of `current`, if that is still the latest version. Return the object."""
+        stored = status_of(current)
+        fields, now = self.fields - {status.GENERATION}, rfc3339(time.time())
+        changed = with_changes(stored, before, after)
+        wanted = status.with_report(changed, stored, None, fields=fields, generation=current.generation, now=now)
+        if before == after or wanted == stored:
+            return current
+        patch = {"metadata": {"resourceVersion": current.resource_version}, "status": merge_patch(stored, wanted)}
+        subresource = "status" if "status" in resource.info().subresources else None
+        return resource.patch(current.key, patch, subresource=subresource, field_manager=self._name)
+
     def _write_without_report(self, resource: Resource, draft: Draft, change: Change, error: InvalidError) -> None:
         refused = _refused(error)  # may also be a required field that the function has not set yet
         if change.old != change.new:

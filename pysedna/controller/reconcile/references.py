@@ -21,15 +21,17 @@ class NamedBy:
     """The result of `named_by`. The manager turns it into a mapping, because that needs the controller's cache."""
 
     field: str | Names
+    via: Any = None  # a `Watch`, whose module imports this one
 
-    def bind(self, referrers: SharedInformer, model: type[Any]) -> Callable[[Object], list[ObjectKey]]:
-        """Add an index to the cache of the controller's kind, and return the mapping that reads it."""
+    def bind(self, referrers: SharedInformer, model: type[Any], to_keys: Any) -> Callable[[Object], list[ObjectKey]]:
+        """Index the cache of the objects with the field, and return a mapping that passes them to `to_keys`."""
         if isinstance(self.field, str) and model is not Object:
             _check_path(msgspec.inspect.type_info(model), self.field.removeprefix(".").split("."))
         lister = referrers.lister
-        index = f"named_by-{len(lister.index_names())}"
-        referrers.add_index(index, lambda obj: [*self._targets(obj, model)])
-        return lambda target: [obj.key for obj in lister.by_index(index, str(target.key))]
+        index = f"named_by-{id(self)}-{id(model)}"  # several watches may share it
+        if index not in lister.index_names():
+            referrers.add_index(index, lambda obj: [*self._targets(obj, model)])
+        return lambda target: [key for obj in lister.by_index(index, str(target.key)) for key in to_keys(obj)]
 
     def _targets(self, obj: Object, model: type[Any]) -> Iterator[str]:
         if isinstance(self.field, str):
@@ -37,7 +39,7 @@ class NamedBy:
         return _keys(self.field(from_object(obj, model)), (), obj.namespace)
 
 
-def named_by(field: str | Names) -> NamedBy:
+def named_by(field: str | Names, *, via: object = None) -> NamedBy:
     """Return a mapping for `Watch` from an object to those of the controller's kind that name it.
 
     They are reconciled when it is created, changed or deleted. A name refers to the namespace of the object that has
@@ -48,13 +50,17 @@ def named_by(field: str | Names) -> NamedBy:
 
     >>> from pysedna.controller import Watch
     >>> secrets = Watch(("v1", "Secret"), named_by("spec.volumes.secret.secretName"))
+    >>> issuers = Watch(("cert-manager.io/v1", "Issuer"), named_by("spec.issuerRef"))
+    >>> keys_of_issuers = Watch(("v1", "Secret"), named_by("spec.ca.secretName", via=issuers))
 
     :param field: a path, which may lead through lists, to a name or to an object with ``name`` and perhaps
         ``namespace``. Or a fast function of the reconciled object that returns a name, an `ObjectKey`, several, or None
+    :param via: another `Watch` of the controller, for a reference over two steps. `field` is then one of its objects
     """
     valid = all(field.removeprefix(".").split(".")) and "[" not in field if isinstance(field, str) else callable(field)
     expect(valid, "field", 'a path without brackets such as "spec.secretName", or a function', field)
-    return NamedBy(field)
+    expect(via is None or hasattr(via, "map"), "via", "a Watch", via)
+    return NamedBy(field, via)
 
 
 def _check_path(schema: msgspec.inspect.Type, path: Sequence[str]) -> None:

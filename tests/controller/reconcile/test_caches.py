@@ -276,6 +276,21 @@ def test_an_object_is_reconciled_when_what_it_names_comes_or_goes(run, field, ki
     eventually(lambda: runs[2:] == ["a/user"] * 2)
 
 
+def test_named_by_follows_a_reference_over_two_steps(run):
+    node = manifest(NODE, "n")
+    node["metadata"]["labels"] = {"secret": "x"}
+    users = [manifest(CONFIG_MAP, key, data={"node": name}) for key, name in (("a/user", "n"), ("a/bystander", "m"))]
+    client, runs = FakeClient(node, *users), Runs()
+    nodes = Watch(NODE, named_by("data.node"), [lambda event: False])
+    secrets = Watch(SECRET, named_by(lambda node: ObjectKey("b", node.labels["secret"]), via=nodes))
+    manager = Manager(client, name="m", http=None)
+    manager.controller("c", CONFIG_MAP, runs, watches=[nodes, secrets])
+    run(manager)
+    eventually(lambda: len(runs) == 2)
+    client.resource(SECRET).create(manifest(SECRET, "b/x"))
+    eventually(lambda: runs[2:] == ["a/user"])
+
+
 def test_the_function_of_named_by_gets_the_model_of_a_reconciler(fake, run):
     manager, found = Manager(fake, name="m", http=None, namespaces=["a"]), []
     manager.reconciler(

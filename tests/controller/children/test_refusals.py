@@ -1,0 +1,98 @@
+"""`apply_children(check=False)`: a refused write is a result, and has a backoff of its own."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from informers import ForbiddenError, Object, ObjectKey
+from informers.errors import RequestTimeout
+from pysedna.controller import Context, Refusal, TemporaryError
+from pysedna.controller.children.marks import ChildId, Owner
+from pysedna.controller.children.retries import Request, Retries
+from pysedna.controller.reconcile.request_pool import one_by_one
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import APP, MAP, SECRET, App, Json, child
+from workqueue.testing import FakeClock
+
+A: Request = ("create", ChildId("", "Pod", ObjectKey("default", "a")))
+B: Request = ("create", ChildId("", "Pod", ObjectKey("default", "b")))
+
+
+def owner(generation: int = 1) -> Owner:
+    return Owner(Object.from_dict({"metadata": {"name": "a", "uid": "1", "generation": generation}}), "test")
+
+
+def failing(message: str = "no") -> Callable[[], None]:
+    def write() -> None:
+        raise ForbiddenError(message)
+
+    return write
+
+
+def test_a_refused_child_is_returned_and_the_reconcile_goes_on() -> None:
+    client = FakeClient(kinds=[APP])
+    app = App(client)
+
+    def reconcile(obj: Json, context: Context) -> None:
+        children = context.apply_children([child(SECRET), child(MAP)], check=False)
+        obj["status"]["refused"] = [f"{each.verb} {each.kind} {each.key}" for each in children.refusals]
+
+    client.fail_next("patch", "Secret", ForbiddenError("exceeded quota"))
+    with pytest.raises(TemporaryError, match="exceeded quota"):
+        app.reconcile(reconcile, SECRET, MAP)
+    assert app.get().to_dict()["status"]["refused"] == ["create Secret default/a"]
+    assert app.get(MAP) is not None
+
+
+def test_the_delay_doubles_up_to_a_minute_and_no_write_is_sent_meanwhile() -> None:
+    clock = FakeClock()
+    retries, delays = Retries(clock), []
+    for _ in range(8):
+        assert retries.send(owner(), {A: failing()}, one_by_one)
+        assert not retries.send(owner(), {A: failing()}, one_by_one)
+        delays.append(retries.delay(owner(), A))
+        clock.advance(delays[-1])
+    assert delays == [1, 2, 4, 8, 16, 32, 60, 60]
+    retries.send(owner(), {A: lambda: None}, one_by_one)
+    assert retries.refusal(owner(), A) is None
+
+
+def test_neither_another_child_nor_a_new_spec_has_to_wait() -> None:
+    retries = Retries(FakeClock())
+    retries.send(owner(), {A: failing()}, one_by_one)
+    assert (retries.delay(owner(), A), retries.delay(owner(), B), retries.delay(owner(2), A)) == (1, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("second", "kept"),
+    [("denied (request 2)", True), ("exceeded quota", False), ("a" * 1_000_000, False)],
+    ids=["another number", "other words", "a word that quadratic work would take hours for"],
+)
+def test_the_error_changes_only_with_its_words(second: str, kept: bool) -> None:
+    clock = FakeClock()
+    retries = Retries(clock)
+    seen: list[Any] = []
+    for message in ("denied (request 1)", second):
+        retries.send(owner(), {A: failing(message)}, one_by_one)
+        seen.append(retries.refusal(owner(), A))
+        clock.advance(1)
+    assert (seen[1].error is seen[0].error, seen[0].persistent, seen[1].persistent) == (kept, False, True)
+
+
+def test_after_a_timeout_the_other_writes_wait_and_then_come_first() -> None:
+    clock = FakeClock()
+    retries, sent = Retries(clock), []
+
+    def hang(request: Request) -> None:
+        sent.append(request)
+        clock.advance(30)
+        raise RequestTimeout("no answer")
+
+    for _ in range(2):
+        retries.send(owner(), {A: lambda: hang(A), B: lambda: hang(B)}, one_by_one)
+        refusal = retries.refusal(owner(), B)
+        assert isinstance(refusal, Refusal)
+        assert refusal.persistent
+        clock.advance(1)
+    assert sent == [A, B]

@@ -1,0 +1,77 @@
+"""What an operator of bare pods needs: to adopt them as they are, and to create them again as often as they end."""
+
+import pytest
+
+from informers import Object, ObjectKey
+from pysedna.controller import Context, OwnershipConflict, Owns, owner_reference
+from pysedna.controller.children.fights import ROUNDS, Fights
+from pysedna.controller.children.marks import ChildId, Owner
+from pysedna.controller.children.plan import MISSING, Write
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import APP, POD, App, Json, child, naming, pod_spec
+from workqueue.testing import FakeClock
+
+PODS = Owns(POD, update=False)
+
+
+@pytest.fixture
+def client() -> FakeClient:
+    return FakeClient(kinds=[APP])
+
+
+@pytest.fixture
+def app(client: FakeClient) -> App:
+    return App(client)
+
+
+def create_pod(app: App, name: str, *references: Json) -> None:
+    metadata = {"name": name, "namespace": app.namespace, "ownerReferences": references}
+    app.client.resource(POD).create({"metadata": metadata, "spec": pod_spec()})
+
+
+def test_a_pod_is_adopted_and_labelled_with_one_request(app: App, client: FakeClient) -> None:
+    def reconcile(_: Json, context: Context) -> None:
+        (pod,) = (each.to_dict() for each in context.children(POD))
+        pod["metadata"]["labels"] = {"index": "0"}
+        context.apply_children([pod])
+
+    create_pod(app, "a", owner_reference(app.get()))
+    client.clear_actions()
+    app.reconcile(reconcile, PODS, adopt="controlled", report_status=False)
+    assert [str(action) for action in client.writes] == ["patch Pod default/a"]
+    assert app.get(POD).labels.keys() == {"index", "pysedna.io/controller"}
+
+
+def test_adopt_controlled_prunes_only_what_the_owner_controls(app: App, client: FakeClient) -> None:
+    create_pod(app, "controlled", owner_reference(app.get()))
+    create_pod(app, "referring", owner_reference(app.get()) | {"controller": False})
+    app.reconcile(naming([]), PODS, adopt="controlled")
+    assert [pod.name for pod in client.stored(*POD) if pod.deletion_timestamp is None] == ["referring"]
+
+
+def test_adopt_controlled_does_not_take_an_object_without_an_owner(app: App) -> None:
+    create_pod(app, "a")
+    with pytest.raises(OwnershipConflict):
+        app.reconcile(naming([child(POD, spec=pod_spec())]), PODS, adopt="controlled")
+
+
+@pytest.mark.parametrize(
+    ("kind", "lasts", "is_slowed"), [("Pod", True, False), ("Pod", False, True), ("Secret", True, True)]
+)
+def test_creating_a_pod_again_is_a_fight_only_if_it_never_lasts(kind: str, lasts: bool, is_slowed: bool) -> None:
+    fights, owner = Fights(FakeClock()), Owner(Object.from_dict({"metadata": {"name": "a"}}), "test")
+    created, write = ChildId("", kind, ObjectKey("default", "a")), Write("apply", {}, "created", MISSING)
+    for _ in range(ROUNDS):
+        fights.count(owner, created, write)
+        if lasts:
+            fights.rest(owner, created)
+    assert (fights.delay(owner, created, write) > 0) is is_slowed
+
+
+def test_forget_is_called_instead_of_reconcile_for_an_object_that_is_gone(app: App) -> None:
+    forgotten: list[ObjectKey] = []
+    app.reconcile(naming([]), forget=forgotten.append)
+    assert not forgotten
+    app.client.resource(APP).delete(app.key)
+    app.reconcile(naming([]), forget=forgotten.append)
+    assert forgotten == [app.key]
