@@ -68,7 +68,7 @@ rules:
   - list
   - watch
   - create
-  - update
+  - patch
   - delete
 - apiGroups:
   - autoscaling
@@ -76,8 +76,10 @@ rules:
   - horizontalpodautoscalers
   verbs:
   - get
+  - list
+  - watch
   - create
-  - update
+  - patch
   - delete
 - apiGroups:
   - sedna.io

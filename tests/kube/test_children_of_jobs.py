@@ -6,27 +6,27 @@ from __future__ import annotations
 import copy
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from informers import Client, NotFoundError, Object, ObjectKey, retry_on_conflict, yaml
+from informers import Client, NotFoundError, Object, ObjectKey, yaml
 from informers.kinds import GroupVersionKind
 from informers.objects.views import Json
+from pysedna.controller import Cancelled
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.stages import put
-from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs import JobOptions, add_job_controller
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references, resolve
 from pysedna.sedna.jobs.children.worker import Input
-from pysedna.sedna.jobs.children.workload import check, workloads_of
+from pysedna.sedna.jobs.children.workload import manifests, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
-from pysedna.sedna.jobs.reconcile.diff import Create, Delete, Patch, Replace, key_of
-from pysedna.sedna.jobs.reconcile.lifecycle import Plan
-from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
-from pysedna.testing import ControlPlane
+from pysedna.testing import ControlPlane, reconcile_once
 
 pytestmark = pytest.mark.kube
 
@@ -176,7 +176,7 @@ def test_a_manifest_of_upstream_is_accepted_and_kept_as_it_is(client: Client, na
 
 
 class Player:
-    """Does for one job what a reconcile would do, each write under strict validation."""
+    """Reconciles one job. Server-side apply refuses unknown fields."""
 
     def __init__(self, client: Client, namespace: str, manifest: Mapping[str, Any], url: str) -> None:
         self.client, self.namespace, self.url = client, namespace, url
@@ -228,53 +228,42 @@ class Player:
         except NotFoundError:
             return None
 
-    def plan(self, job: Job[Any]) -> Plan:
-        lifecycle = self.kind.lifecycle
-        workloads = workloads_of(job, self.kind.workers(job, JobOptions()), lifecycle.workload_kind)
-        found = resolve(self.inputs(job), self.read, JobOptions().host_paths)
-        return lifecycle.plan(JobSnapshot(job, workloads, found, Observed(self.children()), NOW, check(job, workloads)))
+    def children(self) -> list[Object]:
+        listed = [obj for kind in CHILDREN for obj in self.client.resource(kind).list(namespace=self.namespace).items]
+        return [obj for obj in listed if obj.controller is not None and obj.controller.kind == self.kind.name]
 
-    def children(self) -> dict[tuple[str, str], dict[str, Object]]:
-        return {
-            kind: {
-                obj.name: obj
-                for obj in self.client.resource(kind).list(namespace=self.namespace).items
-                if self.owns(obj)
-            }
-            for kind in CHILDREN
-        }
-
-    def owns(self, child: Object) -> bool:
-        return child.controller is not None and child.controller.kind == self.jobs.info().kind
-
-    def play(self) -> list[Any]:
-        """Reconcile until nothing is left to do, and return the actions."""
-        done: list[Any] = []
-
-        def reconcile() -> bool:
-            plan = self.plan(self.job())
-            assert plan.problem is None, plan.problem
-            for action in plan.actions:
-                self.execute(action)
-                done.append(action)
-            return bool(plan.actions)
-
-        for _ in range(5):
-            # The controllers of Kubernetes write the status of a child at any time.
-            if not retry_on_conflict(reconcile, attempts=10):
+    def play(self) -> set[str]:
+        """Reconcile until the children are left alone and have all of their manifests. Return what was done."""
+        done: set[str] = set()
+        for _ in range(10):
+            before = {child.uid: self.version(child) for child in self.children()}
+            job, is_complete = self.job(), False
+            with suppress(Cancelled):  # the controllers of Kubernetes write the status of a child at any time
+                setup = partial(add_job_controller, kind=self.kind, options=None, sink=None)
+                reconcile_once(setup, self.client, self.key)
+                is_complete = True
+            for pod in self.children():
+                if pod.deletion_timestamp is not None:
+                    self.client.resource("v1", "Pod").delete(pod.key, grace_period=0)
+            children = self.children()
+            after = {child.uid: self.version(child) for child in children}
+            self.assert_whole(job, [child for child in children if before.get(child.uid) != after[child.uid]])
+            if is_complete and before == after:
                 return done
+            done |= {"update" if uid in before else "create" for uid in after if before.get(uid) != after[uid]}
+            done |= {"delete" for uid in before if uid not in after}
         raise AssertionError(f"it never comes to an end: {done}")
 
-    def execute(self, action: Create | Replace | Patch | Delete) -> None:
-        resource = self.client.resource(action.kind)
-        if isinstance(action, Delete):
-            resource.delete(action.key, uid=action.uid, grace_period=0)
-        elif isinstance(action, Patch):
-            resource.patch(action.key, action.patch, field_validation="Strict")
-        else:
-            write = resource.create if isinstance(action, Create) else resource.replace
-            stored = write(action.manifest, field_validation="Strict").to_dict()
-            assert list(lost(action.manifest["spec"], stored["spec"])) == [], key_of(action)
+    def version(self, child: Object) -> str:
+        """Not the generation of a Deployment, which its controller raises too."""
+        return str(child.to_dict()["spec"])
+
+    def assert_whole(self, job: Job[Any], children: list[Object]) -> None:
+        workloads = workloads_of(job, self.kind.workers(job, JobOptions()), self.kind.lifecycle.workload_kind)
+        wanted, _ = manifests(job, workloads, resolve(self.inputs(job), self.read, JobOptions().host_paths))
+        for child in children:
+            manifest = wanted[GroupVersionKind(child.api_version, child.kind)][child.name]
+            assert list(lost(manifest["spec"], child.to_dict()["spec"])) == [], child.key
 
 
 @pytest.mark.parametrize(("manifest", "url"), list(rich_jobs()))
@@ -282,9 +271,7 @@ def test_children_are_accepted_whole_and_then_left_alone(
     client: Client, namespace: str, manifest: Json, url: str
 ) -> None:
     player = Player(client, namespace, manifest, url)
-    created = player.play()
-    assert {type(action) for action in created} == {Create}
-    assert player.play() == []
+    assert player.play() == {"create"}
     edit = copy.deepcopy(manifest["spec"])
     workers = edit["trainingWorkers"] if "trainingWorkers" in edit else [edit["edgeWorker"], edit["cloudWorker"]]
     for worker in workers:
@@ -292,10 +279,7 @@ def test_children_are_accepted_whole_and_then_left_alone(
         worker.pop("hpa", None)
     unset = {"cloudWorker": {**edit["cloudWorker"], "hpa": None}} if "cloudWorker" in edit else {}
     player.jobs.patch(player.key, {"spec": {**edit, **unset}}, field_validation="Strict")
-    changed = player.play()
-    kinds = {type(action) for action in changed}
-    assert kinds == ({Create, Delete} if "trainingWorkers" in edit else {Replace, Delete})
-    assert player.play() == []
+    assert player.play() == ({"create", "delete"} if "trainingWorkers" in edit else {"update", "delete"})
 
 
 JOB = re.compile(rf"^kind: ({'|'.join(JOB_KINDS)})$", flags=re.M)
@@ -311,6 +295,5 @@ def test_the_children_of_upstreams_manifests_are_accepted(client: Client, namesp
             spec["nodeName"] = name.lower()
     player = Player(client, namespace, manifest, "/models/model.pb")
     if "trainSpec" in sample["spec"]:
-        player.start_training()
-    assert {type(action) for action in player.play()} == {Create}
-    assert player.play() == []
+        player.start_training()  # no local controller has begun that round, so its trainer is deleted again
+    assert player.play() == ({"create", "delete"} if "trainSpec" in sample["spec"] else {"create"})

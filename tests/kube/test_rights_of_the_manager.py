@@ -68,6 +68,7 @@ SELDOM = {
     ("get", "", "pods"),
     ("get", "", "services"),
     ("get", "apps", "deployments"),
+    ("get", "autoscaling", "horizontalpodautoscalers"),
     ("create", "coordination.k8s.io", "leases"),  # the demo creates the Lease, so that the first manager leads at once
     ("get", "sedna.io", "datasets"),
     ("get", "sedna.io", "models"),
@@ -297,6 +298,7 @@ def test_the_story_is_played_without_one_refusal_and_every_right_is_needed(
     requests = list(audit.requests())
     assert [request for request, code in requests if code in (401, 403)] == []
     used = {request for request, _ in requests}
+    used |= {("create", *request[1:]) for request, code in requests if code == 201}  # an apply that creates
     assert used <= granted() | granted("edge.yaml")
     assert granted() - used <= SELDOM
     listed = {(group, resource) for verb, group, resource in granted() if verb == "list"}

@@ -12,12 +12,9 @@ from pysedna.sedna.api.common import (
     VERSION,
     KeyValue,
     Reference,
-    SednaMetadata,
-    SednaResource,
 )
 from pysedna.sedna.api.crds import KINDS, crds
 from pysedna.sedna.api.dataset import Dataset, DatasetSpec, DatasetStatus
-from pysedna.sedna.api.errors import InvalidResource, SednaApiError
 from pysedna.sedna.api.feature_extraction import FeatureExtractionService, FeatureExtractionServiceSpec
 from pysedna.sedna.api.federated_learning import (
     FederatedLearningJob,
@@ -57,7 +54,6 @@ __all__ = [
     "HorizontalPodAutoscaling",
     "IncrementalLearningJob",
     "IncrementalLearningJobSpec",
-    "InvalidResource",
     "JobWorker",
     "JointInferenceService",
     "JointInferenceServiceSpec",
@@ -68,7 +64,6 @@ __all__ = [
     "Model",
     "ModelSpec",
     "ModelStatus",
-    "SednaMetadata",
     "ObjectSearchService",
     "ObjectSearchServiceSpec",
     "ObjectTrackingService",
@@ -76,8 +71,6 @@ __all__ = [
     "Reference",
     "ReidJob",
     "ReidJobSpec",
-    "SednaApiError",
-    "SednaResource",
     "TrainingWorker",
     "VideoAnalyticsJob",
     "VideoAnalyticsJobSpec",

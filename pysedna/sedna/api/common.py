@@ -1,4 +1,4 @@
-"""Types that the Sedna resources share: metadata, references, conditions, key-value pairs and workers.
+"""Types that the Sedna resources share: references, conditions, key-value pairs and workers.
 
 These structs decode objects, and `pysedna.sedna.api.crds` generates the CRDs from them, so the two always match. The
 field names in JSON are those of Sedna. None means that a field is absent, and absent fields are omitted when a struct
@@ -8,15 +8,13 @@ unchanged.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Annotated, Any, Literal, Self, TypeAlias
+from typing import Annotated, Any, Literal, TypeAlias
 
 import msgspec
 from msgspec import Meta
 
 from informers.kinds import GroupVersionKind
 from pysedna.sedna.api import pod_template
-from pysedna.sedna.api.errors import InvalidResource
 
 GROUP = "sedna.io"
 VERSION = "v1alpha1"
@@ -98,37 +96,3 @@ class DisconnectedNode(Base, frozen=True, kw_only=True):
 
     name: str
     since: Time
-
-
-class SednaMetadata(Base, frozen=True, kw_only=True):
-    """The fields of an object's metadata that the controllers read."""
-
-    name: str = ""
-    namespace: str = ""
-    uid: str = ""
-    generation: int = 0
-    resource_version: str = ""
-    labels: dict[str, str] = {}
-    annotations: dict[str, str] = {}
-    creation_timestamp: str | None = None
-    deletion_timestamp: str | None = None
-
-
-class SednaResource(Base, frozen=True, kw_only=True):
-    """Base class of the Sedna resources: the fields other than spec and status."""
-
-    api_version: str = API_VERSION
-    kind: str = ""
-    metadata: SednaMetadata = SednaMetadata()
-
-    @classmethod
-    def from_dict(cls, obj: Mapping[str, Any]) -> Self:
-        """Parse an object of this kind.
-
-        :param obj: the manifest, with the field names of the API.
-        :raises InvalidResource: with the path of the invalid field.
-        """
-        try:
-            return msgspec.convert(obj, cls)
-        except msgspec.ValidationError as error:
-            raise InvalidResource(str(error)) from error

@@ -15,8 +15,8 @@ from typing import Any
 
 import msgspec
 
+from pysedna.controller import CustomResource
 from pysedna.crd import crd
-from pysedna.sedna.api.common import SednaResource
 from pysedna.sedna.api.dataset import Dataset
 from pysedna.sedna.api.feature_extraction import FeatureExtractionService
 from pysedna.sedna.api.federated_learning import FederatedLearningJob
@@ -29,7 +29,7 @@ from pysedna.sedna.api.object_tracking import ObjectTrackingService
 from pysedna.sedna.api.reid import ReidJob
 from pysedna.sedna.api.video_analytics import VideoAnalyticsJob
 
-KINDS: Mapping[str, type[SednaResource]] = {
+KINDS: Mapping[str, type[CustomResource]] = {
     type_.__name__: type_
     for type_ in (
         Dataset,
@@ -104,7 +104,7 @@ def _generate() -> bytes:
     return msgspec.json.encode([_definition(kind, type_) for kind, type_ in KINDS.items()])
 
 
-def _definition(kind: str, type_: type[SednaResource]) -> dict[str, Any]:
+def _definition(kind: str, type_: type[CustomResource]) -> dict[str, Any]:
     definition = crd(
         type_,
         short_names=[_SHORT_NAMES[kind]] if kind in _SHORT_NAMES else [],

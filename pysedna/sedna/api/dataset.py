@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from typing import Annotated
 
+from pysedna.controller import CustomResource
 from pysedna.crd import rule
 from pysedna.sedna.api.common import (
+    API_VERSION,
     Base,
     Count,
     DisconnectedNode,
     Format,
     Name,
     ReferenceCondition,
-    SednaResource,
     Time,
     Url,
 )
@@ -46,9 +47,9 @@ class DatasetStatus(Base, frozen=True, kw_only=True):
     disconnected_nodes: list[DisconnectedNode] | None = None
 
 
-class Dataset(SednaResource, frozen=True, kw_only=True):
+class Dataset(CustomResource):
     """A dataset on a node or in a store."""
 
-    kind: str = "Dataset"
+    api_version = API_VERSION
     spec: Annotated[DatasetSpec, _KEYS]
     status: DatasetStatus | None = None

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.api.common import KeyValue, Reference, SednaResource
+from pysedna.controller import CustomResource
+from pysedna.sedna.api.common import API_VERSION, KeyValue, Reference
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
@@ -19,9 +20,9 @@ class FeatureExtractionServiceStatus(ServiceStatus, frozen=True, kw_only=True):
     metrics: list[KeyValue] | None = None
 
 
-class FeatureExtractionService(SednaResource, frozen=True, kw_only=True):
+class FeatureExtractionService(CustomResource):
     """A service that extracts features for the re-identification of objects."""
 
-    kind: str = "FeatureExtractionService"
+    api_version = API_VERSION
     spec: FeatureExtractionServiceSpec
     status: FeatureExtractionServiceStatus | None = None

@@ -6,13 +6,14 @@ from typing import Annotated
 
 from msgspec import Meta
 
+from pysedna.controller import CustomResource
 from pysedna.sedna.api.common import (
+    API_VERSION,
     NOT_EMPTY,
     Base,
     Condition,
     DisconnectedNode,
     Reference,
-    SednaResource,
     Time,
     Worker,
 )
@@ -71,9 +72,9 @@ class FederatedLearningJobStatus(CompletionStatus, frozen=True, kw_only=True):
     disconnected_nodes: list[DisconnectedNode] | None = None
 
 
-class FederatedLearningJob(SednaResource, frozen=True, kw_only=True):
+class FederatedLearningJob(CustomResource):
     """A job that trains a model on distributed data that stays on its nodes."""
 
-    kind: str = "FederatedLearningJob"
+    api_version = API_VERSION
     spec: FederatedLearningJobSpec
     status: FederatedLearningJobStatus | None = None

@@ -6,7 +6,8 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from pysedna.sedna.api.common import Base, HardExampleMining, Reference, SednaResource, Worker
+from pysedna.controller import CustomResource
+from pysedna.sedna.api.common import API_VERSION, Base, HardExampleMining, Reference, Worker
 from pysedna.sedna.api.learning import OUTPUT_KEYS, LearningDataset, LearningStatus, OutputDir, TrainSpec, Trigger
 
 
@@ -43,9 +44,9 @@ class IncrementalLearningJobSpec(Base, frozen=True, kw_only=True):
     credential_name: str | None = None
 
 
-class IncrementalLearningJob(SednaResource, frozen=True, kw_only=True):
+class IncrementalLearningJob(CustomResource):
     """A job that improves a model with hard examples from the edge."""
 
-    kind: str = "IncrementalLearningJob"
+    api_version = API_VERSION
     spec: Annotated[IncrementalLearningJobSpec, OUTPUT_KEYS]
     status: LearningStatus | None = None

@@ -6,8 +6,10 @@ from typing import Annotated
 
 from msgspec import Meta
 
+from pysedna.controller import CustomResource
 from pysedna.crd import rule
 from pysedna.sedna.api.common import (
+    API_VERSION,
     MAX_INT32,
     Base,
     DisconnectedNode,
@@ -15,7 +17,6 @@ from pysedna.sedna.api.common import (
     KeyValue,
     OpenObject,
     Reference,
-    SednaResource,
     Worker,
 )
 from pysedna.sedna.api.workloads import ServiceStatus
@@ -70,9 +71,9 @@ class JointInferenceServiceStatus(ServiceStatus, frozen=True, kw_only=True):
     disconnected_nodes: list[DisconnectedNode] | None = None
 
 
-class JointInferenceService(SednaResource, frozen=True, kw_only=True):
+class JointInferenceService(CustomResource):
     """An inference service with an edge worker and a cloud worker."""
 
-    kind: str = "JointInferenceService"
+    api_version = API_VERSION
     spec: JointInferenceServiceSpec
     status: JointInferenceServiceStatus | None = None

@@ -6,7 +6,8 @@ from typing import Annotated
 
 import msgspec
 
-from pysedna.sedna.api.common import Base, SednaResource, Worker
+from pysedna.controller import CustomResource
+from pysedna.sedna.api.common import API_VERSION, Base, Worker
 from pysedna.sedna.api.learning import OUTPUT_KEYS, LearningDataset, LearningStatus, OutputDir, TrainSpec
 
 
@@ -64,9 +65,9 @@ class LifelongLearningJobStatus(LearningStatus, frozen=True, kw_only=True):
     knowledge_base: KnowledgeBase | None = None
 
 
-class LifelongLearningJob(SednaResource, frozen=True, kw_only=True):
+class LifelongLearningJob(CustomResource):
     """A job that learns new tasks while its model is in use."""
 
-    kind: str = "LifelongLearningJob"
+    api_version = API_VERSION
     spec: Annotated[LifelongLearningJobSpec, OUTPUT_KEYS]
     status: LifelongLearningJobStatus | None = None

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from pysedna.sedna.api.common import Base, Format, KeyValue, ReferenceCondition, SednaResource, Time, Url
+from pysedna.controller import CustomResource
+from pysedna.sedna.api.common import API_VERSION, Base, Format, KeyValue, ReferenceCondition, Time, Url
 
 
 class ModelSpec(Base, frozen=True, kw_only=True):
@@ -24,9 +25,9 @@ class ModelStatus(Base, frozen=True, kw_only=True):
     conditions: list[ReferenceCondition] | None = None
 
 
-class Model(SednaResource, frozen=True, kw_only=True):
+class Model(CustomResource):
     """A model file or directory."""
 
-    kind: str = "Model"
+    api_version = API_VERSION
     spec: ModelSpec
     status: ModelStatus | None = None

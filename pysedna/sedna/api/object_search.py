@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pysedna.sedna.api.common import NOT_EMPTY, Base, SednaResource, Worker
+from pysedna.controller import CustomResource
+from pysedna.sedna.api.common import API_VERSION, NOT_EMPTY, Base, Worker
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
@@ -16,9 +17,9 @@ class ObjectSearchServiceSpec(Base, frozen=True, kw_only=True):
     reid_workers: DeploymentWorker
 
 
-class ObjectSearchService(SednaResource, frozen=True, kw_only=True):
+class ObjectSearchService(CustomResource):
     """A service that finds an object in the pictures of several cameras."""
 
-    kind: str = "ObjectSearchService"
+    api_version = API_VERSION
     spec: ObjectSearchServiceSpec
     status: ServiceStatus | None = None

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from pysedna.sedna.api.common import NOT_EMPTY, Base, SednaResource, Worker
+from pysedna.controller import CustomResource
+from pysedna.sedna.api.common import API_VERSION, NOT_EMPTY, Base, Worker
 from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
@@ -15,9 +16,9 @@ class ObjectTrackingServiceSpec(Base, frozen=True, kw_only=True):
     reid_workers: DeploymentWorker
 
 
-class ObjectTrackingService(SednaResource, frozen=True, kw_only=True):
+class ObjectTrackingService(CustomResource):
     """A service that follows objects from camera to camera."""
 
-    kind: str = "ObjectTrackingService"
+    api_version = API_VERSION
     spec: ObjectTrackingServiceSpec
     status: ServiceStatus | None = None

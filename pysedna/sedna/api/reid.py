@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.api.common import SednaResource
+from pysedna.controller import CustomResource
+from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.api.workloads import JobStatus, JobWorker
 
 
@@ -12,9 +13,9 @@ class ReidJobSpec(JobWorker, frozen=True, kw_only=True):
     kafka_support: bool | None = None
 
 
-class ReidJob(SednaResource, frozen=True, kw_only=True):
+class ReidJob(CustomResource):
     """A job that re-identifies objects."""
 
-    kind: str = "ReidJob"
+    api_version = API_VERSION
     spec: ReidJobSpec
     status: JobStatus | None = None

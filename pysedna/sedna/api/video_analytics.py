@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.api.common import Reference, SednaResource
+from pysedna.controller import CustomResource
+from pysedna.sedna.api.common import API_VERSION, Reference
 from pysedna.sedna.api.workloads import JobStatus, JobWorker
 
 
@@ -13,9 +14,9 @@ class VideoAnalyticsJobSpec(JobWorker, frozen=True, kw_only=True):
     kafka_support: bool | None = None
 
 
-class VideoAnalyticsJob(SednaResource, frozen=True, kw_only=True):
+class VideoAnalyticsJob(CustomResource):
     """A job that detects objects in a video."""
 
-    kind: str = "VideoAnalyticsJob"
+    api_version = API_VERSION
     spec: VideoAnalyticsJobSpec
     status: JobStatus | None = None

@@ -1,8 +1,9 @@
 """The Sedna controllers. Each kind of job is one module that lists its workers; all else is shared.
 
-`children` makes pods, Deployments and Services from the workers. `reconcile` compares them with the cluster, writes
-what differs and reports the status. To add a kind to a manager, call `setup(manager, options=, sink=)` of its module;
-the entry points in the group `pysedna.controllers` name these functions. This package exports what a new kind needs.
+`children` makes pods, Deployments and Services from the workers. `reconcile` passes those that are due to
+`apply_children` and reports the status. To add a kind to a manager, call `setup(manager, options=, sink=)` of its
+module; the entry points in the group `pysedna.controllers` name these functions. This package exports what a new kind
+needs.
 """
 
 from __future__ import annotations
@@ -10,18 +11,15 @@ from __future__ import annotations
 from pysedna.sedna.jobs.children.job import Job, completions
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Input, Worker
-from pysedna.sedna.jobs.errors import ChildrenNotWritten, JobsError
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller, cached_jobs
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.lifecycle import KeepsRunning, RunsToCompletion
 
 __all__ = [
-    "ChildrenNotWritten",
     "Input",
     "Job",
     "JobKind",
     "JobOptions",
-    "JobsError",
     "KeepsRunning",
     "Problem",
     "RunsToCompletion",

@@ -1,6 +1,9 @@
 """FederatedLearningJob: training workers that keep their data, and one aggregation worker that combines the results.
 
 Each worker is a pod. The training workers reach the aggregation worker through its Service.
+
+This module says which workers there are. The `reconcile` function that all kinds share, in `reconcile/controller.py`,
+passes them to `apply_children` and writes the status.
 """
 
 from __future__ import annotations

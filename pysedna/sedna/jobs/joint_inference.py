@@ -1,6 +1,9 @@
 """JointInferenceService: a small model at the edge that asks a big model in the cloud about its hard examples.
 
 Each worker is a Deployment. The edge worker reaches the cloud worker through its Service.
+
+This module says which workers there are. The `reconcile` function that all kinds share, in `reconcile/controller.py`,
+passes them to `apply_children` and writes the status.
 """
 
 from __future__ import annotations

@@ -14,8 +14,7 @@ from msgspec.structs import replace
 
 from informers import Client, InformerStatus, Object, SharedInformerFactory, SyncError
 from informers.objects.timestamps import rfc3339
-from pysedna.controller import Manager
-from pysedna.controller.events.event_correlator import EventRecord
+from pysedna.controller import EventRecord, Manager
 from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.edge import NodeStatus
 from pysedna.sedna.jobs import cached_jobs

@@ -19,7 +19,7 @@ from importlib.resources import files
 from string import Template
 from urllib.parse import urlsplit
 
-from pysedna.controller.manager.health import Response
+from pysedna.controller import Response
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.snapshot import Snapshot, to_json
 

@@ -10,11 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import jsonschema
+import msgspec
 import pytest
 
 from informers import yaml
 from pysedna.sedna import api
-from pysedna.sedna.api import KINDS, InvalidResource, crds
+from pysedna.sedna.api import KINDS, crds
 
 SAMPLES = Path(__file__).parent / "samples"
 PUBLISHED = "SEDNA_CRDS"  # names a folder with the CRDs that Sedna publishes, build/crds of kubeedge/sedna
@@ -92,7 +93,7 @@ def test_a_manifest_of_upstream_is_valid_and_keeps_all_its_fields(document: str)
     sample = parsed(document)
     validate(sample, schema(sample["kind"]))
     assert list(unknown_fields(sample, schema(sample["kind"]))) == []
-    assert KINDS[sample["kind"]].from_dict(sample).kind == sample["kind"]
+    assert msgspec.convert(sample, KINDS[sample["kind"]]).name == sample["metadata"]["name"]
 
 
 def differences(theirs: Mapping[str, Any], ours: Mapping[str, Any], path: str = "$") -> Iterator[str]:
@@ -259,8 +260,8 @@ def test_what_the_edge_could_not_evaluate_is_refused(path: str, value: Any) -> N
 def test_reading_an_object_names_the_path_of_what_is_wrong() -> None:
     job = federated_job()
     job["spec"]["trainingWorkers"][0]["dataset"] = {"name": 5}
-    with pytest.raises(InvalidResource, match=r"\$\.spec\.trainingWorkers\[0\]\.dataset\.name"):
-        api.FederatedLearningJob.from_dict(job)
+    with pytest.raises(msgspec.ValidationError, match=r"\$\.spec\.trainingWorkers\[0\]\.dataset\.name"):
+        msgspec.convert(job, api.FederatedLearningJob)
 
 
 GOOD = {"spec": {"containers": [{"name": "worker", "image": "worker:1"}]}}
@@ -287,8 +288,8 @@ def test_what_we_read_of_a_template_is_refused_with_its_path_where_it_is_ill_for
             "trainingWorkers": [{"dataset": {"name": "d"}, "template": GOOD}],
         }
     }
-    with pytest.raises(InvalidResource, match=re.escape(f"template.spec.containers[0].{path}")):
-        api.FederatedLearningJob.from_dict(job)
+    with pytest.raises(msgspec.ValidationError, match=re.escape(f"template.spec.containers[0].{path}")):
+        msgspec.convert(job, api.FederatedLearningJob)
     with pytest.raises(jsonschema.ValidationError):
         # As the API server reads it: null is no value of a type.
         validate(job, schema("FederatedLearningJob"))
@@ -309,5 +310,5 @@ def test_what_we_do_not_read_of_a_template_is_left_to_kubernetes() -> None:
             "trainingWorkers": [{"dataset": {"name": "d"}, "template": GOOD}],
         }
     }
-    assert api.FederatedLearningJob.from_dict(job).spec.aggregation_worker.template == template
+    assert msgspec.convert(job, api.FederatedLearningJob).spec.aggregation_worker.template == template
     assert list(unknown_fields(job, schema("FederatedLearningJob"))) == []

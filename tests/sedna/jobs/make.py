@@ -6,6 +6,8 @@ import copy
 from collections.abc import Mapping
 from typing import Any
 
+import msgspec
+
 from informers import Object
 from informers.kinds import POD, SERVICE, GroupVersionKind
 from pysedna.sedna.api import Dataset, FederatedLearningJobSpec, JointInferenceServiceSpec, Model
@@ -158,8 +160,8 @@ def secret(name: str, **annotations: str) -> dict[str, Any]:
 
 
 def found(*manifests: Mapping[str, Any]) -> ResolvedReferences:
-    models = {m["metadata"]["name"]: Model.from_dict(m) for m in manifests if m["kind"] == "Model"}
-    datasets = {d["metadata"]["name"]: Dataset.from_dict(d) for d in manifests if d["kind"] == "Dataset"}
+    models = {m["metadata"]["name"]: msgspec.convert(m, Model) for m in manifests if m["kind"] == "Model"}
+    datasets = {d["metadata"]["name"]: msgspec.convert(d, Dataset) for d in manifests if d["kind"] == "Dataset"}
     secrets = {s["metadata"]["name"]: s["metadata"]["annotations"] for s in manifests if s["kind"] == "Secret"}
     return ResolvedReferences(models, datasets, secrets)
 

@@ -8,13 +8,9 @@ from functools import partial
 
 import pytest
 
-from informers import ObjectKey
-from informers.kinds import POD
 from pysedna.sedna.jobs import add_job_controller
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile.batching import BATCH_PERIOD
-from pysedna.sedna.jobs.reconcile.diff import Delete
-from pysedna.sedna.jobs.reconcile.executor import events_of
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.federated_scene import FederatedScene
@@ -109,11 +105,11 @@ def test_the_node_that_a_pod_is_bound_to_does_not_wait(scene: FederatedScene) ->
     assert scene.manager.run_due()
 
 
-def test_actions_with_the_same_cause_share_an_event_of_limited_length() -> None:
-    done = [Delete(POD, ObjectKey("ns", name), "uid", "it is old") for name in "abcdefghijkl"]
-    done.insert(1, Delete(POD, ObjectKey("ns", "z"), "uid", "it has failed"))
-    names = "Pod a, Pod b, Pod c, Pod d, Pod e, Pod f, Pod g, Pod h, Pod i, Pod j"
-    assert events_of(done) == [
-        ("SuccessfulDelete", f"Deleted {names} and 2 more: it is old"),
-        ("SuccessfulDelete", "Deleted Pod z: it has failed"),
-    ]
+def test_the_event_about_many_new_workers_has_a_limited_length(scene: FederatedScene) -> None:
+    for index in range(2, 10):
+        scene.cluster.create(make.dataset(f"data-{index}"))
+    scene.job(trainers=10)
+    react(scene.manager)
+    (event,) = scene.recorder.events
+    assert event.message.startswith("Created Service defects-aggregation, Pod defects-aggregation-0, ")
+    assert event.message.endswith("Pod defects-train-7 and 2 more")

@@ -13,7 +13,8 @@ from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING
-from tests.sedna.jobs import make
+from tests.sedna.jobs import make, world
+from tests.sedna.jobs.federated_scene import FederatedScene
 
 OPTIONS = JobOptions(local_controller_server="http://lc:9100")
 PREFIX = "federatedlearningjob.sedna.io/"
@@ -49,18 +50,36 @@ def test_a_job_is_an_aggregator_a_service_and_a_pod_for_each_trainer() -> None:
     children = wanted()
     assert list(children[POD]) == ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
     assert list(children[SERVICE]) == ["defects-aggregation"]
-    for child in [*children[POD].values(), *children[SERVICE].values()]:
-        assert child["metadata"]["namespace"] == "ns"
+
+
+def test_the_job_controls_its_children(running: FederatedScene) -> None:
+    (job,) = running.cluster.all(world.FL)
+    for child in [*running.pods().values(), *running.cluster.all(world.SERVICE)]:
         assert child["metadata"]["ownerReferences"] == [
             {
                 "apiVersion": "sedna.io/v1alpha1",
                 "kind": "FederatedLearningJob",
                 "name": "defects",
-                "uid": make.UID,
+                "uid": job["metadata"]["uid"],
                 "controller": True,
                 "blockOwnerDeletion": True,
             }
         ]
+
+
+def test_a_template_cannot_make_a_pod_outlive_its_job() -> None:
+    manifest = make.federated_manifest()
+    annotations = {"helm.sh/resource-policy": "keep", "pysedna.io/keep": "true"}
+    manifest["spec"]["aggregationWorker"]["template"]["metadata"] = {"annotations": annotations}
+    assert not wanted(manifest)[POD]["defects-aggregation-0"]["metadata"]["annotations"].keys() & annotations.keys()
+
+
+def test_of_a_variable_that_is_set_twice_the_last_value_is_used() -> None:
+    manifest = make.federated_manifest()
+    twice = [{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]
+    manifest["spec"]["aggregationWorker"]["template"]["spec"]["containers"][0]["env"] = twice
+    variables = wanted(manifest)[POD]["defects-aggregation-0"]["spec"]["containers"][0]["env"]
+    assert [variable for variable in variables if variable["name"] == "A"] == twice[1:]
 
 
 def test_pods_carry_upstreams_labels_and_what_they_were_made_of() -> None:
@@ -168,7 +187,6 @@ def test_the_service_leads_to_the_aggregator_under_the_port_that_edgemesh_unders
     labels = {PREFIX + "name": "defects", PREFIX + "uid": make.UID, PREFIX + "worker-type": "aggregation"}
     assert service["metadata"]["labels"] == labels
     assert service["spec"] == {
-        "type": "ClusterIP",
         "selector": labels,
         "ports": [{"name": "tcp-0", "protocol": "TCP", "port": 7363, "targetPort": 7363}],
     }

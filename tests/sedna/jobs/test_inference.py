@@ -10,11 +10,12 @@ import pytest
 
 from informers.kinds import AUTOSCALER, DEPLOYMENT, SERVICE
 from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.jobs.children import deployments as rules
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Children, manifests
 from pysedna.sedna.jobs.joint_inference import JOINT_INFERENCE
 from pysedna.sedna.jobs.reconcile import conditions as c
-from pysedna.sedna.jobs.reconcile.diff import Create, Delete, Replace, diff, names_taken
+from pysedna.sedna.jobs.reconcile import naming
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.sedna.jobs.reconcile.service_status import status
 from tests.sedna.jobs import make
@@ -49,11 +50,8 @@ def everything(children: Children, *, status: Any = None, **metadata: Any) -> li
     return [*deployments, *(make.live(manifest) for manifest in children[SERVICE].values())]
 
 
-def names(actions: list[Any]) -> list[tuple[str, str]]:
-    return [
-        (type(a).__name__, a.manifest["metadata"]["name"] if isinstance(a, Create | Replace) else a.key.name)
-        for a in actions
-    ]
+def updated(live: Any, children: Children) -> Any:
+    return rules.update(live, children[DEPLOYMENT][live.name], JOINT_INFERENCE.name)
 
 
 # What it wants
@@ -177,32 +175,17 @@ def test_the_port_of_the_cloud_worker_may_not_be_taken_by_the_edge_worker_on_its
 # What it does
 
 
-def test_everything_is_created_when_nothing_is_there_and_nothing_when_all_is() -> None:
-    service, children = make.inference_service(), wanted()
-    assert names(diff(children, make.observed(), service)) == [
-        ("Create", "helmets-cloud"),
-        ("Create", "helmets-deployment-cloud"),
-        ("Create", "helmets-deployment-edge"),
-    ]
-    assert diff(children, make.observed(*everything(children)), service) == []
-
-
 def test_a_change_of_the_spec_is_applied_whenever_it_is_seen_and_keeps_what_others_set() -> None:
     manifest = make.inference_manifest(generation=2)
     manifest["spec"]["edgeWorker"]["hardExampleMining"]["parameters"][0]["value"] = "0.5"
-    service = make.inference_service(manifest)
-    old = wanted()
-    live = everything(old)
+    live = everything(wanted())
     edge = live[1].to_dict()
     edge["metadata"]["labels"]["kept"] = "yes"
     edge["metadata"]["annotations"]["deployment.kubernetes.io/revision"] = "3"
     edge["spec"].update(replicas=4, progressDeadlineSeconds=600)
     edge["status"] = AVAILABLE
-    actions = diff(wanted(manifest), make.observed(live[0], make.live(edge, version=9), live[2]), service)
-    assert names(actions) == [("Replace", "helmets-deployment-edge")]
-    (action,) = actions
-    assert isinstance(action, Replace)
-    written = action.manifest
+    assert updated(live[0], wanted(manifest)) is live[0]
+    written = updated(make.live(edge, version=9), wanted(manifest))
     assert written["metadata"]["resourceVersion"] == "9"
     assert written["metadata"]["labels"]["kept"] == "yes"
     assert written["metadata"]["annotations"] == {
@@ -211,7 +194,6 @@ def test_a_change_of_the_spec_is_applied_whenever_it_is_seen_and_keeps_what_othe
     }
     assert (written["spec"]["replicas"], written["spec"]["progressDeadlineSeconds"]) == (4, 600)
     assert json.loads(environment(written)["HEM_PARAMETERS"]) == [{"key": "threshold_img", "value": "0.5"}]
-    assert "status" not in written
 
 
 def test_a_spec_that_is_changed_back_gets_an_edge_template_that_its_deployment_never_had() -> None:
@@ -220,30 +202,13 @@ def test_a_spec_that_is_changed_back_gets_an_edge_template_that_its_deployment_n
     for worker in ("edgeWorker", "cloudWorker"):
         manifest["spec"][worker]["model"]["name"] = "little" if worker == "cloudWorker" else "big"
     first, second = wanted(), wanted(manifest)
-    cloud, edge, service = everything(second)
+    cloud, edge, _ = everything(second)
     edge = make.live(edge.to_dict(), generation=7)
-    actions = diff(first, make.observed(cloud, edge, service), make.inference_service(generation=3))
-    templates = {a.manifest["metadata"]["name"]: a.manifest["spec"]["template"] for a in actions}  # type: ignore[union-attr]
+    templates = {live.name: updated(live, first)["spec"]["template"] for live in (cloud, edge)}
     assert templates["helmets-deployment-cloud"] == first[DEPLOYMENT]["helmets-deployment-cloud"]["spec"]["template"]
     changed = templates["helmets-deployment-edge"]["metadata"]
     assert changed.pop("annotations") == {"sedna.io/roll": "7"}
     assert changed == first[DEPLOYMENT]["helmets-deployment-edge"]["spec"]["template"]["metadata"]
-
-
-def test_a_deployment_on_its_way_out_and_one_of_a_later_generation_are_left_alone() -> None:
-    manifest = make.inference_manifest(generation=2)
-    manifest["spec"]["edgeWorker"]["model"]["name"] = "big"
-    newer, older = wanted(manifest), wanted()
-    live = everything(newer)
-    assert diff(older, make.observed(*live), make.inference_service()) == []
-    leaving = everything(older, deletionTimestamp="2026-01-01T00:00:00Z")
-    assert diff(newer, make.observed(*leaving), make.inference_service(manifest)) == []
-
-
-def test_nothing_is_created_while_the_service_is_being_deleted() -> None:
-    manifest = make.inference_manifest()
-    manifest["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    assert diff(wanted(manifest), make.observed(), make.inference_service(manifest)) == []
 
 
 def test_somebody_elses_deployment_under_our_name_is_told_and_left_alone() -> None:
@@ -251,32 +216,18 @@ def test_somebody_elses_deployment_under_our_name_is_told_and_left_alone() -> No
     foreign = make.live(children[DEPLOYMENT]["helmets-deployment-edge"], ownerReferences=[])
     live = [child for child in everything(children) if child.name != foreign.name]
     seen = make.observed(*live, taken={(DEPLOYMENT, foreign.name): foreign})
-    assert diff(children, seen, make.inference_service()) == []
-    assert [problem.reason for problem in names_taken(children, seen, make.inference_service())] == ["NameTaken"]
+    assert foreign.name not in naming.children(children, seen)[DEPLOYMENT]
+    assert [problem.reason for problem in naming.names_taken(children, seen, make.inference_service())] == ["NameTaken"]
 
 
-def test_limits_make_change_and_unmake_an_autoscaler() -> None:
+def test_limits_become_an_autoscaler_of_the_deployment() -> None:
     manifest = make.inference_manifest()
     manifest["spec"]["cloudWorker"]["hpa"] = {"maxReplicas": 3, "metrics": [{"type": "Resource"}]}
-    service, children = make.inference_service(manifest), wanted(manifest)
-    others = everything(children)
-    (create,) = diff(children, make.observed(*others), service)
-    assert isinstance(create, Create)
-    assert create.kind == AUTOSCALER
-    assert create.manifest["metadata"]["name"] == "hpa-helmets-deployment-cloud"
-    assert create.manifest["spec"] == {
+    assert wanted(manifest)[AUTOSCALER]["hpa-helmets-deployment-cloud"]["spec"] == {
         "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "helmets-deployment-cloud"},
         "maxReplicas": 3,
         "metrics": [{"type": "Resource"}],
     }
-    live = make.live(create.manifest, version=4)
-    assert diff(children, make.observed(*others, live), service) == []
-    manifest["spec"]["cloudWorker"]["hpa"]["maxReplicas"] = 5
-    (replace,) = diff(wanted(manifest), make.observed(*others, live), make.inference_service(manifest))
-    assert isinstance(replace, Replace)
-    assert (replace.manifest["metadata"]["resourceVersion"], replace.manifest["spec"]["maxReplicas"]) == ("4", 5)
-    (delete,) = diff(wanted(), make.observed(*others, live), make.inference_service())
-    assert delete == Delete(AUTOSCALER, live.key, live.uid, "the spec no longer has limits for this worker")
 
 
 # What its status says
@@ -416,9 +367,3 @@ def test_metrics_and_conditions_of_others_are_not_touched() -> None:
     change = state(*everything(wanted(), status=AVAILABLE)[:2], job=job)
     assert "metrics" not in change.fields
     assert others[0] in change.conditions
-
-
-def test_services_are_kept_right_too() -> None:
-    children = wanted()
-    live = everything(children)[:2]
-    assert names(diff(children, make.observed(*live), make.inference_service())) == [("Create", "helmets-cloud")]

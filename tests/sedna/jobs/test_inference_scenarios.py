@@ -318,7 +318,7 @@ def test_an_edge_worker_waits_for_an_old_pod_that_the_cache_receives_during_the_
         ("create", "Deployment", EDGE),
         ("create", "Service", "helmets-cloud"),
         ("create", "HorizontalPodAutoscaler", f"hpa-{CLOUD}"),
-        ("replace", "Deployment", EDGE),
+        ("patch", "Deployment", EDGE),
     ],
 )
 def test_a_child_that_is_refused_is_told_and_written_within_a_minute_after_the_policy_is_corrected(

@@ -132,6 +132,8 @@ def used() -> Iterator[set[Use]]:
         use = use_of(trace.method, trace.url)
         if use is not None:
             uses.add(use)
+            if trace.status == 201:  # an apply that creates needs this permission too
+                uses.add(("create", *use[1:]))
 
     nodes = ["cloud", "edge-0", "edge-1"]
     with LocalCluster(nodes=nodes) as cluster, Client.from_kubeconfig(cluster.kubeconfig, on_request=note) as client:
@@ -162,6 +164,7 @@ def test_the_manager_may_do_what_it_does_and_nothing_else(used: set[Use]) -> Non
     # Whether a name that is taken has to be looked up, an event is told again, and what streams a list, depends on who
     # is faster.
     looked_up = {("get", "", "services"), ("get", "", "pods"), ("get", "apps", "deployments")}
+    looked_up.add(("get", "autoscaling", "horizontalpodautoscalers"))
     after_conflicts = {("get", "sedna.io", "datasets"), ("get", "sedna.io", "models")}
     by_chance = {*looked_up, *after_conflicts, ("patch", "", "events")}
     lists = {use for use in allowed() if use[0] == "list"}

@@ -17,11 +17,8 @@ from informers.errors import (
     InvalidError,
     RequestTimeout,
 )
-from pysedna.sedna.jobs.children.problems import REJECTED, Problem
-from pysedna.sedna.jobs.reconcile.executor import STATUS, FailedWrites
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
-from workqueue.testing import FakeClock
 
 WEBHOOK = 'failed calling webhook "policy.example.com": connection refused'
 
@@ -49,23 +46,6 @@ class Refusing:
 
 def warnings(scene: FederatedScene) -> list[str]:
     return [event.message for event in scene.recorder.events if event.type == "Warning"]
-
-
-def test_a_failed_write_waits_twice_as_long_each_time_up_to_a_minute() -> None:
-    failed = FailedWrites(("uid", 1), FakeClock())
-    delays = []
-    for _ in range(8):
-        failed.record_failures({STATUS: None})
-        delays.append(failed.retry_after([STATUS]))
-    assert delays == [1, 2, 4, 8, 16, 32, 60, 60]
-
-
-def test_a_message_with_a_very_long_word_does_not_block_the_manager() -> None:
-    """With quadratic work this would take hours."""
-    failed = FailedWrites(("uid", 1), FakeClock())
-    refusal = Problem(REJECTED, f'Invalid value: "{"a" * 1_000_000}"')
-    failed.record_failures({STATUS: refusal})
-    assert failed.problems([STATUS]) == [refusal]
 
 
 @pytest.mark.parametrize("error", [BadRequestError, ForbiddenError, InvalidError, InternalError, RequestTimeout])
@@ -136,6 +116,25 @@ def test_a_refused_write_keeps_no_other_worker_from_being_replaced(scene: Federa
     assert sorted(scene.pods()) == NAMES
 
 
+def test_a_refused_deletion_is_reported_and_retried_with_backoff(running: FederatedScene) -> None:
+    refusing = Refusing(running, world.POD, ForbiddenError, "delete")
+    running.edit("16")
+    running.pass_time(600)
+    assert refusing.attempts <= 3 * 16
+    assert "cannot delete Pod defects-train-0: denied by policy" in running.condition("Pending")["message"]
+    refusing.stop()
+    running.pass_time(60)
+    assert [running.environment(name, "batch_size") for name in NAMES[1:]] == ["16", "16"]
+    assert running.condition("Pending")["status"] == "False"
+
+
+def test_a_worker_comes_back_at_once_however_often_it_is_deleted(running: FederatedScene) -> None:
+    for _ in range(12):
+        running.cluster.delete(world.POD, NAMES[1], grace=0)
+        running.pass_time(0)
+        assert sorted(running.pods()) == NAMES
+
+
 def test_a_job_whose_workers_run_says_that_its_service_is_refused(scene: FederatedScene) -> None:
     refusing = Refusing(scene, world.SERVICE, ForbiddenError)
     scene.job()
@@ -187,20 +186,12 @@ def test_a_message_that_is_too_long_for_the_status_is_shortened_and_told_once(sc
     assert len(warnings(scene)) == 1
 
 
-def test_workers_whose_labels_a_webhook_removes_are_replaced_with_backoff(
-    scene: FederatedScene, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    create = world.Resource.create
-
-    def create_without_hash(resource: Any, manifest: Any) -> Any:
-        metadata = manifest["metadata"]
-        kept = {key: value for key, value in metadata["labels"].items() if not key.endswith("/spec-hash")}
-        return create(resource, {**manifest, "metadata": {**metadata, "labels": kept}})
-
-    with monkeypatch.context() as webhook:
-        webhook.setattr(world.Resource, "create", create_without_hash)
-        scene.job()
-        scene.pass_time(600)
+def test_workers_whose_labels_a_webhook_removes_are_replaced_with_backoff(scene: FederatedScene) -> None:
+    label = "federatedlearningjob.sedna.io/spec-hash"
+    scene.manager.client.admit = lambda manifest: manifest["metadata"]["labels"].pop(label, None)
+    scene.job()
+    scene.pass_time(600)
+    scene.manager.client.admit = lambda manifest: None
     assert len([write for write in scene.manager.client.writes if write[:2] == ("create", "Pod")]) <= 3 * 16
     assert "has removed or changed the labels" in scene.condition("Pending")["message"]
     scene.pass_time(60)

@@ -187,6 +187,18 @@ def test_restarts_under_sedna_do_not_fail_the_job(switch: Switch) -> None:
 
 
 @pytest.mark.parametrize("kind", [FEDERATED])
+def test_a_worker_that_reaches_the_cache_during_a_reconcile_is_not_pruned(switch: Switch) -> None:
+    switch.cluster.delete(world.MODEL, "model")  # so that no other worker is created
+    switch.cluster.delete(world.POD, "a-aggregation-zzzzz", grace=0)
+    switch.manager.pull_all()
+    switch.manager.begin()
+    late = switch.upstream.pod("aggregation", switch.upstream.spec["aggregationWorker"])
+    switch.manager.pull(world.POD)
+    switch.settle()
+    assert late in switch.pods()
+
+
+@pytest.mark.parametrize("kind", [FEDERATED])
 def test_a_refused_adoption_is_reported_and_costs_no_worker(switch: Switch) -> None:
     switch.manager.fault = lambda verb, kind, key: ForbiddenError("no") if (verb, kind[1]) == ("patch", "Pod") else None
     world.pass_time(switch.cluster, switch.manager, 5)

@@ -7,23 +7,26 @@ are delivered when the test says so, watches can be lost, and managers take turn
 
 from __future__ import annotations
 
+import json
 import math
 import threading
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, cast
 
-from informers import Event, EventType, Indexer, Lister, Object, ObjectKey
+from informers import Client, Event, EventType, Indexer, Lister, Object, ObjectKey
 from informers.cache.event import Reason
-from informers.errors import ExpiredError, InformersError, KindNotFoundError
-from informers.objects.models import as_kind
-from pysedna.controller.reconcile.predicates import owners
-from pysedna.controller.reconcile.references import NamedBy
-from pysedna.controller.reconcile.watches import Watch, event_handler, own_key
+from informers.cache.failure import FailureKind
+from informers.errors import ExpiredError, InformersError
+from informers.rest.request import Request
+from pysedna.controller import Cancelled, Manager
+from pysedna.controller.reconcile.controller import stepping
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing import FakeClient
+from pysedna.testing.fake_client import backend_of
 from workqueue import MonotonicClock
 from workqueue.testing import FakeClock
 
@@ -188,65 +191,64 @@ class Cluster:
         return bool(old)
 
 
-class Client:
-    """A manager's way to the server. `before(verb, kind, key)` runs ahead of each call; writes are kept in `writes`."""
+class Connection:
+    """A manager's way to the server. `before(verb, kind, key)` runs ahead of each call; writes are kept in `writes`.
+
+    A list counts as "get". An apply counts as "create" if the object must not exist yet, and otherwise as "patch".
+    """
 
     def __init__(self, cluster: Cluster, before: Callable[[str, Kind, ObjectKey], None]) -> None:
-        self._cluster = cluster
-        self._before = before
+        self._server, self._before = backend_of(cluster.api), before
         self.writes: list[tuple[str, str, str]] = []
+        self.admit: Callable[[dict[str, Any]], object] = lambda manifest: None  # a mutating webhook for creations
 
-    def resource(self, api_version: tuple[str, str] | str, kind: str | None = None) -> Resource:
-        return Resource(self._cluster.api.resource(api_version, kind), self._hook, as_kind(api_version, kind))
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._server, name)
 
-    def _hook(self, verb: str, kind: Kind, key: ObjectKey) -> None:
-        self._before(verb, kind, key)
+    def call(self, request: Request, timeout: float | None) -> bytes:
+        verb = "patch" if request.method == "PATCH" else request.method.lower()
+        body = json.loads(request.body or b"{}")
+        if "apply" in request.content_type and body["metadata"]["resourceVersion"] == "1":
+            self.admit(body)
+            verb, request = "create", replace(request, body=json.dumps(body).encode())
+        self._before(verb, (request.info.api_version, request.info.kind), ObjectKey(request.namespace, request.name))
         if verb != "get":
-            self.writes.append((verb, kind[1], key.name))
-
-
-class Resource:
-    """One kind at the server, as a reconcile uses it."""
-
-    def __init__(self, resource: Any, before: Callable[[str, Kind, ObjectKey], None], kind: Kind) -> None:
-        self._resource, self._before, self._kind = resource, before, kind
-
-    def get(self, key: ObjectKey) -> Any:
-        self._before("get", self._kind, key)
-        return self._resource.get(key)
-
-    def list(self, **more: Any) -> Any:
-        self._before("get", self._kind, ObjectKey(more["namespace"], ""))
-        return self._resource.list(**more)
-
-    def create(self, obj: Any) -> Any:
-        self._before("create", self._kind, Object.from_dict(obj).key)
-        return self._resource.create(obj)
-
-    def replace(self, obj: Any) -> Any:
-        self._before("replace", self._kind, Object.from_dict(obj).key)
-        return self._resource.replace(obj)
-
-    def patch(self, key: ObjectKey, patch: Any, *, subresource: str | None = None) -> Any:
-        self._before("patch", self._kind, key)
-        return self._resource.patch(key, patch, subresource=subresource)
-
-    def delete(self, key: ObjectKey, *, uid: str | None = None) -> Any:
-        self._before("delete", self._kind, key)
-        return self._resource.delete(key, uid=uid)
+            self.writes.append((verb, request.info.kind, request.name))
+        return self._server.call(request, timeout)
 
 
 class HandInformer:
-    """A cache that moves when it is told to. Fits what the wiring asks of a shared informer."""
+    """A cache that moves when it is told to. Fits what the wiring asks of a shared informer.
 
-    def __init__(self, cluster: Cluster, kind: Kind, *, metadata_only: bool) -> None:
-        self._source = cluster.api.resource(kind).list_watch(metadata_only=metadata_only)
+    A reconcile does not wait until it shows the earlier writes, so that it gets to see caches of any age.
+    """
+
+    namespaces, transform = (), None
+
+    def __init__(self, cluster: Cluster, kind: Kind, unserved: set[Kind], *, metadata_only: bool) -> None:
+        self._source = cluster.api.resource(kind).list_watch(metadata_only=metadata_only, managed_fields=True)
+        self._kind, self._unserved = kind, unserved
         self.indexer = Indexer()
         self.lister = Lister(self.indexer)
         self.add_index = self.indexer.add_index
         self.handlers: list[Callable[[Event], None]] = []
         self._version = ""
         self.relist()
+
+    def is_current(self, *arguments: Any) -> bool:
+        return True
+
+    has_synced = has_listed_since = wait_for = wait_for_deletion = is_current
+
+    def status(self) -> Any:
+        failure = FailureKind.NOT_FOUND.value if self._kind in self._unserved else ""
+        return SimpleNamespace(sources=[SimpleNamespace(failure=failure)], unreadable=0)
+
+    def add_event_handler(self, *, on_event: Callable[[Event], None]) -> Any:
+        self.handlers.append(on_event)
+        for obj in self.indexer.list():
+            on_event(Event(EventType.ADD, None, obj, Reason.INITIAL))
+        return SimpleNamespace(remove=lambda: None)
 
     def relist(self) -> None:
         """A new list and watch: what happened in between shows as differences only."""
@@ -289,16 +291,14 @@ class HandInformer:
 class Factory:
     """Fits what the wiring asks of a factory of informers."""
 
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
+    def __init__(self, cluster: Cluster, unserved: set[Kind]) -> None:
+        self._cluster, self._unserved = cluster, unserved
         self.all: dict[tuple[Kind, bool], HandInformer] = {}
 
-    def informer(
-        self, api_version: tuple[str, str] | str, kind: str | None = None, *, metadata_only: bool = False
-    ) -> HandInformer:
-        key = (as_kind(api_version, kind), metadata_only)
+    def informer(self, kind: Kind, *, metadata_only: bool = False, **options: Any) -> HandInformer:
+        key = (kind, metadata_only)
         if key not in self.all:
-            self.all[key] = HandInformer(self._cluster, key[0], metadata_only=metadata_only)
+            self.all[key] = HandInformer(self._cluster, kind, self._unserved, metadata_only=metadata_only)
         return self.all[key]
 
 
@@ -307,7 +307,7 @@ class Crash(BaseException):
 
 
 class HandManager:
-    """A manager whose caches and reconciles are moved by hand. Fits what the wiring asks of a manager.
+    """A manager whose caches and reconciles are moved by hand.
 
     `queue` holds the time at which each key is due. Running a key that is not due yet moves the clock to that time.
     """
@@ -316,7 +316,7 @@ class HandManager:
         self, cluster: Cluster, setups: Sequence[Callable[..., Any]], *, recorder: Any, sink: Any = None
     ) -> None:
         self.cluster, self._setups, self._recorder, self._sink = cluster, setups, recorder, sink
-        self.client = Client(cluster, self._wait_for_turn)
+        self.client = Connection(cluster, self._wait_for_turn)
         self.errors: list[Exception] = []
         self.reconciles = 0
         self.running: Turn | None = None
@@ -329,48 +329,25 @@ class HandManager:
     def restart(self) -> None:
         """A new process: nothing is remembered."""
         self.kill()
-        self.informers = Factory(self.cluster)
+        self.informers = Factory(self.cluster, self.unserved)
         self.queue: dict[tuple[str, ObjectKey], float] = {}
-        self._reconcilers: dict[str, Any] = {}
+        manager: Any = Manager(Client(cast(Any, self.client), compress=False), name="test", http=None, clock=self.clock)
+        manager.informers, manager.recorder = self.informers, lambda component: self._recorder
         for setup in self._setups:
-            setup(self, options=JobOptions(), sink=self._sink)
+            setup(manager, options=JobOptions(), sink=self._sink)
+        self._reconcilers: dict[str, Callable[[ObjectKey], object]] = {}
+        self._workers = ExitStack()
+        for controller in manager.controllers():
+            controller.queue = self._queue_of(controller.name)
+            self._reconcilers[controller.name] = self._workers.enter_context(stepping(controller))
 
-    # What the wiring calls
+    def _queue_of(self, name: str) -> Any:
+        """Fits what a controller asks of its queue. A key that has failed is due at once."""
 
-    def recorder(self, component: str) -> Any:
-        return self._recorder
+        def add(key: ObjectKey, delay: float = 0.0, priority: int | None = None) -> None:
+            self._add(name, key, delay)
 
-    def permit(self, *arguments: Any, **options: Any) -> None:
-        pass
-
-    def controller(
-        self,
-        name: str,
-        kind: Kind,
-        reconcile: Any,
-        *,
-        owns: Iterable[Kind] = (),
-        watches: Iterable[Watch],
-        event_delay: Callable[[ObjectKey, Event], float] = lambda key, event: 0.0,
-        **options: Any,
-    ) -> None:
-        listers: dict[Kind, Lister] = {}
-        context = SimpleNamespace(client=self.client, lister=listers.__getitem__)
-        self._reconcilers[name] = lambda key: getattr(reconcile, "reconcile", reconcile)(key, context)
-        for watch in [Watch(kind, own_key), *(Watch(child, owners(kind)) for child in owns), *watches]:
-            informer = self.informers.informer(watch.kind, metadata_only=watch.metadata_only)
-            listers.setdefault(watch.kind, informer.lister)
-            if isinstance(watch.map, NamedBy):
-                watch = replace(watch, map=watch.map.bind(self.informers.informer(kind), Object))
-            informer.handlers.append(self._handler(name, watch, event_delay))
-            for obj in informer.indexer.list():
-                informer.handlers[-1](Event(EventType.ADD, None, obj, Reason.INITIAL))
-
-    def _handler(self, name: str, watch: Watch, delay: Callable[[ObjectKey, Event], float]) -> Callable[[Event], None]:
-        def enqueue(key: ObjectKey, event: Event) -> None:
-            self._add(name, key, delay(key, event))
-
-        return event_handler(watch, enqueue)
+        return SimpleNamespace(add=add, add_after=add, add_rate_limited=add, forget=id, priority=lambda key: 0)
 
     def _add(self, name: str, key: ObjectKey, delay: float) -> None:
         """Queue a key. As in a `WorkQueue`, the earlier time counts."""
@@ -441,8 +418,6 @@ class HandManager:
     def _wait_for_turn(self, verb: str, kind: Kind, key: ObjectKey) -> None:
         if self.running is not None:
             self.running.pause()
-        if kind in self.unserved:
-            raise KindNotFoundError(f"the server does not serve {kind}")
         if self.fail_next is not None and verb != "get":
             error, self.fail_next = self.fail_next, None
             raise error
@@ -452,14 +427,9 @@ class HandManager:
 
     def _reconcile(self, name: str, key: ObjectKey) -> None:
         self.reconciles += 1
-        try:
-            result = self._reconcilers[name](key)
-        except Exception as error:  # noqa: BLE001 - the controller would log it and try again
-            self.errors.append(error)
-            self.queue[name, key] = self.clock.now()
-        else:
-            if result is not None:
-                self._add(name, key, result.requeue_after)
+        outcome = self._reconcilers[name](key)
+        if isinstance(outcome, Exception) and not isinstance(outcome, Cancelled):
+            self.errors.append(outcome)
 
 
 class Turn:

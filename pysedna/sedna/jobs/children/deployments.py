@@ -42,13 +42,19 @@ def deployment(
     }
 
 
-def update(live: Object, desired: Mapping[str, Any]) -> dict[str, Any]:
-    """The live Deployment with the desired template, strategy and replicas.
+def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
+    """The live Deployment with the desired replicas and, unless it has the desired hash, template and strategy.
 
-    The selector (which is immutable), the labels and annotations of others and the resourceVersion are kept.
+    The selector, which is immutable, and what others have added outside the template are kept.
     """
+    wanted, count = desired["metadata"], desired["spec"].get("replicas", replicas(live))
+    is_current = template_hash(live, kind) == wanted["labels"][labels.hash_label(kind)]
+    if is_current and count == replicas(live):
+        return live
     result: dict[str, Any] = live.to_dict()
-    metadata, wanted = result["metadata"], desired["metadata"]
+    result["spec"]["replicas"], metadata = count, result["metadata"]
+    if is_current:
+        return result
     metadata["labels"] = {**(metadata.get("labels") or {}), **wanted["labels"]}
     metadata["annotations"] = {**(metadata.get("annotations") or {}), **wanted["annotations"]}
     spec, strategy = result["spec"], desired["spec"]["strategy"]
@@ -57,8 +63,6 @@ def update(live: Object, desired: Mapping[str, Any]) -> dict[str, Any]:
         spec["template"] = _as_new_revision(spec["template"], live)
     if (spec.get("strategy") or {}).get("type") != strategy["type"]:
         spec["strategy"] = strategy
-    spec["replicas"] = desired["spec"].get("replicas", replicas(live))
-    result.pop("status", None)
     return result
 
 
@@ -70,15 +74,6 @@ def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dic
     if recreate:
         result["spec"]["strategy"] = {"type": "Recreate"}
     return result
-
-
-def scale(live: Object, desired: Mapping[str, Any]) -> dict[str, Any] | None:
-    """The live Deployment with the desired number of replicas; None if it has that, or none is desired."""
-    wanted = desired["spec"].get("replicas")
-    if wanted is None or wanted == replicas(live):
-        return None
-    body: dict[str, Any] = live.to_dict()
-    return {**body, "spec": {**body["spec"], "replicas": wanted}}
 
 
 def is_recreated(deployment: Mapping[str, Any]) -> bool:
@@ -154,6 +149,6 @@ def autoscaler(job: Job[Any], worker_type: str, deployment: str, scaling: Horizo
     return {
         "apiVersion": "autoscaling/v2",
         "kind": "HorizontalPodAutoscaler",
-        "metadata": labels.metadata(job, names.autoscaler_name(deployment), own_labels),
+        "metadata": {"name": names.autoscaler_name(deployment), "labels": own_labels},
         "spec": {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": deployment}, **limits},
     }

@@ -22,10 +22,7 @@ RETRIES = 6  # the default of Kubernetes
 
 @dataclass(frozen=True, slots=True)
 class Job(Generic[S]):
-    """One object of a Sedna kind.
-
-    `newest`: the server has confirmed, after the children were observed, that there is no later generation.
-    """
+    """One object of a Sedna kind."""
 
     object: Object
     kind: str
@@ -33,11 +30,9 @@ class Job(Generic[S]):
     name: str
     uid: str
     generation: int
-    deleting: bool
     annotations: Mapping[str, str]
     spec: S
     status: Mapping[str, Any]
-    newest: bool = False
 
     @property
     def conditions(self) -> Sequence[Mapping[str, Any]]:
@@ -60,7 +55,6 @@ def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:
         name=obj.name,
         uid=obj.uid,
         generation=obj.generation,
-        deleting=obj.deletion_timestamp is not None,
         annotations=obj.annotations,
         spec=decoded,
         status=body.get("status") or {},

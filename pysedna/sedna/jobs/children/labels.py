@@ -1,4 +1,4 @@
-"""The metadata of children: labels, the spec hash, annotations and the owner.
+"""The metadata of children: labels, the spec hash and annotations.
 
 The labels with the job's name and uid and the worker's type are upstream's; they select the pods of a worker. Added are
 the hash of the spec parts that shape the child (see `spec_hash`) and the generation of the job for which it was made.
@@ -19,7 +19,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from informers import Object
-from pysedna.controller import owner_reference
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs.children.job import Job
 
@@ -83,13 +82,12 @@ def is_selected(child: Object, job: Job[Any], worker_type: str) -> bool:
 def metadata(
     job: Job[Any], name: str, own_labels: Mapping[str, str], annotations: Mapping[str, str] | None = None
 ) -> dict[str, Any]:
-    """The metadata of a child of this job. An annotation says for which generation of the job it was made."""
+    """The metadata of a pod or Deployment. An annotation says for which generation of the job it was made."""
     return {
         "name": name,
         "namespace": job.namespace,
         "labels": dict(own_labels),
         "annotations": {**(annotations or {}), GENERATION: str(job.generation)},
-        "ownerReferences": [owner_reference(job.object)],
     }
 
 

@@ -15,6 +15,8 @@ from pysedna.sedna.jobs.children.environment import Variable, merge_variables
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.storage import Storage
 
+_KEEP = ("pysedna.io/keep", "helm.sh/resource-policy")  # such a pod would be neither replaced nor deleted with its job
+
 
 def with_defaults(
     template: Mapping[str, Any], *, restart_policy: str | None = None, host_network: bool = False
@@ -56,10 +58,11 @@ def pod_template(
 def bare_pod(job: Job[Any], name: str, template: Mapping[str, Any]) -> dict[str, Any]:
     """A pod of this job made from a finished pod template."""
     metadata = template["metadata"]
+    annotations = {name: value for name, value in metadata.get("annotations", {}).items() if name not in _KEEP}
     return {
         "apiVersion": "v1",
         "kind": "Pod",
-        "metadata": {**metadata, **labels.metadata(job, name, metadata["labels"], metadata.get("annotations"))},
+        "metadata": {**metadata, **labels.metadata(job, name, metadata["labels"], annotations)},
         "spec": template["spec"],
     }
 

@@ -8,6 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from informers.errors import ApiError, BadRequestError, ForbiddenError, InvalidError
+from pysedna.controller import OwnershipConflict, Refusal
+
 INVALID_SPEC = "InvalidSpec"
 NO_TRAINING_WORKERS = "NoTrainingWorkers"
 NAME_TOO_LONG = "NameTooLong"
@@ -45,3 +48,22 @@ def combine(results: Iterable[Problem | None]) -> Problem | None:
         return None
     messages = list(dict.fromkeys(problem.message for problem in problems))
     return Problem(problems[0].reason, "; ".join(messages))
+
+
+def of_refusal(refusal: Refusal) -> Problem | None:
+    """What the status says about a write that has failed. A single failure of the server is not worth reporting."""
+    error = refusal.error
+    if isinstance(error, OwnershipConflict):
+        return Problem(NAME_TAKEN, str(error))
+    if isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating"):
+        return None  # the job is deleted with it
+    is_rejected = isinstance(error, ForbiddenError | InvalidError | BadRequestError)
+    detail = error.message if isinstance(error, ApiError) else str(error)
+    message = f"cannot {refusal.verb} {refusal.kind} {refusal.key.name}: {detail}"
+    return Problem(REJECTED if is_rejected else SERVER_ERROR, message) if is_rejected or refusal.persistent else None
+
+
+def no_autoscaling(names: Iterable[str]) -> Problem | None:
+    """The problem of autoscalers on a cluster that has none."""
+    detail = "the cluster does not serve autoscaling/v2; remove hpa"
+    return combine(Problem(AUTOSCALING_UNAVAILABLE, f"cannot create {name}: {detail}") for name in names)

@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+import msgspec
+
 from informers import Object
 from informers.kinds import SECRET, GroupVersionKind
 from informers.redaction import redact_url
 from pysedna.sedna.api import Dataset, Model
 from pysedna.sedna.api.common import DATASET, MODEL
-from pysedna.sedna.api.errors import InvalidResource
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
 from pysedna.sedna.jobs.children.problems import Problem
@@ -71,16 +72,16 @@ def resolve(
 def read_model(obj: Object) -> Model | Problem:
     """Decode a stored Model."""
     try:
-        return Model.from_dict(obj.to_dict())
-    except InvalidResource as error:
+        return msgspec.convert(obj.to_dict(), Model)
+    except msgspec.ValidationError as error:
         return Problem(problems.MODEL_INVALID, f"Model {obj.name} is invalid: {error}")
 
 
 def read_dataset(obj: Object) -> Dataset | Problem:
     """Decode a stored Dataset."""
     try:
-        return Dataset.from_dict(obj.to_dict())
-    except InvalidResource as error:
+        return msgspec.convert(obj.to_dict(), Dataset)
+    except msgspec.ValidationError as error:
         return Problem(problems.DATASET_INVALID, f"Dataset {obj.name} is invalid: {error}")
 
 

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import Any
 
-from informers import Object
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job
 
@@ -13,36 +11,14 @@ PORT_NAME = "tcp-0"  # EdgeMesh needs `<protocol>-<suffix>`
 
 
 def service(job: Job[Any], worker_type: str, port: int) -> dict[str, Any]:
-    """The Service of the workers of one type."""
+    """The Service of the workers of one type. Its `type` is left to the user."""
     selector = labels.selector(job, worker_type)
     return {
         "apiVersion": "v1",
         "kind": "Service",
-        "metadata": labels.metadata(job, names.service_name(job.name, worker_type), selector),
+        "metadata": {"name": names.service_name(job.name, worker_type), "labels": selector},
         "spec": {
-            "type": "ClusterIP",
             "selector": selector,
             "ports": [{"name": PORT_NAME, "protocol": "TCP", "port": port, "targetPort": port}],
         },
     }
-
-
-def repair(live: Object, desired: Mapping[str, Any]) -> dict[str, Any] | None:
-    """The merge patch that makes a Service select its workers again; None if it does.
-
-    Only the selector and the ports are compared. Other fields belong to the cluster and to the user.
-    """
-    spec, wanted = live.get("spec") or {}, desired["spec"]
-    patch: dict[str, Any] = {}
-    selector = spec.get("selector") or {}
-    if selector != wanted["selector"]:
-        patch["selector"] = {**dict.fromkeys(selector), **wanted["selector"]}
-    if not _same_ports(spec.get("ports") or (), wanted["ports"]):
-        patch["ports"] = wanted["ports"]
-    return {"metadata": {"resourceVersion": live.resource_version}, "spec": patch} if patch else None
-
-
-def _same_ports(live: Any, wanted: list[dict[str, Any]]) -> bool:
-    return len(live) == len(wanted) and all(
-        all(have.get(name) == value for name, value in want.items()) for have, want in zip(live, wanted, strict=True)
-    )

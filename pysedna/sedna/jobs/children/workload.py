@@ -56,12 +56,14 @@ def workload_name(job: Job[Any], worker: Worker, kind: GroupVersionKind) -> str:
 
 
 def child_names(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind) -> list[tuple[GroupVersionKind, str]]:
-    """Kind and name of each child that the job has or will have, apart from autoscalers. `kind`: what runs a worker."""
+    """Kind and name of each child that the job has or will have. `kind`: what runs a worker."""
     result: list[tuple[GroupVersionKind, str]] = []
     for worker in workers:
         result.append((kind, workload_name(job, worker, kind)))
         if worker.port is not None:
             result.append((SERVICE, names.service_name(job.name, worker.type)))
+        if worker.autoscaling is not None:
+            result.append((AUTOSCALER, names.autoscaler_name(workload_name(job, worker, kind))))
     return result
 
 

@@ -15,9 +15,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from informers import Client, Lister, Object, ObjectKey
-from informers.kinds import POD, SECRET, GroupVersionKind
-from pysedna.controller import Context, Controller, EventRecorder, Manager, Result, Watch, rfc3339
+from informers import Client, Object, ObjectKey
+from informers.kinds import POD, GroupVersionKind
+from pysedna.controller import Context, Controller, Manager, Result, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
 from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge import EdgeObject, EdgeSink, Key, edge_dataset, stages
@@ -35,11 +35,10 @@ from pysedna.sedna.jobs.learning.checks import check_references, check_results
 from pysedna.sedna.jobs.learning.lifecycle import NOT_SENT, round_inputs, with_problem
 from pysedna.sedna.jobs.learning.rounds import is_based_on
 from pysedna.sedna.jobs.learning.workers import INFERENCE
-from pysedna.sedna.jobs.reconcile import indexes
+from pysedna.sedna.jobs.reconcile.conditions import StatusChange, update_status
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
-from pysedna.sedna.jobs.reconcile.status import StatusChange, write_status
-from workqueue import Clock
+from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
 
 ANSWER_SECONDS = 90.0  # a local controller answers within 10 s, after a rehearsal within 35 s
 HOT_UPDATE_SECONDS = 600.0  # for an inference worker to load a new model, after it has noticed it
@@ -74,63 +73,44 @@ def add_learning_controllers(
     manager.permit(MODEL, "patch", subresource="status")  # when a job deploys a new version
     if sink is None:
         return controller
-    name = kind.name
-    caches = {of: manager.informers.informer(of) for of in (kind.resource, MODEL, DATASET, POD)}
-    secrets = manager.informers.informer(SECRET, metadata_only=True)
-    listers = {**{of: cache.lister for of, cache in caches.items()}, SECRET: secrets.lister}
-    jobs, holders = listers[kind.resource], {of: listers[of] for of in (MODEL, DATASET)}
-    manager.controller(
-        f"edge-{name.lower()}",
+    claims = LearningClaims(manager, kind, options if options is not None else JobOptions(), sink)
+    manager.reconciler(
         kind.resource,
-        LearningClaims(
-            kind,
-            listers,
-            manager.recorder(f"{name.lower()}-controller"),
-            sink,
-            options=options if options is not None else JobOptions(),
-            clock=manager.clock,
-            now=time.time,
-        ),
-        watches=[
-            *(Watch(of, indexes.to_jobs(name, jobs, of)) for of in holders),
-            Watch(POD, indexes.to_job_of_label(name)),
-            Watch(SECRET, indexes.to_jobs_of_secret(name, jobs, holders), metadata_only=True),
-        ],
+        claims.reconcile,
+        name=f"edge-{kind.name.lower()}",
+        report_status=False,
+        forget=claims.forget,
+        watches=watches_of(kind, claims.options),
     )
     return controller
 
 
 class LearningClaims:
-    """Claims what nodes need to know of the jobs of one kind. `now` gives the Unix time."""
+    """Claims what nodes need to know of the jobs of one kind."""
 
-    def __init__(
-        self,
-        kind: JobKind[Any],
-        listers: Mapping[GroupVersionKind, Lister],
-        recorder: EventRecorder,
-        sink: EdgeSink,
-        *,
-        options: JobOptions,
-        clock: Clock,
-        now: Callable[[], float],
-    ) -> None:
-        self._kind, self._listers, self._recorder, self._sink = kind, listers, recorder, sink
-        self._options, self._clock, self._now = options, clock, now
+    def __init__(self, manager: Manager, kind: JobKind[Any], options: JobOptions, sink: EdgeSink) -> None:
+        self.options, self._kind, self._sink, self._clock = options, kind, sink, manager.clock
+        self._by_job, self._recorder = ByJob(manager, kind), manager.recorder(f"{kind.name.lower()}-controller")
         self._timers: dict[ObjectKey, _Timer] = {}
 
-    def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
+    def forget(self, key: ObjectKey) -> None:
+        """Let the nodes forget a job."""
+        self._timers.pop(key, None)
+        self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
+
+    def reconcile(self, obj: dict[str, Any], context: Context) -> Result | None:
         """State which nodes have to know a job, unless its state is about to change."""
-        timer = self._timers.pop(key, None)  # it goes on only if this reconcile gets to the end
-        seen = self._listers[self._kind.resource].get(key)
-        job = read_job(seen, self._kind.spec) if seen is not None else None
-        if seen is None or not isinstance(job, Job):
-            self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
+        seen = Object.from_dict(obj)
+        timer = self._timers.pop(seen.key, None)  # it goes on only if this reconcile gets to the end
+        job = read_job(seen, self._kind.spec)
+        if not isinstance(job, Job):
+            self.forget(seen.key)
             return None
-        if job.deleting or not job.conditions:
+        if not job.conditions:
             return None
-        workers = self._kind.workers(job, self._options)
-        find = functools.cache(functools.partial(self._find, job))  # once each, because they may be deleted meanwhile
-        found = resolve(inputs_of(workers), find, self._options.host_paths)
+        workers = self._kind.workers(job, self.options)
+        find = functools.cache(functools.partial(self._find, context, job))  # once each: they may be deleted meanwhile
+        found = resolve(inputs_of(workers), find, self.options.host_paths)
         if self._kind.check(job) or check_references(job, workers, found):
             self._sink.claim(Key.of(seen), {})
             return None
@@ -151,8 +131,8 @@ class LearningClaims:
         expected = self._expected_report(job, found.datasets[job.spec.dataset.name])
         return None if expected is None else self._expect(job, expected, timer, context)
 
-    def _find(self, job: Job[Any], of: GroupVersionKind, name: str) -> Object | None:
-        return self._listers[of].get(ObjectKey(job.namespace, name))
+    def _find(self, context: Context, job: Job[Any], of: GroupVersionKind, name: str) -> Object | None:
+        return context.lister(of).get(ObjectKey(job.namespace, name))
 
     def _wanted(
         self,
@@ -164,7 +144,7 @@ class LearningClaims:
         """The objects for each node."""
         named = references(inputs_of(workers))
         objects = [found for of, name in named if of in (MODEL, DATASET) and (found := find(of, name))]
-        root = self._options.local_controller_root
+        root = self.options.local_controller_root
         models = [edge_model(obj, credential_of(obj, client), root=root) for obj in objects if obj.kind == MODEL[1]]
         (dataset,) = (obj for obj in objects if obj.kind == DATASET[1])
         credential = credential_of(job.object, client)
@@ -186,8 +166,8 @@ class LearningClaims:
 
     def _pod(self, job: Job[Any], type: str) -> Object | None:
         """The pod of a worker. It is found by its labels, because an adopted pod has a random name."""
-        pods = self._listers[POD].by_index(indexes.owner_index(job.kind), job.uid)
-        here = (pod for pod in pods if pod.namespace == job.namespace)
+        pods = self._by_job.find(POD, job.object.key)
+        here = (pod for pod in pods if pod.controller is not None and pod.controller.uid == job.uid)
         return next((pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")), None)
 
     def _expected_report(self, job: Job[Any], dataset: Any) -> _ExpectedReport | None:
@@ -227,7 +207,7 @@ class LearningClaims:
         message = f"node {expected.node} is connected, but {expected.omission} for {expected.seconds:g} seconds"
 
         def fail(conditions: Sequence[Condition]) -> list[Condition]:
-            return put(conditions, stage, stages.FAILED, rfc3339(self._now()), reason=expected.reason, message=message)
+            return put(conditions, stage, stages.FAILED, rfc3339(time.time()), reason=expected.reason, message=message)
 
         self._write(job, fail, context)
         self._recorder.event(job.object, "Warning", expected.reason, message)
@@ -243,7 +223,7 @@ class LearningClaims:
             is_same = state(conditions) == state(job.conditions)
             return StatusChange(conditions=change(conditions) if is_same else conditions)
 
-        write_status(context.client.resource(self._kind.resource), job.object, status, self._recorder)
+        update_status(context, self._recorder, job.object, status)
 
 
 def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:

@@ -6,7 +6,7 @@ two trainers, and the logs of the last one are kept until the next one starts. `
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -16,7 +16,6 @@ from informers import Object, ObjectKey
 from informers.kinds import POD
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model, ModelStatus
-from pysedna.sedna.api.common import MODEL
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.model_metrics import status_metrics
 from pysedna.sedna.edge.stages import Condition, data_of, models_of, newest, state, with_data
@@ -42,12 +41,11 @@ from pysedna.sedna.jobs.learning import history
 from pysedna.sedna.jobs.learning.checks import check_references, check_results
 from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds_left, step
 from pysedna.sedna.jobs.learning.workers import INFERENCE
-from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusEvent, status_message
-from pysedna.sedna.jobs.reconcile.diff import Action, Patch, deletions, names_taken, pod_actions
+from pysedna.sedna.jobs.reconcile import naming
+from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusChange, StatusEvent, status_message
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
-from pysedna.sedna.jobs.reconcile.status import StatusChange
 
 NOT_SENT = "NotSentToNode"
 """The reason of a condition if a node cannot get the job. `LearningClaims` sets and removes it."""
@@ -77,21 +75,14 @@ class LearnsInRounds(Lifecycle):
         soon = [current] if current is not None and type == stages.READY else []
         wanted, problems = manifests(job, [*due, *soon], found)
         pods = observed.of(POD)
-        actions = [*_delete_past_workers(job, workloads, due, observed), *_update_model(job, found)]
-        for workload in due:
-            if workload.name in wanted[POD]:
-                own = {POD: {workload.name: pods[workload.name]} if workload.name in pods else {}}
-                actions += pod_actions(
-                    {POD: {workload.name: wanted[POD][workload.name]}}, replace(observed, owned=own), job
-                )
         failed, pause = _failed_inference(due, observed, snapshot.now)
-        actions += deletions(failed, job, "it has failed")
+        named = _pods(snapshot, due, wanted[POD], [*failed, *_past_workers(job, workloads, due, observed)])
         missing_pods = any(workload.name not in pods for workload in [*due, *soon])
         old = old_workers(observed.earlier) if missing_pods else []
         left = seconds_left(job.conditions, snapshot.now)
         requeue_after = min([wait for wait in (left, pause) if wait is not None and wait > 0], default=None)
-        waits = combine([*problems.values(), *old, *names_taken(wanted, observed, job)])
-        return Plan(actions, lacking or waits, requeue_after)
+        waits = combine([*problems.values(), *old, *naming.names_taken(wanted, observed, job)])
+        return Plan({POD: named}, lacking or waits, requeue_after, model_status=_model_status(job, found))
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         """The next step of the job, or what it waits for."""
@@ -145,6 +136,20 @@ def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedRefere
     )
 
 
+def _pods(snapshot: JobSnapshot, due: Sequence[Workload], wanted: naming.Named, old: Sequence[Object]) -> naming.Named:
+    """The pods to name: not the `old` ones, and each one that is `due` on its own."""
+    job, observed, live = snapshot.job, snapshot.observed, snapshot.observed.of(POD)
+    named: dict[str, Mapping[str, Any]] = dict(live)
+    for name in (workload.name for workload in due if workload.name in wanted):
+        named.pop(name, None)
+        named |= naming.pods({name: wanted[name]}, {name: live[name]} if name in live else {}, observed, job)
+    for pod in old:
+        named.pop(pod.name, None)
+    # Deletions come first: the library keeps an old pod for as long as a new one is refused.
+    deletes = any(name not in named and pod.deletion_timestamp is None for name, pod in live.items())
+    return {name: pod for name, pod in named.items() if name in live or not deletes}
+
+
 def _step_inputs(snapshot: JobSnapshot) -> RoundInputs:
     job, workloads, found = snapshot.job, snapshot.workloads, snapshot.references
     current, pod = _current(job, workloads), _current_pod(snapshot)
@@ -194,10 +199,10 @@ def _is_up_to_date(pod: Object, workload: Workload, job: Job[Any]) -> bool:
     return labels.spec_hash_of(pod, job.kind) == workload.spec_hash
 
 
-def _delete_past_workers(
+def _past_workers(
     job: Job[Any], workloads: Sequence[Workload], due: Sequence[Workload], observed: Observed
-) -> Sequence[Action]:
-    """Deletes pods whose stage is over.
+) -> list[Object]:
+    """The pods whose stage is over.
 
     A worker that has reported its result may take its time to end. But it must have ended before the next round, and
     its pod is deleted before the next one of the same kind starts.
@@ -208,8 +213,7 @@ def _delete_past_workers(
     next_round = type == stages.FAILED or (stage == stages.TRAIN and type in (stages.WAITING, stages.READY))
     replaced = current.name if current is not None and type == stages.READY else ""
     names = {workload.name for workload in workloads}
-    old = [pod for pod in others if pod.name == replaced or pod.name not in names or (next_round and is_active(pod))]
-    return deletions(old, job, "its stage is over")
+    return [pod for pod in others if pod.name == replaced or pod.name not in names or (next_round and is_active(pod))]
 
 
 def _deployed_model(job: Job[Any], found: ResolvedReferences) -> Model | None:
@@ -232,25 +236,24 @@ def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: Round
     return [*conditions[:-1], with_data(conditions[-1], data_of(conditions[-1]) | {"replaces": _revision(model)})]
 
 
-def _update_model(job: Job[Any], found: ResolvedReferences) -> list[Action]:
-    """Writes the metrics of a new model into the Model, while that still has the revision that was replaced.
+def _model_status(job: Job[Any], found: ResolvedReferences) -> tuple[ObjectKey, Mapping[str, Any]] | None:
+    """The patch with the metrics of a new model, while the Model still has the revision that was replaced.
 
     Timestamps cannot tell which is newer: those of the Model come from the API server and from other managers.
     """
     model, deployed = _deployed_model(job, found), newest(job.conditions, stages.DEPLOY, stages.READY)
     if model is None or deployed is None or data_of(deployed).get("replaces") != _revision(model):
-        return []
+        return None
     # The report of a deployment has the metrics of the training, so take those of the evaluation before it.
     evaluation = newest(job.conditions[: job.conditions.index(deployed)], stages.EVAL, stages.COMPLETED)
     metrics = status_metrics(next(iter(models_of(evaluation, "output")), {}).get("metrics"))
     if not metrics:
-        return []
+        return None
     patch = {
         "metadata": {"resourceVersion": model.metadata.resource_version},
         "status": {"updateTime": deployed.get("lastTransitionTime"), "metrics": metrics},
     }
-    key = ObjectKey(job.namespace, model.metadata.name)
-    return [Patch(MODEL, key, patch, f"{job.kind} {job.name} has deployed a new version", subresource="status")]
+    return ObjectKey(job.namespace, model.metadata.name), patch
 
 
 def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusEvent]:

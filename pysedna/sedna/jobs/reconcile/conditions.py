@@ -1,4 +1,4 @@
-"""The conditions of a job's status.
+"""The conditions of a job's status, and a change of that status as a value.
 
 Local controllers report in the same list, so only conditions of the types that a controller owns are changed. A
 condition that says the same as before keeps its times: each write wakes all watchers of the job. Apart from
@@ -7,12 +7,14 @@ lastTransitionTime, conditions have upstream's lastHeartbeatTime.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, Literal
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal, Self
 
+from informers import Object
 from informers.redaction import redact
 from pysedna import controller
+from pysedna.controller import Context, EventRecorder
 from pysedna.sedna.jobs.children.problems import Problem
 
 READY = "Ready"
@@ -40,6 +42,42 @@ class StatusEvent:
 
 ConditionUpdate = tuple[list[Condition], list[StatusEvent]]
 """Conditions, and the events to record with them."""
+
+
+@dataclass(frozen=True, slots=True)
+class StatusChange:
+    """What the status should say, and the events to record with it. `fields` with the value None are removed."""
+
+    fields: Mapping[str, Any] = field(default_factory=dict)
+    conditions: Sequence[Condition] = ()
+    events: Sequence[StatusEvent] = ()
+
+    def without(self, name: str) -> Self:
+        """The same change, except that this field stays as it is."""
+        return replace(self, fields={key: value for key, value in self.fields.items() if key != name})
+
+
+def update_status(
+    context: Context, recorder: EventRecorder, seen: Object, compute: Callable[[Mapping[str, Any]], StatusChange]
+) -> None:
+    """Store what `compute` makes of the latest status, and then record the events."""
+    events: list[StatusEvent] = []
+
+    def update(latest: dict[str, Any]) -> None:
+        change = compute(latest["status"])
+        events[:] = change.events
+        latest["status"] = {**latest["status"], **change.fields, "conditions": [*change.conditions]}
+
+    if context.update_status(update):
+        for event in events:
+            recorder.event(seen, event.type, event.reason, event.message)
+
+
+def problem_fields(problem: Problem | None) -> dict[str, Any]:
+    """The fields that say why a job does not run; they are removed when it does."""
+    if problem is None:
+        return {"reason": None, "message": None}
+    return {"reason": problem.reason, "message": status_message(problem.message)}
 
 
 def find(conditions: Sequence[Condition], type: str) -> Condition | None:

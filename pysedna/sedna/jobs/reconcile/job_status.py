@@ -39,15 +39,16 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     RUNNING,
     SPEC_CHANGED,
     Condition,
+    StatusChange,
     StatusEvent,
     clear,
     find,
     is_true,
     pending,
+    problem_fields,
     set_condition,
 )
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
-from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields
 from workqueue.rate_limiters import exponential_delay
 
 FIRST_DELAY = 10.0  # seconds; as Kubernetes waits between the pods of a Job

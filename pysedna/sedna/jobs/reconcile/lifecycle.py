@@ -3,36 +3,50 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any
 
-from informers.kinds import DEPLOYMENT, POD, GroupVersionKind
+from informers import ObjectKey
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.jobs.children import deployments
 from pysedna.sedna.jobs.children.job import Job, limits_of
-from pysedna.sedna.jobs.children.problems import Problem, combine
-from pysedna.sedna.jobs.children.workload import Workload, manifests
-from pysedna.sedna.jobs.reconcile import job_status, service_status
-from pysedna.sedna.jobs.reconcile.conditions import FAILED, Condition, ConditionUpdate, find, is_true, pending
-from pysedna.sedna.jobs.reconcile.diff import Action, Delete, diff, leftovers, names_taken, old_pods, surplus
+from pysedna.sedna.jobs.children.pod_state import is_active
+from pysedna.sedna.jobs.children.problems import Problem, combine, no_autoscaling
+from pysedna.sedna.jobs.children.workload import Children, Workload, manifests
+from pysedna.sedna.jobs.reconcile import job_status, naming, service_status
+from pysedna.sedna.jobs.reconcile.conditions import (
+    FAILED,
+    Condition,
+    ConditionUpdate,
+    StatusChange,
+    find,
+    is_true,
+    pending,
+)
 from pysedna.sedna.jobs.reconcile.job_status import ConditionTypes
+from pysedna.sedna.jobs.reconcile.naming import names_taken, old_pods
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
-from pysedna.sedna.jobs.reconcile.status import StatusChange
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What to do now, and why something else cannot be done.
+    """Which children should exist now, and why others cannot.
 
+    :param children: see `naming`. The children of a kind that is left out stay as they are.
     :param requeue_after: seconds until there is more to do, if known.
     :param adopt: False postpones the adoption of workers that Sedna's manager has left.
+    :param is_expired: the job itself is to be deleted.
+    :param model_status: a Model, and a merge patch for its status.
     """
 
-    actions: Sequence[Action] = ()
+    children: Children = field(default_factory=dict)
     problem: Problem | None = None
     requeue_after: float | None = None
     adopt: bool = True
+    is_expired: bool = False
+    model_status: tuple[ObjectKey, Mapping[str, Any]] | None = None
 
 
 class Lifecycle(ABC):
@@ -42,7 +56,7 @@ class Lifecycle(ABC):
 
     @abstractmethod
     def plan(self, snapshot: JobSnapshot) -> Plan:
-        """Return which children to create, change and delete.
+        """Return which children to name.
 
         :param snapshot: a job that is not being deleted. Its `problem` is what is wrong with the spec.
         """
@@ -96,28 +110,24 @@ class RunsToCompletion(Lifecycle):
             return Plan(problem=problem if progress.missing else None, requeue_after=progress.left)
         later = set(progress.missing if progress.delay else progress.queued) - progress.pods.keys()
         wanted = {**wanted, POD: {name: pod for name, pod in wanted[POD].items() if name not in later}}
-        current = replace(observed, owned={**observed.owned, POD: progress.pods})
+        past = {name: pod for name, pod in observed.of(POD).items() if name not in progress.pods}
         old = old_workers(observed.earlier) if progress.missing else []
         waits = [wait for wait in (progress.delay if progress.missing else None, progress.left) if wait]
         return Plan(
-            diff(wanted, current, job),
+            {SERVICE: wanted[SERVICE], POD: {**past, **naming.pods(wanted[POD], progress.pods, observed, job)}},
             combine([*old, *names_taken(wanted, observed, job)]),
             min(waits, default=None),
         )
 
     def _clean_up(self, job: Job[Any], observed: Observed, now: float) -> Plan:
-        """Stops workers that still run, and deletes the job when its time is over."""
+        """Stops workers that still run, keeps the other pods for their logs, and deletes an expired job."""
         kept = limits_of(job.spec).ttl_seconds
         ended = find(job.conditions, FAILED if is_true(job.conditions, FAILED) else self.types.complete) or {}
         end = unix_time(ended.get("lastTransitionTime"), None)
+        pods = {POD: {name: pod for name, pod in observed.of(POD).items() if not is_active(pod)}}
         if kept is None or end is None:
-            return Plan(leftovers(observed.of(POD).values(), job))
-        if (left := end + kept - now) > 0:
-            return Plan(leftovers(observed.of(POD).values(), job), requeue_after=left)
-        itself = GroupVersionKind(job.object.api_version, job.kind)
-        return Plan(
-            [Delete(itself, job.object.key, job.uid, f"it finished {kept} seconds ago (ttlSecondsAfterFinished)")]
-        )
+            return Plan(pods)
+        return Plan(pods, requeue_after=left) if (left := end + kept - now) > 0 else Plan(is_expired=True)
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         return job_status.status(snapshot, self.types)
@@ -142,9 +152,11 @@ class KeepsRunning(Lifecycle):
             if (problem := problems.get(workload.name)) is not None and not _is_current(workload, observed, job)
         ]
         old = [pod for manifest in wanted[DEPLOYMENT].values() for pod in old_pods(manifest, observed, job)]
-        problem = combine([*waiting, *old_workers(old), *names_taken(wanted, observed, job)])
-        gone = surplus({workload.name for workload in workloads}, observed, job)
-        return Plan([*gone, *diff(wanted, observed, job)], problem)
+        unserved = no_autoscaling(() if AUTOSCALER in observed.owned else wanted[AUTOSCALER])
+        problem = combine([*waiting, *old_workers(old), *names_taken(wanted, observed, job), unserved])
+        named = naming.deployments_of(wanted[DEPLOYMENT], {workload.name for workload in workloads}, observed, job)
+        adopted = naming.pods(wanted[POD], observed.of(POD), observed, job)
+        return Plan({**wanted, DEPLOYMENT: named, POD: adopted}, problem)
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         return service_status.status(snapshot)

@@ -1,7 +1,6 @@
 """The objects that a reconcile finds for a job.
 
-An object is a child of the job if its controller reference has the job's uid; names and labels do not count. A child
-that was made for a later generation of the job than the one in hand is left alone: another manager knows more.
+The library says which objects are children of the job. Those that an earlier job of its name has left do not count.
 """
 
 from __future__ import annotations
@@ -24,7 +23,7 @@ from pysedna.sedna.jobs.children.workload import Workload
 class Observed:
     """The live objects that concern a job.
 
-    - `owned`: its children by kind and name
+    - `owned`: its children by kind and name. It lacks the kinds that the cluster does not serve
     - `taken`: objects of other owners under names that the job needs
     - `pods`: the pods that were made for the job, also those that have lost their owner
     - `earlier`: pods that may still run for an earlier job of the same name
@@ -74,17 +73,10 @@ class JobSnapshot:
     problem: Problem | None = None
 
 
-def is_newer(child: Object, job: Job[Any]) -> bool:
-    """Whether a child was made for a later generation than the job in hand.
-
-    If the server has no later generation, the annotation was changed by hand and is ignored.
-    """
-    return not job.newest and labels.generation_of(child) > job.generation
-
-
-def any_newer(observed: Observed, job: Job[Any]) -> bool:
-    """Whether a child shows that the job in hand is out of date."""
-    return any(is_newer(child, job) for children in observed.owned.values() for child in children.values())
+def is_for(child: Object, job: Job[Any]) -> bool:
+    """Whether an object was made for this job, and not for an earlier one of the same name."""
+    owned = child.controller is not None and child.controller.uid == job.uid
+    return owned or child.labels.get(labels.uid_label(job.kind)) == job.uid
 
 
 def old_workers(pods: Sequence[Object]) -> list[Problem]:

@@ -17,9 +17,8 @@ from pysedna.controller import Context, Controller, Manager, Result, Watch, name
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import resolve, storage_of
 from pysedna.sedna.jobs.children.worker import Input
-from pysedna.sedna.jobs.reconcile.conditions import READY, StatusEvent, find, set_condition
+from pysedna.sedna.jobs.reconcile.conditions import READY, StatusChange, StatusEvent, find, set_condition, update_status
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
-from pysedna.sedna.jobs.reconcile.status import StatusChange, write_status
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,21 +50,18 @@ def add_reference_controller(
     recorder = manager.recorder(f"{kind[1].lower()}-controller")
     host_paths = (options or JobOptions()).host_paths
 
-    def reconcile(key: ObjectKey, context: Context) -> Result | None:
-        seen = context.lister(kind).get(key)
-        if seen is None or seen.deletion_timestamp is not None:
-            return None
+    def reconcile(obj: dict[str, Any], context: Context) -> Result | None:
+        seen = Object.from_dict(obj)
         inputs = [reference(seen.name)]
         found = resolve(inputs, lambda of, name: context.lister(of).get(ObjectKey(seen.namespace, name)), host_paths)
         used = storage_of(inputs, found)
         problem, now = used if isinstance(used, Problem) else None, rfc3339(time.time())
-        resource = context.client.resource(kind)
 
         def judge(stored: Mapping[str, Any]) -> Readiness:
             return check(seen, stored) if problem is None else Readiness(False, problem.reason, problem.message)
 
         try:
-            write_status(resource, seen, lambda stored: status(seen, stored, judge(stored), now), recorder)
+            update_status(context, recorder, seen, lambda stored: status(seen, stored, judge(stored), now))
         except InvalidError:  # Sedna's own definition requires a number of samples, and drops conditions
             if problem is not None:
                 recorder.event(seen, "Warning", problem.reason, problem.message)
@@ -73,9 +69,8 @@ def add_reference_controller(
         requeue_after = judge(seen.get("status") or {}).requeue_after
         return None if requeue_after is None else Result(requeue_after=requeue_after)
 
-    manager.permit(kind, "patch", subresource="status")
     secrets = Watch(SECRET, named_by("spec.credentialName"), metadata_only=True)
-    return manager.controller(kind[1].lower(), kind, reconcile, watches=[secrets])
+    return manager.reconciler(kind, reconcile, name=kind[1].lower(), report_status=False, watches=[secrets])
 
 
 def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) -> StatusChange:

@@ -29,14 +29,15 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
     RUNNING,
     Condition,
+    StatusChange,
     StatusEvent,
     clear,
     pending,
+    problem_fields,
     set_condition,
     warn,
 )
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
-from pysedna.sedna.jobs.reconcile.status import StatusChange, problem_fields
 
 
 @dataclass(frozen=True, slots=True)

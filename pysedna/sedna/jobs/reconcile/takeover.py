@@ -25,34 +25,28 @@ from pysedna.sedna.jobs.children.pod_state import is_active
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload
-from pysedna.sedna.jobs.reconcile.diff import Action, Patch, Replace
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
 _OUTDATED = "outdated"  # the spec hash of a pod that runs an earlier spec
-_WHY = "adopted from Sedna's Global Manager"
 # Variables that both managers derive from the spec in the same way.
 _SPEC_VARIABLES = ("DATASET_NAME", "MODEL_NAME", "PARTICIPANTS_COUNT", "TRANSMITTER", "HEM_NAME", "KAFKA_ENABLED")
 _ORDERED = ("command", "args")
 _QUANTITIES = ("resources", "sizeLimit", "divisor")
 
 
-def take_over(snapshot: JobSnapshot) -> tuple[list[Action], JobSnapshot]:
-    """Return the writes that adopt what Sedna's manager has left, and the snapshot as if they were done.
+def take_over(snapshot: JobSnapshot) -> JobSnapshot:
+    """Return the snapshot in which what Sedna's manager has left is adopted.
 
-    A failed write therefore costs no worker.
+    The changes are written when these children are named. The plan does not wait, so a failure costs no worker.
     """
     job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
-    actions: list[Action] = []
-    pods = {pod.name: pod for pod in observed.pods if pod.controller is not None and pod.controller.uid == job.uid}
-    pods |= observed.of(POD)
-    live = dict(observed.of(DEPLOYMENT))
+    pods, live = dict(observed.of(POD)), dict(observed.of(DEPLOYMENT))
     for workload in workloads:
         deployment = live.get(workload.name)
         if deployment is None or deployment.deletion_timestamp is not None or not _is_inherited(deployment, job):
             continue
         if _is_current(job, workload, deployment.to_dict()["spec"]["template"]["spec"], found):
             manifest = deployments.adopt(deployment, job, spec_hash=workload.spec_hash, recreate=workload.recreate)
-            actions.append(Replace(DEPLOYMENT, manifest, _WHY))
             live[workload.name] = Object.from_dict(manifest)
 
     pairs = _match(job, [workload for workload in workloads if workload.name not in live], pods, found)
@@ -64,18 +58,16 @@ def take_over(snapshot: JobSnapshot) -> tuple[list[Action], JobSnapshot]:
         digest = _OUTDATED if workload.spec_hash in outdated else workload.spec_hash
         added = {labels.index_label(job.kind): _slot(workload)[1], labels.hash_label(job.kind): digest}
         metadata = {
-            "resourceVersion": pod.resource_version,
             "labels": {**pod.labels, **added},
             "annotations": {**pod.annotations, labels.GENERATION: str(job.generation), labels.ADOPTED: digest},
         }
-        actions.append(Patch(POD, pod.key, {"metadata": metadata}, _WHY))
         body = pod.to_dict()
         pods[pod.name] = Object.from_dict({**body, "metadata": {**body["metadata"], **metadata}})
 
     adopted = {
         labels.worker_of(pod.labels, job.kind): pod for pod in pods.values() if labels.ADOPTED in pod.annotations
     }
-    return actions, replace(
+    return replace(
         snapshot,
         workloads=[_stand_in(workload, adopted.get(_slot(workload))) for workload in workloads],
         observed=replace(

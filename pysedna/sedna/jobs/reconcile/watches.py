@@ -1,0 +1,65 @@
+"""Which events concern a job, besides those of its own children.
+
+A job is reconciled when an object that it refers to changes, when a pod with its name in the labels does, and when
+another object appears or disappears under a name that one of its children needs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from informers import Object, ObjectKey
+from informers.kinds import POD, SECRET, GroupVersionKind
+from pysedna.controller import Manager, Owns, Watch, named_by, negate, owned_by
+from pysedna.sedna.api.common import DATASET, MODEL
+from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.job import read_job
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.references import references
+from pysedna.sedna.jobs.children.worker import inputs_of
+from pysedna.sedna.jobs.children.workload import child_names
+from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
+
+
+def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = ()) -> list[Watch]:
+    """The watches of a controller of this kind. Those of children use the same caches as `owns`."""
+
+    def names(obj: Object) -> list[str]:
+        job = read_job(obj, kind.spec)
+        if isinstance(job, Problem):
+            return []
+        workers = kind.workers(job, options)
+        named = [*references(inputs_of(workers)), *child_names(job, workers, kind.lifecycle.workload_kind)]
+        return [name for _, name in named]
+
+    named, others = named_by(names), [negate(owned_by(kind.resource))] if owns else []
+    holders = [Watch(MODEL, named), Watch(DATASET, named)]
+    return [
+        *holders,
+        Watch(SECRET, named, metadata_only=True),
+        *(Watch(SECRET, named_by("spec.credentialName", via=holder), metadata_only=True) for holder in holders),
+        *(Watch(child.kind, named, others, managed_fields=True, optional=child.optional) for child in owns),
+        Watch(POD, lambda pod: _job_of(pod, kind.name), others, managed_fields=True),
+    ]
+
+
+class ByJob:
+    """Finds the cached workers by the job that their labels name, so also those of an earlier job of that name."""
+
+    def __init__(self, manager: Manager, kind: JobKind[Any]) -> None:
+        self.jobs, self._index = manager.informers.informer(kind.resource).lister, f"job-{kind.name}"
+        kinds = (POD, kind.lifecycle.workload_kind)
+        self._caches = {of: manager.informers.informer(of, managed_fields=True) for of in kinds}
+        for cache in self._caches.values():
+            if self._index not in cache.lister.index_names():
+                cache.add_index(self._index, lambda obj: [*map(str, _job_of(obj, kind.name))])
+
+    def find(self, kind: GroupVersionKind, job: ObjectKey) -> list[Object]:
+        """Sorted, because the order of a cache differs between managers, and with it the messages in the status."""
+        return sorted(self._caches[kind].lister.by_index(self._index, str(job)), key=lambda obj: obj.name)
+
+
+def _job_of(worker: Object, kind: str) -> list[ObjectKey]:
+    name = worker.labels.get(labels.name_label(kind))
+    return [ObjectKey(worker.namespace, name)] if name else []
