@@ -150,6 +150,20 @@ def test_workers_of_an_earlier_spec_are_replaced(switch: Switch) -> None:
     assert not switch.pods().items() & switch.before.items()
 
 
+@pytest.mark.parametrize("kind", [FEDERATED])
+def test_no_new_worker_starts_beside_inherited_ones_that_only_belong_to_an_outdated_one(switch: Switch) -> None:
+    spec = switch.upstream.spec
+    spec["trainingWorkers"][0] = make.spec_of(FEDERATED, workers=2, value="64")["trainingWorkers"][0]
+    switch.cluster.patch((SEDNA, FEDERATED), "a", {"spec": spec})
+    switch.settle(kubelets=False)
+    switch.cluster.stop_pod("a-train-xxxxx")
+    switch.settle(kubelets=False)
+    assert switch.pods().keys() == switch.before.keys() - {"a-train-xxxxx"}
+    switch.settle()
+    assert len(switch.pods()) == len(switch.before)
+    assert not switch.pods().items() & switch.before.items()
+
+
 @pytest.mark.parametrize(
     ("kind", "old", "new"),
     [(FEDERATED, "a-train-wwwww", "a-train-1"), (SEARCH, "a-trackingworker-xxxxx", "a-trackingworker-1-1")],

@@ -34,7 +34,7 @@ from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, edge_nodes, is_for
-from pysedna.sedna.jobs.reconcile.takeover import take_over
+from pysedna.sedna.jobs.reconcile.takeover import outdated_pods, take_over
 from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
 from workqueue import ItemExponentialFailureRateLimiter
 
@@ -109,6 +109,8 @@ class JobReconciler(Generic[S]):
 
         plan = self._lifecycle.plan(snapshot)
         named = naming.children(plan.children, (snapshot if plan.adopt else stored).observed)
+        if plan.adopt:
+            named[POD] = {**named[POD], **outdated_pods(stored, snapshot)}
         new = naming.new(named, stored.observed)
         if new or plan.is_expired or plan.model_status or naming.changes(named, stored.observed, job):
             self._confirm(stored, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in new))

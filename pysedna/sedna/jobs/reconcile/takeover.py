@@ -78,6 +78,19 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
     )
 
 
+def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object]:
+    """Return the outdated pods if they must be named once more, to store their hash before they are deleted.
+
+    Otherwise the last ones to stop would look current when the one that differed from the spec is gone.
+    """
+    pods = {
+        name: pod
+        for name, pod in adopted.observed.of(POD).items()
+        if pod.annotations.get(labels.ADOPTED) == _OUTDATED and pod.deletion_timestamp is None
+    }
+    return pods if any(labels.ADOPTED not in stored.observed.of(POD)[name].annotations for name in pods) else {}
+
+
 def _match(
     job: Job[Any], workloads: Sequence[Workload], pods: Mapping[str, Object], found: ResolvedReferences
 ) -> list[tuple[Workload, Object]]:
