@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from informers import Object
+from informers import ForbiddenError, Object
 from pysedna.sedna.jobs import dataset, feature_extraction, model, object_search, object_tracking, reid, video_analytics
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind
@@ -147,6 +147,20 @@ def test_a_camera_that_is_removed_takes_its_tracking_worker_along() -> None:
     scene.settle()
     assert before.keys() - scene.deployments().keys() == {"a-trackingworker-1"}
     assert scene.deployments()["a-trackingworker-0"] == before["a-trackingworker-0"]
+
+
+def test_a_removed_camera_stops_although_another_worker_cannot_be_created() -> None:
+    scene = Scene(object_search.setup)
+    scene.create(object_search.OBJECT_SEARCH)
+    scene.manager.fault = lambda verb, kind, key: (
+        None if verb == "delete" or kind != world.DEPLOYMENT else ForbiddenError("no")
+    )
+    scene.cluster.delete(world.DEPLOYMENT, "a-deployment-userworker")
+    scene.cluster.patch(
+        object_search.OBJECT_SEARCH.resource, "a", {"spec": make.spec_of("ObjectSearchService", workers=1)}
+    )
+    world.pass_time(scene.cluster, scene.manager, 5)
+    assert not scene.deployments().keys() & {"a-trackingworker-1", "a-deployment-userworker"}
 
 
 def test_models_and_datasets_say_whether_jobs_can_use_them() -> None:

@@ -37,6 +37,8 @@ def deployments_of(wanted: Named, names: Container[str], observed: Observed, job
     """The Deployments of the workers with these `names`. One that cannot be built now stays as it is."""
     live = {name: found for name, found in observed.of(DEPLOYMENT).items() if name in names}
     new = {name: manifest for name, manifest in wanted.items() if not old_pods(manifest, observed, job)}
+    if any(name not in names and not found.deletion_timestamp for name, found in observed.of(DEPLOYMENT).items()):
+        new = {}  # deletions come first: the library keeps an old Deployment for as long as a new one is refused
     return new | {
         name: deployments.update(found, wanted[name], job.kind) if name in wanted else found
         for name, found in live.items()
