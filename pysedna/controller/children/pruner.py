@@ -68,7 +68,7 @@ class Pruner:
 
         Return False if it has orphaned the others, so that these stay too.
         """
-        owner = self._writer.owner
+        owner, self._writer.check = self._writer.owner, True  # a refused deletion must keep the finalizer in place
         stored = {child.id: child for child in self._engine.kinds.stored(owner, self._writer.resource)}
         stored |= {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
         children = [*stored.values()]

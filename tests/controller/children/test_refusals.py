@@ -96,3 +96,18 @@ def test_after_a_timeout_the_other_writes_wait_and_then_come_first() -> None:
         assert refusal.persistent
         clock.advance(1)
     assert sent == [A, B]
+
+
+def test_an_owner_waits_for_a_refused_deletion_even_if_finalize_does_not_check() -> None:
+    client = FakeClient(kinds=[APP])
+    app, role = App(client), child(("rbac.authorization.k8s.io/v1", "ClusterRole"))
+
+    def apply(obj: Json, context: Context) -> None:
+        context.apply_children([role], check=False)
+
+    app.reconcile(apply, (role["apiVersion"], role["kind"]), finalize=apply)
+    client.resource(APP).delete(app.key)
+    client.fail_next("delete", "ClusterRole", ForbiddenError("no"))
+    with pytest.raises(ForbiddenError):
+        app.reconcile(apply, (role["apiVersion"], role["kind"]), finalize=apply)
+    assert app.get().finalizers
