@@ -25,7 +25,7 @@ from workqueue import Clock
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0
 _SLOW = 1.0  # seconds. After a failure that took longer, the writes that have not begun would probably time out too
-_KEPT, _LIMIT = 3600.0, 65536
+_KEPT, _LIMIT = 3600.0, 16384
 
 Verb = Literal["create", "update", "delete"]
 Request = tuple[Verb, ChildId]
@@ -79,7 +79,8 @@ class Retries:
             try:
                 writes[request]()
             except (InformersError, TemporaryError) as error:
-                errors[request] = error
+                error.__cause__ = error.__context__ = None  # it is kept, and its frames would keep the whole reconcile
+                errors[request] = error.with_traceback(None)
                 slow.extend([error] if self._clock.now() - began > _SLOW else [])
             else:
                 with self._lock:
