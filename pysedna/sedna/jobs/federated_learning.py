@@ -11,16 +11,11 @@ from __future__ import annotations
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import FederatedLearningJobSpec
 from pysedna.sedna.edge import EdgeSink
+from pysedna.sedna.jobs import Input, Job, JobKind, JobOptions, Problem, RunsToCompletion, Worker, add_job_controller
 from pysedna.sedna.jobs.children import names, problems
 from pysedna.sedna.jobs.children.environment import POD_IP
-from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.worker import Input, Worker
 from pysedna.sedna.jobs.reconcile.conditions import COMPLETE, TRAINING
-from pysedna.sedna.jobs.reconcile.controller import add_job_controller
-from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.job_status import ConditionTypes
-from pysedna.sedna.jobs.reconcile.lifecycle import RunsToCompletion
 
 AGGREGATION = "aggregation"
 TRAIN = "train"
@@ -28,11 +23,6 @@ AGGREGATION_PORT = 7363
 COMPLETION_POLICY = "sedna.io/completion-policy"
 ALL_WORKERS = "AllWorkers"
 TRAINING_WORKERS = "TrainingWorkers"
-
-
-def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
-    """Add the controller of FederatedLearningJobs to a manager. `sink` receives the messages for edge nodes."""
-    return add_job_controller(manager, FEDERATED_LEARNING, options=options, sink=sink)
 
 
 def check(job: Job[FederatedLearningJobSpec]) -> Problem | None:
@@ -69,6 +59,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
         },
         inputs=inputs,
         port=AGGREGATION_PORT,
+        # Whether the job is complete only when this worker has succeeded too:
         must_succeed=job.annotations.get(COMPLETION_POLICY) != TRAINING_WORKERS,
     )
     training = [
@@ -86,7 +77,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
             },
             inputs=[*inputs, Input("TRAIN_DATASET_URL", dataset=worker.dataset.name)],
             index=index,
-            at_edge=True,
+            at_edge=True,  # the local controller of its node is told about the job
             host_network=True,
         )
         for index, worker in enumerate(spec.training_workers)
@@ -108,7 +99,12 @@ def _shared_inputs(spec: FederatedLearningJobSpec) -> list[Input]:
 FEDERATED_LEARNING = JobKind(
     name="FederatedLearningJob",
     spec=FederatedLearningJobSpec,
-    lifecycle=RunsToCompletion(ConditionTypes(TRAINING, COMPLETE)),
+    lifecycle=RunsToCompletion(ConditionTypes(TRAINING, COMPLETE)),  # the conditions for "runs" and "has succeeded"
     workers=workers,
     check=check,
 )
+
+
+def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
+    """Add the controller of FederatedLearningJobs to a manager. `sink` receives the messages for edge nodes."""
+    return add_job_controller(manager, FEDERATED_LEARNING, options=options, sink=sink)

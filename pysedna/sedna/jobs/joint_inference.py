@@ -11,22 +11,13 @@ from __future__ import annotations
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api import JointInferenceServiceSpec
 from pysedna.sedna.edge import EdgeSink
+from pysedna.sedna.jobs import Input, Job, JobKind, JobOptions, KeepsRunning, Worker, add_job_controller
 from pysedna.sedna.jobs.children import names
 from pysedna.sedna.jobs.children.environment import POD_IP, hard_example_mining
-from pysedna.sedna.jobs.children.job import Job
-from pysedna.sedna.jobs.children.worker import Input, Worker
-from pysedna.sedna.jobs.reconcile.controller import add_job_controller
-from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
-from pysedna.sedna.jobs.reconcile.lifecycle import KeepsRunning
 
 CLOUD = "cloud"
 EDGE = "edge"
 BIG_MODEL_PORT = 5000
-
-
-def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
-    """Add the controller of JointInferenceServices to a manager. `sink` receives the messages for edge nodes."""
-    return add_job_controller(manager, JOINT_INFERENCE, options=options, sink=sink)
 
 
 def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Worker]:
@@ -61,7 +52,8 @@ def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Wo
                 "LC_SERVER": options.local_controller_server,
             },
             inputs=[Input("MODEL_URL", model=edge.model.name, download=True)],
-            at_edge=True,
+            at_edge=True,  # the local controller of its node is told about the job
+            # What else replaces the worker when it changes, besides its template and its inputs:
             shape={"hardExampleMining": {"name": mining.name, "parameters": parameters}},
             autoscaling=edge.hpa,
         ),
@@ -71,6 +63,11 @@ def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Wo
 JOINT_INFERENCE = JobKind(
     name="JointInferenceService",
     spec=JointInferenceServiceSpec,
-    lifecycle=KeepsRunning(),
+    lifecycle=KeepsRunning(),  # one Deployment per worker
     workers=workers,
 )
+
+
+def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
+    """Add the controller of JointInferenceServices to a manager. `sink` receives the messages for edge nodes."""
+    return add_job_controller(manager, JOINT_INFERENCE, options=options, sink=sink)
