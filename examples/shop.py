@@ -8,7 +8,7 @@ from lightkube.models.apps_v1 import Deployment, DeploymentSpec, StatefulSet, St
 from lightkube.models.batch_v1 import Job, JobSpec
 from lightkube.models.meta_v1 import LabelSelector, ObjectMeta
 
-from pysedna.controller import Context, CustomResource, Manager, Owns, Status, crd
+from pysedna.controller import Child, Context, CustomResource, Manager, Owns, Status, crd
 
 
 class ShopSpec(msgspec.Struct):
@@ -39,7 +39,7 @@ def reconcile(shop: Shop, context: Context) -> None:
     postgres.readinessProbe = core.Probe(tcpSocket=core.TCPSocketAction(5432))
     server = StatefulSetSpec(LabelSelector(matchLabels=db), pod(shop, postgres), serviceName=host)
     server.volumeClaimTemplates = [core.PersistentVolumeClaim(metadata=ObjectMeta(name="data"), spec=disk)]
-    database = [
+    database: list[Child] = [
         core.Secret(stringData={"PGHOST": host, "POSTGRES_PASSWORD": secrets.token_hex()}),
         core.Service(metadata=ObjectMeta(name=host), spec=core.ServiceSpec(clusterIP="None", selector=db)),
         StatefulSet(metadata=ObjectMeta(name=host), spec=server),
@@ -47,7 +47,7 @@ def reconcile(shop: Shop, context: Context) -> None:
     migrate = pod(shop, core.Container("migrate", image=image, args=["migrate"]), restart="Never")
     migration = [Job(metadata=ObjectMeta(name=f"{shop.name}-migrate"), spec=JobSpec(migrate, backoffLimit=0))]
     serve = pod(shop, core.Container("web", image=image))
-    web_servers = [
+    web_servers: list[Child] = [
         core.Service(spec=core.ServiceSpec(selector=web, ports=[core.ServicePort(80)])),
         Deployment(spec=DeploymentSpec(LabelSelector(matchLabels=web), serve, replicas=2)),
     ]
