@@ -1,5 +1,6 @@
 """Decoding answers: one bad item spoils nothing but itself; managedFields never arrive; lists say what they are."""
 
+import gc
 import json
 import tracemalloc
 
@@ -155,7 +156,12 @@ def test_an_object_takes_little_more_memory_than_its_json():
         tracemalloc.start()
         try:
             [obj] = ObjectDecoder("v1", "Pod").page(body).items
-            used, _ = tracemalloc.get_traced_memory()
+            gc.collect()
+            # Count what is freed with the object: Python's table of interned strings may grow by megabytes meanwhile.
+            size, (used, _) = len(obj.raw), tracemalloc.get_traced_memory()
+            del obj
+            gc.collect()
+            used -= tracemalloc.get_traced_memory()[0]
         finally:
             tracemalloc.stop()
-        assert len(obj.raw) < used < 1.2 * len(obj.raw), field
+        assert size < used < 1.2 * size, field
