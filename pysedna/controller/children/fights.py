@@ -57,7 +57,7 @@ class Fights:
     def rest(self, owner: Owner, child: ChildId) -> None:
         """Note that a child needs no write. Its manifest is stable then, but another controller may return.
 
-        That a pod has to be created again and again is no fight, if it lasts for a while: pods end and are evicted.
+        Pods end and are evicted, so creating one again does not count as a fight once it has been seen to exist.
         """
         with self._lock:
             self._fights.pop((owner.obj.uid, child, CHANGED), None)
