@@ -338,11 +338,13 @@ def test_an_object_of_a_list_does_not_keep_the_list():
         page = ObjectDecoder("v1", "Pod").page(body)
         kept = page.items[100]
         del body, page
+        assert kept.name == "p100"
         held, _ = tracemalloc.get_traced_memory()
+        del kept
+        held -= tracemalloc.get_traced_memory()[0]  # what else is traced may be Python's table of interned strings
     finally:
         tracemalloc.stop()
-    assert kept.name == "p100"
-    assert held < 200_000  # of a list of two megabytes
+    assert 0 < held < 200_000  # of a list of two megabytes
 
 
 def test_a_handler_is_removed_from_a_stopped_informer(informers, source, recorder):
