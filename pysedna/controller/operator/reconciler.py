@@ -67,7 +67,7 @@ class ObjectReconciler:
         self.watches = [replace(own, predicates=predicates, observers=[self._observe]), *kinds.watches]
         self._lock = threading.Lock()
         self._finalized: LRUCache[ObjectKey, Object] = LRUCache(_FINALIZED_LIMIT)
-        self._orphaning: set[str] = set()  # the uids of the objects that are being deleted without their children
+        self._orphaning: dict[str, bool] = {}  # by the uid of an object that is being deleted: do its children stay?
         self._missed_changes = False  # whether an object was changed or deleted while no reconciler ran
 
     def __call__(self, key: ObjectKey, attempt: Attempt) -> Result | None:
@@ -87,11 +87,11 @@ class ObjectReconciler:
             return Run(self._shared, obj, attempt).reconcile()
         if self._finalizers().isdisjoint(obj.finalizers):
             return None
-        if engine.kinds.is_loading():
+        # The cache may be ahead of its events, and only the first event of a deletion is sure to show its kind.
+        if (orphaning := self._orphaning.get(obj.uid)) is None or engine.kinds.is_loading():
             return _LOADING
-        orphaning = _ORPHAN in obj.finalizers or obj.uid in self._orphaning
         run = Run(self._shared, obj, attempt)
-        result = run.finalize(orphaning=orphaning)
+        result = run.finalize(orphaning=orphaning or _ORPHAN in obj.finalizers)
         if run.has_deleted_children:
             with self._lock:
                 self._finalized[key] = obj
@@ -105,14 +105,14 @@ class ObjectReconciler:
         obj, shared = event.object, self._shared
         deleting = obj.deletion_timestamp is not None
         if event.old is not None and (event.new is None or event.new.uid != event.old.uid):
-            self._orphaning.discard(event.old.uid)
+            self._orphaning.pop(event.old.uid, None)
             shared.left.pop(event.old.uid, None)
             shared.refused.pop(event.old.uid, None)
             shared.statuses.forget(event.old)
             shared.verdicts.forget(event.old, self.spec.name)
             shared.engine.kinds.forget(event.old.key)
-        if event.new is not None and deleting and _ORPHAN in obj.finalizers:
-            self._orphaning.add(obj.uid)
+        if event.new is not None and deleting:
+            self._orphaning[obj.uid] = _ORPHAN in obj.finalizers or self._orphaning.get(obj.uid, False)
         if event.reason is Reason.INITIAL:
             observed = (obj.get("status") or {}).get(status.GENERATION, -1)
             self._missed_changes |= deleting or observed not in (-1, obj.generation)

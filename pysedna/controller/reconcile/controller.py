@@ -8,6 +8,7 @@ same key at once.
 from __future__ import annotations
 
 import inspect
+import itertools
 import logging
 import math
 import re
@@ -23,7 +24,17 @@ from typing import TYPE_CHECKING
 
 from cachetools import TTLCache
 
-from informers import Event, InformersError, InformerStopped, ObjectKey, Registration, SharedInformer, Timeout
+from informers import (
+    Event,
+    EventType,
+    InformersError,
+    InformerStopped,
+    ObjectKey,
+    Reason,
+    Registration,
+    SharedInformer,
+    Timeout,
+)
 from informers.cache.shared_informer import on_unsynced_read
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
@@ -428,6 +439,9 @@ class Controller:
 def run_once(controller: Controller, key: ObjectKey) -> Result | None:
     """Instead of running `controller`, reconcile one key on this thread, and return or raise the outcome. For tests."""
     controller._run_all = one_by_one
+    for watch, informer in controller._sources:
+        for observe, obj in itertools.product(watch.observers, informer.lister.list() if informer.has_synced() else ()):
+            observe(Event(EventType.ADD, None, obj, Reason.INITIAL))
     controller.queue.add(key)  # the attempt asks it for the priority
     attempt = controller._attempt(key, threading.Event(), str(uuid.uuid4()))
     try:

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from informers import Client, Object, ObjectKey, RequestTrace
+from informers import Client, Event, Object, ObjectKey, RequestTrace
 from pysedna.controller import (
     CacheOptions,
     Context,
@@ -25,6 +25,7 @@ from pysedna.controller import (
     crd,
 )
 from pysedna.controller.children import fights
+from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.testing import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
@@ -508,6 +509,30 @@ def test_orphaning_keeps_the_children_without_an_owner_reference(world: World, d
     if down:
         world.get(APP, lambda app: "orphan" not in app.finalizers)
         world.start(reconcile, ROLE, MAP)
+    eventually(lambda: not world.names(APP))
+    assert world.resource(ROLE).get(world.namespace)
+    world.resource(ROLE).delete(world.namespace)
+
+
+def test_orphaning_keeps_the_children_when_the_cache_is_ahead_of_the_events(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    resume, observe = threading.Event(), ObjectReconciler._observe
+
+    def observe_late(reconciler: ObjectReconciler, event: Event) -> None:
+        assert event.object.deletion_timestamp is None or resume.wait(TIMEOUT)
+        observe(reconciler, event)
+
+    monkeypatch.setattr(ObjectReconciler, "_observe", observe_late)
+    world.start(applying(lambda size: [child(ROLE, world.namespace)]), ROLE)
+    world.status()
+    key, cached = ObjectKey(world.namespace, "a"), world.controller.caches[0].informer.lister
+    world.resource(APP).delete(key, propagation="Orphan")
+    eventually(lambda: (app := cached.get(key)) is None or (app.deletion_timestamp and "orphan" not in app.finalizers))
+    runs = world.controller.status().runs
+    world.controller.queue.add(key)
+    eventually(lambda: world.controller.status().runs > runs + 1 or not world.names(APP))
+    resume.set()
     eventually(lambda: not world.names(APP))
     assert world.resource(ROLE).get(world.namespace)
     world.resource(ROLE).delete(world.namespace)
