@@ -32,7 +32,7 @@ from pysedna.sedna.jobs import (
 
 
 class BatchInferenceJobSpec(JobWorker, frozen=True, kw_only=True):
-    """The model, the data, and the worker that brings them together."""
+    """`JobWorker` adds `template` and `completions`."""
 
     model: Reference
     dataset: Reference
@@ -45,7 +45,7 @@ class BatchInferenceJob(msgspec.Struct):
 
 
 def setup(manager: Manager, *, options: JobOptions | None = None, sink: Any = None) -> Controller:
-    """Add the controller to a manager. The entry point in pyproject.toml names this function."""
+    """The entry point."""
     return add_job_controller(manager, KIND, options=options, sink=sink)
 
 
@@ -53,7 +53,7 @@ def workers(
     job: Job[BatchInferenceJobSpec],
     options: JobOptions,
 ) -> list[Worker]:
-    """As many equal workers as have to succeed. Each knows its part of the data by its number."""
+    """One worker per part of the data."""
     inputs = [
         Input("MODEL_URL", model=job.spec.model.name, download=True),
         Input("DATASET_URL", dataset=job.spec.dataset.name),
