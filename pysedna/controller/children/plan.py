@@ -47,7 +47,7 @@ class Write:
     :param takes: it gives the child an owner reference or a new owner, so the owner must be known to exist
     """
 
-    method: Literal["apply", "patch", "delete"]
+    method: Literal["apply", "create", "patch", "delete"]
     body: Json
     verb: str
     cause: str

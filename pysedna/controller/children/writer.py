@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from informers import (
+    AlreadyExistsError,
     ApiError,
     ConflictError,
     ForbiddenError,
@@ -113,7 +114,7 @@ class ChildWriter:
             before = outcome.stored
             try:
                 sent, outcome.stored = self._send_or_clear(wanted, before, write)
-            except (ConflictError, NotFoundError) as error:
+            except (AlreadyExistsError, ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # its namespace does not exist
                 if wanted.edit and not self.check:
@@ -184,8 +185,11 @@ class ChildWriter:
             self._check_takeover(stored, write.takes)
         try:
             return write, self._send(wanted.kind, wanted.id, write)
-        except InvalidError as error:
-            if stored is None or write.method != "apply":
+        except ApiError as error:
+            if stored is None and not wanted.owns.strict and "failed to create typed patch object" in error.message:
+                write = replace(write, method="create", body=plan.with_version(write.body, {"resourceVersion": ""}))
+                return write, self._send(wanted.kind, wanted.id, write)
+            if stored is None or write.method != "apply" or not isinstance(error, InvalidError):
                 raise
             remedy = plan.after_refusal(self.owner, wanted, stored, error)
             if remedy is None:
@@ -223,6 +227,8 @@ class ChildWriter:
         version = write.body["metadata"]["resourceVersion"]
         if write.method == "delete":
             stored = self._delete(resource, child, write.body)
+        elif write.method == "create":
+            stored = resource.create(write.body, field_manager=manager)
         elif write.method == "patch":
             stored = resource.patch(child.key, write.body, field_manager=manager)
         else:

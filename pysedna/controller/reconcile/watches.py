@@ -69,6 +69,8 @@ class Owns(CacheOptions):
         claim, a volume, a Namespace, a CRD, or a Secret with ``update=False``
     :param keep: whether a child is never deleted, not even with its owner. By default only a CRD is kept. The
         annotation ``pysedna.io/keep`` ("true" or "false") or ``helm.sh/resource-policy: keep`` decides for one child
+    :param strict: with False, a child with an unknown field or a duplicate port or variable, which server-side apply
+        refuses, is created all the same. Applying that manifest to an existing child still fails
     :param ready: takes the place of `readiness`. It gets a child, as a model if `kind` is a class, and returns a bool
         or a `Readiness`
     :raises ValueError: the options contradict each other
@@ -81,6 +83,7 @@ class Owns(CacheOptions):
     replace: bool = False
     prune: bool | None = None
     keep: bool | None = None
+    strict: bool = True
     ready: Callable[[Any], object] | None = None
 
     def __post_init__(self) -> None:

@@ -74,12 +74,16 @@ def test_a_template_cannot_make_a_pod_outlive_its_job() -> None:
     assert not wanted(manifest)[POD]["defects-aggregation-0"]["metadata"]["annotations"].keys() & annotations.keys()
 
 
-def test_of_a_variable_that_is_set_twice_the_last_value_is_used() -> None:
-    manifest = make.federated_manifest()
-    twice = [{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]
-    manifest["spec"]["aggregationWorker"]["template"]["spec"]["containers"][0]["env"] = twice
-    variables = wanted(manifest)[POD]["defects-aggregation-0"]["spec"]["containers"][0]["env"]
-    assert [variable for variable in variables if variable["name"] == "A"] == twice[1:]
+@pytest.mark.parametrize("keep", [{"helm.sh/resource-policy": "keep"}, {"pysedna.io/keep": "true"}])
+def test_a_template_cannot_keep_a_pod_from_being_replaced(scene: FederatedScene, keep: dict[str, str]) -> None:
+    scene.job()
+    workers = scene.cluster.all(world.FL)[0]["spec"]["trainingWorkers"]
+    workers[0]["template"]["metadata"] = {"annotations": keep}
+    scene.cluster.patch(world.FL, "defects", {"spec": {"trainingWorkers": workers}})
+    scene.settle()
+    scene.edit("16")
+    scene.settle()
+    assert scene.environment("defects-train-0", "batch_size") == "16"
 
 
 def test_pods_carry_upstreams_labels_and_what_they_were_made_of() -> None:

@@ -14,7 +14,7 @@ from informers.errors import InformersError
 from pysedna.controller import Manager
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
-from pysedna.sedna.jobs import federated_learning, joint_inference
+from pysedna.sedna.jobs import feature_extraction, federated_learning, joint_inference, reid
 from pysedna.sedna.testing import RecordingSink
 from pysedna.testing import Cluster
 from tests.sedna.jobs import make
@@ -194,3 +194,33 @@ def edit_both(client: Client, story: Story) -> None:
         )
 
     eventually(rolled, "all workers have the new spec, and there is no surplus")
+
+
+@pytest.mark.slow
+def test_a_template_may_have_duplicates_and_unknown_fields(cluster: Cluster, namespace: str) -> None:
+    cluster.install_crds(crds())
+    story, path = Story(cluster.client, namespace), [{"name": "P", "value": value} for value in ("/a", "$(P):/b")]
+
+    def spec(image: str) -> dict[str, Any]:
+        worker = make.container(image=image, env=path, ports=[{"containerPort": 80}] * 2, fieldOfTomorrow=1)
+        return {"template": make.template(containers=[worker], initContainers=[make.container("init", env=path)])}
+
+    def workers(image: str) -> list[Any]:
+        pods = [pod.to_dict() for pod in story.pods("odd-reid").values()]
+        listed = cluster.client.resource(DEPLOYMENT).list(namespace=namespace).items
+        pods += [deployment.to_dict()["spec"]["template"] for deployment in listed]
+        return [worker for pod in pods for worker in pod["spec"]["containers"] if worker["image"] == image]
+
+    kinds = {"ReidJob": {}, "FeatureExtractionService": {"model": {"name": "model"}, "replicas": 1}}
+    story.create(make.model("model"))
+    for kind, more in kinds.items():
+        story.create({"apiVersion": FL[0], "kind": kind, "metadata": {"name": "odd"}, "spec": spec("first") | more})
+    manager = Manager(cluster.client, name="gm", namespaces=[namespace], http=None)
+    reid.setup(manager)
+    feature_extraction.setup(manager)
+    with running(manager):
+        eventually(lambda: len(workers("first")) == 2, "the pod and the Deployment are created")
+        for kind in kinds:
+            cluster.client.resource(FL[0], kind).patch(story.key("odd"), {"spec": spec("second")})
+        eventually(lambda: len(workers("second")) == 2, "both get the new template")
+    assert [worker["env"][:2] for worker in workers("second")] == [path, path]

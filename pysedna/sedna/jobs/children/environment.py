@@ -51,9 +51,6 @@ def secret_variable(name: str, *, secret: str, key: str) -> Variable:
 
 
 def merge_variables(user: Iterable[Mapping[str, Any]], ours: Sequence[Variable]) -> list[dict[str, Any]]:
-    """The user's variables without those that are ours, then ours. Server-side apply refuses duplicates."""
-    merged: dict[str, dict[str, Any]] = {}
-    for variable in (*user, *ours):
-        merged.pop(variable["name"], None)
-        merged[variable["name"]] = dict(variable)
-    return [*merged.values()]
+    """The user's variables without those that are ours, then ours."""
+    names = {variable["name"] for variable in ours}
+    return [dict(variable) for variable in user if variable.get("name") not in names] + list(ours)

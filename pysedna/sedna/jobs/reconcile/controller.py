@@ -55,9 +55,9 @@ def add_job_controller(
     :param sink: takes what edge nodes need to know. With None, they are not told about jobs.
     """
     options = options if options is not None else JobOptions()
-    owns = [Owns(POD, update=False), Owns(SERVICE, prune=False)]
+    owns = [Owns(POD, update=False, strict=False), Owns(SERVICE, prune=False)]
     if kind.lifecycle.workload_kind == DEPLOYMENT:
-        owns += [Owns(DEPLOYMENT), Owns(AUTOSCALER, optional=True)]
+        owns += [Owns(DEPLOYMENT, strict=False), Owns(AUTOSCALER, optional=True)]
     jobs = JobReconciler(manager, kind, options, sink if sink is not None else NullSink())
     controller = manager.reconciler(
         kind.resource,
