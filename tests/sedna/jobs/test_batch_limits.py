@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from informers.errors import InternalError
 from pysedna.sedna.jobs import reid
 from pysedna.sedna.jobs.reconcile import controller
 from pysedna.testing import FakeRecorder
@@ -132,3 +134,25 @@ def test_a_finished_job_is_deleted_when_its_time_is_over(scene: Scene) -> None:
     scene.settle()
     assert scene.cluster.find(REID, "reid") is None
     assert scene.pods() == {}
+
+
+def test_a_failed_deletion_of_an_expired_job_is_retried_with_backoff(scene: Scene) -> None:
+    attempts: list[float] = []
+
+    def fault(verb: str, kind: Any, key: Any) -> InternalError | None:
+        if (verb, kind) != ("delete", REID):
+            return None
+        attempts.append(scene.manager.clock.now())
+        return InternalError("etcd is down")
+
+    scene.manager.fault = fault
+    scene.job(ttlSecondsAfterFinished=0)
+    scene.end("reid-reid-0", "Succeeded")
+    for number in range(20):  # events do not shorten the wait
+        scene.cluster.patch(REID, "reid", {"metadata": {"annotations": {"number": str(number)}}})
+        scene.settle(10)
+    assert [round(later - earlier) for earlier, later in pairwise(attempts)] == [1, 2, 4, 8, 16, 32, 60, 60]
+    assert "etcd is down" in str(scene.manager.errors[0])
+    scene.manager.fault = lambda verb, kind, key: None
+    scene.settle(60)
+    assert scene.cluster.find(REID, "reid") is None

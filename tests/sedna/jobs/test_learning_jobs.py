@@ -11,6 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from informers import Lister, Object, ObjectKey
+from informers.errors import ForbiddenError
 from pysedna.cli.validate import command as validate
 from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs.children.job import Job, read_job
@@ -110,6 +111,23 @@ def test_a_model_gets_its_metrics_although_the_clock_of_the_api_server_is_ahead(
     scene.cluster.time += 86400
     running(scene).until(lambda: scene.rounds() == 1)
     assert scene.cluster.find(world.MODEL, "model")["status"]["metrics"] == [{"key": "precision", "value": "[0.9]"}]
+
+
+def test_a_job_says_once_that_the_status_of_its_model_is_refused(learning_scene: NewScene) -> None:
+    scene = running(learning_scene())
+    scene.manager.fault = lambda verb, kind, key: (
+        ForbiddenError(f"denied at {scene.now}") if (verb, kind) == ("patch", world.MODEL) else None
+    )
+    scene.until(lambda: scene.rounds() == 1)
+    scene.pass_time(2)
+    before = scene.conditions()[-1]
+    assert before["message"].startswith("cannot update Model model: denied")
+    scene.pass_time(20)
+    assert scene.conditions()[-1] == before
+    scene.manager.fault = lambda verb, kind, key: None
+    scene.pass_time(60)
+    assert scene.cluster.find(world.MODEL, "model")["status"]["metrics"]
+    assert scene.reason() != "WorkerRejected"
 
 
 def test_a_model_that_was_created_again_does_not_get_the_metrics_of_the_old_one(learning_scene: NewScene) -> None:

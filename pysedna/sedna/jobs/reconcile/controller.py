@@ -1,7 +1,7 @@
 """The reconciler that all kinds of jobs share: observe, plan, name the children, report the status.
 
 The library creates, changes and deletes the children. The lifecycle of the kind decides which ones are named now.
-Between reconciles, this module remembers only when it saw pods end.
+Between reconciles, this module remembers only when it saw pods end, and failed writes of other objects.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
 from informers import Event, NotFoundError, Object, ObjectKey
 from informers.errors import ConflictError, InformersError
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
-from pysedna.controller import Cancelled, Children, Context, Controller, Manager, Owns, Result, rfc3339
+from pysedna.controller import Cancelled, Children, Context, Controller, Manager, Owns, Refusal, Result, rfc3339
 from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import MODEL, Base
 from pysedna.sedna.edge import EdgeSink, Key, NullSink, edge_object
@@ -42,6 +42,13 @@ S = TypeVar("S", bound=Base)
 _RETRY_SECONDS = 60.0
 _NAMES_PER_EVENT = 10
 _finders: WeakKeyDictionary[Controller, ByJob] = WeakKeyDictionary()
+
+
+class _Failure(NamedTuple):
+    version: tuple[str, int]  # uid and generation of the job
+    refusal: Refusal
+    delay: float
+    due: float
 
 
 def add_job_controller(
@@ -95,6 +102,8 @@ class JobReconciler(Generic[S]):
         self._kind, self._lifecycle, self._options, self._sink = kind, kind.lifecycle, options, sink
         self._recorder = manager.recorder(f"{kind.name.lower()}-controller")
         self._ended: dict[ObjectKey, dict[str, float]] = {}
+        self._failed: dict[ObjectKey, _Failure] = {}
+        self._clock = manager.clock
 
     def reconcile(self, obj: dict[str, Any], context: Context) -> Result | None:
         """Bring one job closer to what its spec asks for."""
@@ -115,18 +124,23 @@ class JobReconciler(Generic[S]):
         if new or plan.is_expired or plan.model_status or naming.changes(named, stored.observed, job):
             self._confirm(stored, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in new))
         children = context.apply_children([child for each in named.values() for child in each.values()], check=False)
-        retry = self._write_others(job, plan, context)
+        earlier, failure = self._failed.get(seen.key), self._write_others(job, plan, context)
 
         absent = [(kind, name) for kind, name in new if children.get(kind, name) is None]
         self._report_created(seen, [child for child in new if child not in absent])
-        problem = combine([plan.problem, _write_problem(children, absent, job)])
-        self._report(replace(snapshot, problem=problem), context, is_done=not (children.refusals or absent))
+        other = problems.of_refusal(failure.refusal) if failure else None
+        problem = combine([plan.problem, _write_problem(children, absent, job), other])
+        self._report(replace(snapshot, problem=problem), context, is_done=not (children.refusals or absent or failure))
+        if failure is not None and failure is not earlier:
+            raise failure.refusal.error.with_traceback(None)  # for the log and the metrics
+        retry = max(0.0, failure.due - self._clock.now()) if failure else None
         waits = [wait for wait in (plan.requeue_after, retry) if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
 
     def forget(self, key: ObjectKey) -> None:
         """Let the edge nodes forget a job that is gone."""
         self._ended.pop(key, None)
+        self._failed.pop(key, None)
         self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
 
     def event_delay(self, key: ObjectKey, event: Event) -> float:
@@ -188,17 +202,29 @@ class JobReconciler(Generic[S]):
             if any(pod.uid not in snapshot.observed.known and may_run(pod) for pod in pods):
                 raise Cancelled("the cache lacks a pod of the job")
 
-    def _write_others(self, job: Job[S], plan: Plan, context: Context) -> float | None:
-        """Write the objects that are not children. If that fails, return the seconds until the next attempt."""
+    def _write_others(self, job: Job[S], plan: Plan, context: Context) -> _Failure | None:
+        """Write the Model's status, or delete the expired job, with the same backoff as for a child."""
+        key, version = job.object.key, (job.uid, job.generation)
+        last = self._failed.get(key)
+        last = last if last is not None and last.version == version else None
+        if last is not None and self._clock.now() < last.due and (plan.model_status or plan.is_expired):
+            return last
         try:
             with suppress(NotFoundError, ConflictError):  # the event of that change causes another reconcile
                 if plan.model_status is not None:
                     context.client.resource(MODEL).patch(*plan.model_status, subresource="status")
                 if plan.is_expired:
-                    context.client.resource(self._kind.resource).delete(job.object.key, uid=job.uid)
+                    context.client.resource(self._kind.resource).delete(key, uid=job.uid)
         except InformersError as error:
-            self._recorder.event(job.object, "Warning", problems.SERVER_ERROR, str(error))
-            return _RETRY_SECONDS
+            refusal = Refusal("delete", job.kind, key, error, persistent=last is not None)
+            if plan.model_status is not None:
+                refusal = replace(refusal, verb="update", kind=MODEL[1], key=plan.model_status[0])
+            if last is not None and _gist(last.refusal.error) == _gist(error):
+                refusal = replace(refusal, error=last.refusal.error)
+            delay = min(2 * last.delay, _RETRY_SECONDS) if last is not None else 1.0
+            self._failed[key] = _Failure(version, refusal, delay, self._clock.now() + delay)
+            return self._failed[key]
+        self._failed.pop(key, None)
         return None
 
     def _report(self, snapshot: JobSnapshot, context: Context, *, is_done: bool) -> None:
@@ -238,3 +264,8 @@ def _write_problem(children: Children, absent: Sequence[tuple[GroupVersionKind, 
         f"{names} had to be created again and again, and has to wait: check whether an admission webhook has removed "
         f"or changed the labels {labels.prefix(job.kind)}*",
     )
+
+
+def _gist(error: Exception) -> list[str]:
+    """The words without digits: another request id or time does not make another error."""
+    return [word for word in str(error).split() if not any(map(str.isdigit, word))]
