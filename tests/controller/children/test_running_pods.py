@@ -2,7 +2,7 @@
 
 import pytest
 
-from informers import Object, ObjectKey
+from informers import ApiError, Object, ObjectKey
 from pysedna.controller import Context, OwnershipConflict, Owns, owner_reference
 from pysedna.controller.children.fights import ROUNDS, Fights
 from pysedna.controller.children.marks import ChildId, Owner
@@ -40,6 +40,15 @@ def test_a_pod_is_adopted_and_labelled_with_one_request(app: App, client: FakeCl
     app.reconcile(reconcile, PODS, adopt="controlled", report_status=False)
     assert [str(action) for action in client.writes] == ["patch Pod default/a"]
     assert app.get(POD).labels.keys() == {"index", "pysedna.io/controller"}
+
+
+def test_a_duplicate_variable_is_accepted_only_without_strict(app: App) -> None:
+    pod = child(POD, spec=pod_spec())
+    pod["spec"]["containers"][0]["env"] = [{"name": "P", "value": "/a"}, {"name": "P", "value": "$(P):/b"}]
+    with pytest.raises(ApiError, match="duplicate"):
+        app.reconcile(naming([pod]), PODS)
+    app.reconcile(naming([pod]), Owns(POD, update=False, strict=False))
+    assert app.get(POD)["spec"]["containers"][0]["env"] == pod["spec"]["containers"][0]["env"]
 
 
 def test_adopt_controlled_prunes_only_what_the_owner_controls(app: App, client: FakeClient) -> None:
