@@ -1,5 +1,6 @@
 """The wheel has all that users need, with no other packages than those that it names."""
 
+import shutil
 import subprocess
 import sys
 import venv
@@ -19,7 +20,10 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
     def run(*command: str | Path) -> str:
         return subprocess.run(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True, check=True).stdout
 
-    run(sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "--wheel-dir", tmp_path, ROOT)
+    # A build rewrites the checkout's egg-info, from which other tests read the entry points.
+    ignored = shutil.ignore_patterns(".*", "build", "dist", "tests", "__pycache__", "*.egg-info")
+    source = shutil.copytree(ROOT, tmp_path / "source", ignore=ignored)
+    run(sys.executable, "-m", "pip", "wheel", "--quiet", "--no-deps", "--wheel-dir", tmp_path, source)
     venv.create(tmp_path / "venv", with_pip=True)
     python, pysedna = (tmp_path / "venv/bin" / name for name in ("python", "pysedna"))
     [wheel] = tmp_path.glob("*.whl")
