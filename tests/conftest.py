@@ -70,9 +70,10 @@ def pytest_collection() -> Generator[None, object, object]:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """The tests that are marked `releases` take minutes, so they run only if `-m` names that marker."""
-    if "releases" not in config.option.markexpr:
-        items[:] = [item for item in items if item.get_closest_marker("releases") is None]
+    """The tests that are marked `releases` or `soak` take minutes, so they run only if `-m` names their marker."""
+    for marker in ("releases", "soak"):
+        if marker not in config.option.markexpr:
+            items[:] = [item for item in items if item.get_closest_marker(marker) is None]
 
 
 def pytest_xdist_auto_num_workers() -> int:

@@ -32,7 +32,7 @@ REFUSED = [
 """The kind, name and first invalid field of each example that kube-apiserver refuses."""
 
 
-@pytest.fixture(params=["fake", "embedded", pytest.param("real", marks=pytest.mark.kube)])
+@pytest.fixture(params=["fake", "embedded", pytest.param("real", marks=[pytest.mark.kube, pytest.mark.releases])])
 def client(request: pytest.FixtureRequest) -> Iterator[Client]:
     """A client of a server that has all the definitions. It is not shared, because they slow down discovery."""
     definitions = published_crds()

@@ -198,7 +198,15 @@ def elections(seeds: range, config: Config) -> tuple[int, list[str]]:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("seeds", [range(200), pytest.param(range(200, 5_000), marks=pytest.mark.slow)], ids=str)
+@pytest.mark.parametrize(
+    "seeds",
+    [
+        range(200),
+        pytest.param(range(200, 1_500), marks=pytest.mark.slow),
+        pytest.param(range(1_500, 5_000), marks=pytest.mark.soak),
+    ],
+    ids=str,
+)
 def test_no_fault_gives_two_leaders(seeds: range) -> None:
     terms, overlaps = elections(seeds, SAFE)
     assert overlaps == []
