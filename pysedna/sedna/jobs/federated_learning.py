@@ -21,19 +21,18 @@ AGGREGATION = "aggregation"
 TRAIN = "train"
 AGGREGATION_PORT = 7363
 COMPLETION_POLICY = "sedna.io/completion-policy"
-ALL_WORKERS = "AllWorkers"
-TRAINING_WORKERS = "TrainingWorkers"
+MUST_SUCCEED = {"AllWorkers": (AGGREGATION, TRAIN), "TrainingWorkers": (TRAIN,), "AggregationWorker": (AGGREGATION,)}
+"""By completion policy, the types of workers that must succeed. The others are stopped when the job is complete."""
 
 
 def check(job: Job[FederatedLearningJobSpec]) -> Problem | None:
     """What is wrong with a job, apart from what is checked for all kinds."""
     if not job.spec.training_workers:
         return Problem(problems.NO_TRAINING_WORKERS, "spec.trainingWorkers is empty: add at least one training worker")
-    policy = job.annotations.get(COMPLETION_POLICY, ALL_WORKERS)
-    if policy not in (ALL_WORKERS, TRAINING_WORKERS):
+    if (policy := _completion_policy(job)) not in MUST_SUCCEED:
         return Problem(
             problems.INVALID_SPEC,
-            f"annotation {COMPLETION_POLICY}: expected {ALL_WORKERS} or {TRAINING_WORKERS}, got {policy!r}",
+            f"annotation {COMPLETION_POLICY}: expected one of {', '.join(MUST_SUCCEED)}, got {policy!r}",
         )
     return None
 
@@ -42,6 +41,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
     """The aggregation worker, then the training workers."""
     spec = job.spec
     inputs = _shared_inputs(spec)
+    must_succeed = MUST_SUCCEED.get(_completion_policy(job), (AGGREGATION, TRAIN))
     common = {
         "NAMESPACE": job.namespace,
         "JOB_NAME": job.name,
@@ -59,8 +59,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
         },
         inputs=inputs,
         port=AGGREGATION_PORT,
-        # Whether the job is complete only when this worker has succeeded too:
-        must_succeed=job.annotations.get(COMPLETION_POLICY) != TRAINING_WORKERS,
+        must_succeed=AGGREGATION in must_succeed,
     )
     training = [
         Worker(
@@ -79,10 +78,15 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
             index=index,
             at_edge=True,  # the local controller of its node is told about the job
             host_network=True,
+            must_succeed=TRAIN in must_succeed,
         )
         for index, worker in enumerate(spec.training_workers)
     ]
     return [aggregation, *training]
+
+
+def _completion_policy(job: Job[FederatedLearningJobSpec]) -> str:
+    return job.annotations.get(COMPLETION_POLICY, "AllWorkers")
 
 
 def _shared_inputs(spec: FederatedLearningJobSpec) -> list[Input]:

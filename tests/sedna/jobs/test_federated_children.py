@@ -313,6 +313,7 @@ def test_a_completion_policy_that_does_not_exist_is_a_problem() -> None:
     manifest = make.federated_manifest()
     manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": "Whenever"}
     assert problem(manifest).reason == "InvalidSpec"
+    assert "one of AllWorkers, TrainingWorkers, AggregationWorker, got 'Whenever'" in problem(manifest).message
 
 
 def test_a_worker_that_must_succeed_is_not_restarted_for_ever() -> None:
@@ -322,6 +323,14 @@ def test_a_worker_that_must_succeed_is_not_restarted_for_ever() -> None:
     assert said.reason == "InvalidSpec"
     assert "restartPolicy of defects-aggregation-0: must be OnFailure or Never" in said.message
     manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": "TrainingWorkers"}
+    assert wanted(manifest)
+
+
+def test_trainers_may_be_restarted_for_ever_if_the_aggregation_worker_decides() -> None:
+    manifest = make.federated_manifest()
+    manifest["spec"]["trainingWorkers"][0]["template"]["spec"]["restartPolicy"] = "Always"
+    assert problem(manifest).reason == "InvalidSpec"
+    manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": "AggregationWorker"}
     assert wanted(manifest)
 
 

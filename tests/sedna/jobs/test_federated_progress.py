@@ -90,13 +90,24 @@ def test_a_job_has_succeeded_when_every_worker_has() -> None:
     assert [(note.type, note.reason) for note in change.events] == [("Normal", "Completed")]
 
 
-def test_the_trainers_decide_if_the_job_says_so() -> None:
+@pytest.mark.parametrize(
+    ("policy", "phases", "phase"),
+    [
+        ("AllWorkers", ("Running", "Succeeded", "Succeeded"), "Running"),
+        ("AllWorkers", ("Succeeded", "Running", "Running"), "Running"),
+        ("TrainingWorkers", ("Running", "Succeeded", "Succeeded"), "Succeeded"),
+        ("TrainingWorkers", ("Succeeded", "Succeeded", "Running"), "Running"),
+        ("AggregationWorker", ("Succeeded", "Running", "Running"), "Succeeded"),
+        ("AggregationWorker", ("Succeeded", "Failed", None), "Succeeded"),
+        ("AggregationWorker", ("Running", "Succeeded", "Succeeded"), "Running"),
+        ("AggregationWorker", ("Running", "Failed", "Running"), "Failed"),
+        ("AggregationWorker", ("Failed", "Running", "Running"), "Failed"),
+    ],
+)
+def test_the_completion_policy_says_which_workers_must_succeed(policy: str, phases: Any, phase: str) -> None:
     manifest = make.federated_manifest()
-    manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": "TrainingWorkers"}
-    there = pods("Running", "Succeeded", "Succeeded")
-    assert not finishes(make.federated_job(), there)
-    change = status(make.federated_job(manifest), there, problem=None, now=NOW)
-    assert (change.fields["phase"], change.fields["active"]) == ("Succeeded", 1)
+    manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": policy}
+    assert status(make.federated_job(manifest), pods(*phases), problem=None, now=NOW).fields["phase"] == phase
 
 
 def test_a_failed_worker_fails_the_job_and_says_which_and_why() -> None:

@@ -127,6 +127,17 @@ def test_a_failed_worker_ends_the_job_and_the_other_workers_are_stopped(running:
     assert "defects-train-0" in running.condition("Failed")["message"]
 
 
+def test_trainers_are_stopped_when_the_aggregation_worker_completes_the_job(running: FederatedScene) -> None:
+    running.cluster.set_phase("defects-aggregation-0", "Succeeded")
+    running.settle()
+    assert running.status()["phase"] == "Running"
+    policy = {"sedna.io/completion-policy": "AggregationWorker"}
+    running.cluster.patch(world.FL, "defects", {"metadata": {"annotations": policy}})
+    running.settle()
+    assert list(running.pods()) == ["defects-aggregation-0"]
+    assert [running.status()[field] for field in ("phase", "active", "succeeded", "failed")] == ["Succeeded", 0, 1, 0]
+
+
 def test_a_worker_that_the_kubelet_calls_failed_while_it_is_being_deleted_comes_back(running: FederatedScene) -> None:
     running.cluster.delete(world.POD, "defects-train-0")
     running.cluster.set_phase("defects-train-0", "Failed")
