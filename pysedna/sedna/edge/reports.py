@@ -20,6 +20,7 @@ Fields: TypeAlias = dict[str, Any]
 
 MAX_KNOWLEDGE_LENGTH = 64 << 10  # characters of JSON
 _ROUND = ("Training", "DoTraining")
+_MAX_ROUND_METRICS, _MAX_ROUND_METRIC_LENGTH = 5, 60  # in the message of a round; the Model's status has the others
 
 
 def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects, now: str) -> Fields | None:
@@ -77,7 +78,7 @@ def _metrics(status: Status, content: Mapping[str, Any], now: str) -> Fields | N
 
 
 def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    """All training workers report each round; the status has one condition, for the newest."""
+    """All training workers report each round; the status has one condition, from the first report of the newest."""
     number = _of_workers(content).get("currentRound")
     conditions = list(status.get("conditions") or ())
     finished = any(
@@ -91,6 +92,9 @@ def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | Non
         return None
     type_, reason = _ROUND
     message = f"Round {number} reached at {now}"
+    metrics = [f"{item['key']} {item['value']}" for item in federated_metrics(content)]
+    if shown := [text for text in metrics if len(text) <= _MAX_ROUND_METRIC_LENGTH][:_MAX_ROUND_METRICS]:
+        message += f": {', '.join(shown)}"
     condition = {"type": type_, "status": "True", "reason": reason, "message": message, "lastHeartbeatTime": now}
     return {"conditions": [*(condition for condition in conditions if condition not in earlier), condition]}
 

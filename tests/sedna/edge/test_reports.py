@@ -74,6 +74,20 @@ def test_a_report_changes_the_status_if_it_says_something_new(
     assert status_change(kind, status, content, NOW) == change
 
 
+@pytest.mark.parametrize(
+    ("metrics", "shown"),
+    [
+        ({"loss": 0.5, "accuracy": 0.88}, ": accuracy 0.88, loss 0.5"),
+        ({"history": [0.5] * 100, "two\nlines": 1}, ""),
+        (dict.fromkeys("abcdefg", 1), ": a 1, b 1, c 1, d 1, e 1"),
+    ],
+)
+def test_the_round_of_a_federated_job_shows_a_few_short_metrics(metrics: Any, shown: str) -> None:
+    content = {"output": {"models": [{"metrics": metrics}], "ownerInfo": {"currentRound": 2}}}
+    condition = {**round_(2), "message": f"Round 2 reached at {NOW}{shown}"}
+    assert status_change("FederatedLearningJob", {}, content, NOW) == {"conditions": [condition]}
+
+
 def lifelong_change(status: Any, content: Any) -> dict[str, Any]:
     job = {"kind": "LifelongLearningJob", "spec": {"outputDir": "/out"}, "status": status}
     return apply_report(job, Report(Key("lifelonglearningjob", "default", "a"), content), Mock(), NOW) or {}
