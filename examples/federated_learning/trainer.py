@@ -6,7 +6,7 @@ import io
 import json
 import os
 import time
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import numpy as np
 from network import Array, Network
@@ -31,8 +31,9 @@ def report(number: int) -> None:
     owner = {"namespace": os.environ["NAMESPACE"], "ownerKind": "federatedlearningjob", "ownerName": JOB}
     progress = {"name": NAME, "kind": "train", "status": "running", "ownerInfo": {"currentRound": number}}
     url = f"{os.environ['LC_SERVER']}/sedna/workers/{NAME}/info"
+    request = Request(url, json.dumps(owner | progress).encode(), {"Content-Type": "application/json"})
     try:
-        urlopen(url, json.dumps(owner | progress).encode(), timeout=2).close()
+        urlopen(request, timeout=2).close()
     except OSError as error:
         print(f"the local controller does not answer: {error}", flush=True)
 

@@ -6,7 +6,7 @@ import json
 import os
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import Any
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 from model import probabilities
 
@@ -41,8 +41,9 @@ def report() -> None:
 
 def post(url: str, message: dict[str, Any]) -> Any:
     """Return the answer, or None if there is none: then the small model decides alone."""
+    request = Request(url, json.dumps(message).encode(), {"Content-Type": "application/json"})
     try:
-        with urlopen(url, json.dumps(message).encode(), 2) as response:
+        with urlopen(request, timeout=2) as response:
             return json.load(response)
     except OSError as error:
         print(f"{url} does not answer: {error}", flush=True)
