@@ -1,0 +1,90 @@
+"""docs/sedna/workers.md lists the variables that workers get, and shows a report that the manager understands."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from informers import Object
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import worker_report
+from pysedna.sedna.edge.reports import status_change
+from pysedna.sedna.edge.stages import put
+from pysedna.sedna.jobs.children.job import read_job
+from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.kinds import JOB_KINDS
+from tests.sedna.jobs import make
+
+PAGE = (Path(__file__).parents[3] / "docs/sedna/workers.md").read_text()
+SECTIONS = dict(re.findall(r"^#+ ([^\n]+)\n(.*?)(?=^#|\Z)", PAGE, re.MULTILINE | re.DOTALL))
+NOW = "2026-01-02T03:04:05Z"
+REFERENCES = make.found(
+    make.model("model", "s3://models/m.pb", credentialName="keys"),
+    make.model("little"),
+    *map(make.dataset, ("samples", "data-0", "data-1")),
+    make.secret("keys", **{"s3-endpoint": "store"}),
+)
+
+
+def rows(heading: str) -> list[tuple[str, str]]:
+    """Each variable in the first column of a section's tables, with the second column."""
+    cells = re.findall(r"^\| (.*?) \| (.*?) \|", SECTIONS[heading], re.MULTILINE)
+    return [(name, second) for first, second in cells for name in re.findall(r"`([A-Z][A-Z0-9_]+)`", first)]
+
+
+def full_job(kind: str) -> dict[str, Any]:
+    """A job with every option that adds a variable. A learning job is in its second evaluation."""
+    spec, conditions = make.spec_of(kind), []
+    if kind == "FederatedLearningJob":
+        spec |= {"pretrainedModel": {"name": "little"}, "transmitter": {"s3": {"aggDataPath": "s3://weights/"}}}
+    elif kind in ("FeatureExtractionService", "ReidJob", "VideoAnalyticsJob"):
+        spec["kafkaSupport"] = True
+    elif kind == "IncrementalLearningJob":
+        spec["deploySpec"]["model"] = {"name": "model", "hotUpdateEnabled": True}
+    elif kind == "LifelongLearningJob":
+        models = {"models": [{"format": "pkl", "url": "/output/train/1/index.pkl"}]}
+        for stage, type, data in (
+            ("Deploy", "Ready", {"input": models}),
+            ("Train", "Waiting", models),
+            ("Eval", "Ready", {"input": models}),
+        ):
+            conditions = put(conditions, stage, type, NOW, data=data)
+    return {**make.federated_manifest(), "kind": kind, "spec": spec, "status": {"conditions": conditions}}
+
+
+def variables(name: str) -> set[tuple[str, str]]:
+    """Worker type and name of each variable that the manager adds to the containers of a kind."""
+    kind = JOB_KINDS[name]
+    job = read_job(Object.from_dict(full_job(name)), kind.spec)
+    assert not isinstance(job, Problem), job
+    children, found = make.children(kind, job, REFERENCES), set()
+    for workload in make.workloads(kind, job):
+        spec = children[workload.kind][workload.name]["spec"]
+        (container,) = (spec["template"]["spec"] if "template" in spec else spec)["containers"]
+        (own,) = workload.template["spec"]["containers"]
+        found |= {(workload.worker.type, item["name"]) for item in container["env"] if item not in own["env"]}
+    return found
+
+
+@pytest.mark.parametrize("kind", JOB_KINDS)
+def test_the_page_lists_the_variables_of_each_worker(kind: str) -> None:
+    (heading,) = [heading for heading in SECTIONS if kind in heading.split(", ")]
+    listed = {(worker, name) for name, workers in rows(heading) for worker in workers.split(", ")}
+    for_storage = dict(rows("Paths"))
+    given = {pair for name in heading.split(", ") for pair in variables(name) if pair[1] not in for_storage}
+    assert listed == given
+
+
+def test_workers_get_the_variables_that_the_page_lists_for_storage() -> None:
+    assert {("train", name) for name, _ in rows("Paths")} <= variables("FederatedLearningJob")
+
+
+def test_the_report_on_the_page_reaches_the_status_of_its_job() -> None:
+    (body,) = re.findall(r"```json\n(.*?)```", PAGE, re.DOTALL)
+    report = worker_report(body.encode())
+    assert report.key == Key("federatedlearningjob", "default", "faults")
+    (condition,) = (status_change("FederatedLearningJob", {}, report.content, NOW) or {})["conditions"]
+    assert condition["message"] == f"Round 3 reached at {NOW}: accuracy 0.8"
