@@ -44,7 +44,12 @@ class BatchInferenceJob(msgspec.Struct):
     spec: BatchInferenceJobSpec
 
 
-def setup(manager: Manager, *, options: JobOptions | None = None, sink: Any = None) -> Controller:
+def setup(
+    manager: Manager,
+    *,
+    options: JobOptions | None = None,
+    sink: Any = None,
+) -> Controller:
     """The entry point."""
     return add_job_controller(manager, KIND, options=options, sink=sink)
 
@@ -79,4 +84,5 @@ KIND = JobKind(
 )
 
 if __name__ == "__main__":
-    print(json.dumps(crd(BatchInferenceJob, KIND.api_version, columns={"Phase": ".status.phase"})))
+    columns = {"Phase": ".status.phase"}
+    print(json.dumps(crd(BatchInferenceJob, KIND.api_version, columns=columns)))
