@@ -48,10 +48,6 @@ spec:
         description: A dataset on a node or in a store.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -152,6 +148,10 @@ spec:
                   required:
                   - name
                   - since
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -198,10 +198,6 @@ spec:
         description: A model file or directory.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -285,6 +281,10 @@ spec:
                   required:
                   - type
                   - status
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -335,10 +335,6 @@ spec:
         description: An inference service with an edge worker and a cloud worker.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -875,6 +871,10 @@ spec:
                   required:
                   - name
                   - since
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -929,10 +929,6 @@ spec:
           nodes.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -1429,6 +1425,10 @@ spec:
                   required:
                   - name
                   - since
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -1476,10 +1476,6 @@ spec:
         description: A job that improves a model with hard examples from the edge.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -2199,7 +2195,10 @@ spec:
             - deploySpec
             - outputDir
           status:
-            description: The observed state. The last condition is the current one.
+            description: |-
+              The observed state. The last condition is the current one.
+
+              `enoughSamplesTime`: while the job waits to train, since when its Dataset has had enough new samples.
             type: object
             properties:
               conditions:
@@ -2257,6 +2256,15 @@ spec:
                 format: date-time
                 minItems: 1
                 maxItems: 0
+              enoughSamplesTime:
+                type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
+              observedGeneration:
+                type: integer
+                minimum: 0
+                format: int64
               disconnectedNodes:
                 type: array
                 items:
@@ -2274,6 +2282,10 @@ spec:
                   required:
                   - name
                   - since
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -2321,10 +2333,6 @@ spec:
         description: A job that learns new tasks while its model is in use.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -2977,6 +2985,15 @@ spec:
                 format: date-time
                 minItems: 1
                 maxItems: 0
+              enoughSamplesTime:
+                type: string
+                format: date-time
+                minItems: 1
+                maxItems: 0
+              observedGeneration:
+                type: integer
+                minimum: 0
+                format: int64
               disconnectedNodes:
                 type: array
                 items:
@@ -3049,6 +3066,10 @@ spec:
                 - AIModels
                 - AIClasses
                 - samples
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -3099,10 +3120,6 @@ spec:
         description: A service that finds an object in the pictures of several cameras.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -3739,6 +3756,10 @@ spec:
                   required:
                   - type
                   - status
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -3789,10 +3810,6 @@ spec:
         description: A service that follows objects from camera to camera.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -4263,6 +4280,10 @@ spec:
                   required:
                   - type
                   - status
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -4314,10 +4335,6 @@ spec:
           objects.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -4638,6 +4655,10 @@ spec:
                   required:
                   - key
                   - value
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -4691,10 +4712,6 @@ spec:
         description: A job that re-identifies objects.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -5023,6 +5040,10 @@ spec:
                   required:
                   - type
                   - status
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec
 ---
@@ -5076,10 +5097,6 @@ spec:
         description: A job that detects objects in a video.
         type: object
         properties:
-          apiVersion:
-            type: string
-          kind:
-            type: string
           metadata:
             type: object
           spec:
@@ -5419,5 +5436,9 @@ spec:
                   required:
                   - type
                   - status
+          apiVersion:
+            type: string
+          kind:
+            type: string
         required:
         - spec

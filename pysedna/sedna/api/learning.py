@@ -11,7 +11,7 @@ from typing import Annotated, Literal, TypeAlias
 from msgspec import Meta
 
 from pysedna.crd import rule
-from pysedna.sedna.api.common import Base, Condition, DisconnectedNode, Name, Time, Worker
+from pysedna.sedna.api.common import Base, Condition, DisconnectedNode, Int64, Name, Time, Worker
 
 TimeOfDay: TypeAlias = Annotated[
     str, Meta(pattern="^(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$", description="A time of day, from 00:00 to 24:00.")
@@ -95,9 +95,14 @@ class LearningCondition(Condition, frozen=True, kw_only=True):
 
 
 class LearningStatus(Base, frozen=True, kw_only=True):
-    """The observed state. The last condition is the current one."""
+    """The observed state. The last condition is the current one.
+
+    `enoughSamplesTime`: while the job waits to train, since when its Dataset has had enough new samples.
+    """
 
     conditions: list[LearningCondition] | None = None
     start_time: Time | None = None
     completion_time: Time | None = None
+    enough_samples_time: Time | None = None
+    observed_generation: Int64 | None = None
     disconnected_nodes: list[DisconnectedNode] | None = None

@@ -40,6 +40,7 @@ from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.learning import history
 from pysedna.sedna.jobs.learning.checks import check_references, check_results
 from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds_left, step
+from pysedna.sedna.jobs.learning.trigger import is_met, training_samples
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile import naming
 from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusChange, StatusEvent, status_message
@@ -97,7 +98,11 @@ class LearnsInRounds(Lifecycle):
         blocker = problem or _worker_problem(snapshot)
         if blocker is not None or conditions[-1].get("reason") != NOT_SENT:
             conditions = with_problem(conditions, blocker)
-        fields = {} if job.status.get("startTime") else {"startTime": now}
+        fields = {
+            "startTime": job.status.get("startTime") or now,
+            "enoughSamplesTime": _enough_samples_time(job, conditions, found),
+            "observedGeneration": job.generation,
+        }
         last, before = conditions[-1], job.conditions[-1] if job.conditions else {}
         detail = (last.get("reason", ""), last.get("message", ""))
         is_trouble = problem is not None or last.get("type") == stages.FAILED
@@ -134,6 +139,19 @@ def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedRefere
         basis=spec_hash([spec, msgspec.to_builtins(dataset.spec), objects]),
         samples=samples or 0,
     )
+
+
+def _enough_samples_time(job: Job[Any], conditions: Sequence[Condition], found: ResolvedReferences) -> str | None:
+    """When the count of the samples first met the trigger. The Dataset only tells when it changed last."""
+    dataset = found.datasets.get(job.spec.dataset.name)
+    count = dataset.status if isinstance(dataset, Dataset) else None
+    if count is None or state(conditions) != (stages.TRAIN, stages.WAITING):
+        return None
+    used = data_of(conditions[-1]).get("samples", 0)
+    samples = training_samples(count.number_of_samples or 0, used, job.spec.dataset.train_prob)
+    if not is_met(job.spec.train_spec.trigger.condition, samples):
+        return None
+    return job.status.get("enoughSamplesTime") or count.update_time
 
 
 def _pods(snapshot: JobSnapshot, due: Sequence[Workload], wanted: naming.Named, old: Sequence[Object]) -> naming.Named:
