@@ -10,14 +10,12 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.status.refusals import shared_causes
-from pysedna.sedna.status.snapshot import ENDED, Condition, Finding, Job, Node, Worker
+from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, Worker
 
 FAILED_FOR = 24 * 3600.0  # a job that failed longer ago is history, not news
-UNSEEN = 60.0  # seconds until the controller of a job should have written a status
-SLOW = 600.0  # seconds that workers may take to start
 PATIENCE = 60.0  # seconds for which warnings about a new pod are normal
 
-_LOOK = "Look at the job's events to find out more."
+LOOK = "Look at the job's events to find out more."
 _ADVICE = {
     "NameTaken": "Use another name for the job, or wait if an old worker is being deleted.",
     "OldWorkersRunning": "Wait, or delete the old pods if their node does not come back.",
@@ -57,7 +55,14 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
             if condition.type == "Failed"
             for finding in _condition(job, condition)
         ]
-    return found or list(_slow(job, now))
+    return found or list(_failures(job))
+
+
+def _failures(job: Job) -> Iterator[Finding]:
+    """A round that fails again and again looks healthy during each attempt."""
+    if job.round is not None and job.round.failures > 1 and (last := job.round.failure) is not None:
+        title = f"The current round of {job.name} has failed {job.round.failures} times"
+        yield job_finding(job, title, last.message, f"The manager keeps trying. {LOOK}", since=last.since)
 
 
 def _end_findings(job: Job, now: float) -> Iterator[Finding]:
@@ -71,7 +76,7 @@ def _end_findings(job: Job, now: float) -> Iterator[Finding]:
     )
     if job.state == "failed" and failed is not None and now - unix_time(failed.since, now) < FAILED_FOR:
         advice = "The job has ended. To run it again, correct the cause and create a new job."
-        yield _own(job, f"{job.name} has failed", failed.message, advice, since=failed.since, ended=True)
+        yield job_finding(job, f"{job.name} has failed", failed.message, advice, since=failed.since, ended=True)
 
 
 def _condition(job: Job, condition: Condition) -> Iterator[Finding]:
@@ -82,8 +87,8 @@ def _condition(job: Job, condition: Condition) -> Iterator[Finding]:
         yield from shared
         return
     title = f"{job.name} cannot start" if job.state == "starting" else f"{job.name} runs, but not as its spec says"
-    advice = "Correct the job's spec." if condition.reason in _SPEC else _ADVICE.get(condition.reason, _LOOK)
-    yield _own(job, title, condition.message, advice, since=condition.since)
+    advice = "Correct the job's spec." if condition.reason in _SPEC else _ADVICE.get(condition.reason, LOOK)
+    yield job_finding(job, title, condition.message, advice, since=condition.since)
 
 
 def _worker(job: Job, worker: Worker, nodes: Mapping[str, Node], now: float) -> Iterator[Finding]:
@@ -96,9 +101,9 @@ def _worker(job: Job, worker: Worker, nodes: Mapping[str, Node], now: float) -> 
         yield _missing_node(worker, job)
     elif worker.state == "trouble":
         yield from _trouble(job, worker)
-    elif worker.reason and now - unix_time(worker.since, now) > PATIENCE:
-        title = f"{_name(worker)} of {job.name} does not start"
-        yield from shared_causes(worker.message, job, worker.since) or [_of_worker(job, worker, title, _LOOK)]
+    elif worker.reason not in ("", TERMINATING) and now - unix_time(worker.since, now) > PATIENCE:
+        title = f"{worker_name(worker)} of {job.name} does not start"
+        yield from shared_causes(worker.message, job, worker.since) or [worker_finding(job, worker, title, LOOK)]
 
 
 def _trouble(job: Job, worker: Worker) -> Iterator[Finding]:
@@ -111,24 +116,10 @@ def _trouble(job: Job, worker: Worker) -> Iterator[Finding]:
     if shared := shared_causes(worker.message, job, worker.since):
         yield from shared
         return
-    verb, advice = _TROUBLE.get(worker.reason, ("does not run", _LOOK))
+    verb, advice = _TROUBLE.get(worker.reason, ("does not run", LOOK))
     if "OOMKilled" in worker.message:
         advice = "The container ran out of memory. Raise its memory limit, or make the batches smaller."
-    yield _of_worker(job, worker, f"{_name(worker)} of {job.name} {verb}", advice)
-
-
-def _slow(job: Job, now: float) -> Iterator[Finding]:
-    age = now - unix_time(job.since, now)
-    if job.state != "starting":
-        return
-    if not job.conditions and not job.workers and age > UNSEEN:
-        title = f"No manager handles {job.kind}s"
-        advice = "Check that a manager is running, and that its options --controllers and --namespace include the job."
-        command = ("kubectl", "get", "pods", "-A", "-l", "app=pysedna-manager")
-        yield Finding(title, title, "", advice, command, job.since, jobs=(job.id,))
-    elif age > SLOW:
-        detail = next((condition.message for condition in reversed(job.conditions) if condition.message), "")
-        yield _own(job, f"{job.name} has not started yet", detail, _LOOK, since=job.since)
+    yield worker_finding(job, worker, f"{worker_name(worker)} of {job.name} {verb}", advice)
 
 
 def lost_node(node: Node, job: Job | None = None) -> Finding:
@@ -146,7 +137,7 @@ def _missing_node(worker: Worker, job: Job) -> Finding:
     return Finding(title, title, "", advice, ("kubectl", "get", "nodes"), worker.since, worker.node, (job.id,))
 
 
-def _of_worker(job: Job, worker: Worker, title: str, advice: str) -> Finding:
+def worker_finding(job: Job, worker: Worker, title: str, advice: str) -> Finding:
     """A finding that concerns only this worker."""
     message = worker.message
     if worker.restarts:
@@ -154,14 +145,19 @@ def _of_worker(job: Job, worker: Worker, title: str, advice: str) -> Finding:
     command: Sequence[str] = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
     if worker.reason == "CrashLoopBackOff" and worker.container:
         command = ("kubectl", "logs", worker.pod, "-n", job.namespace, "-c", worker.container, "--previous")
+    elif worker.state == "starting" and worker.container and not worker.reason:  # an init container runs
+        command = ("kubectl", "logs", worker.pod, "-n", job.namespace, "-c", worker.container)
     return Finding(f"{job.id}/{worker.pod}", title, message, advice, command, worker.since, worker.node, (job.id,))
 
 
-def _own(job: Job, title: str, message: str, advice: str, *, since: str, ended: bool = False) -> Finding:
+def job_finding(
+    job: Job, title: str, message: str, advice: str, *, since: str, node: str = "", ended: bool = False
+) -> Finding:
     """A finding that concerns only this job."""
     command = ("kubectl", "describe", job.kind.lower(), job.name, "-n", job.namespace)
-    return Finding(job.id, title, message, advice, command, since, jobs=(job.id,), ended=ended)
+    return Finding(f"{job.id}: {title}", title, message, advice, command, since, node, (job.id,), ended=ended)
 
 
-def _name(worker: Worker) -> str:
+def worker_name(worker: Worker) -> str:
+    """The role of a worker, to begin a sentence with."""
     return worker.role[:1].upper() + worker.role[1:]

@@ -14,7 +14,16 @@ from informers.objects.timestamps import rfc3339, unix_time
 from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.kinds import JOB_KINDS
-from pysedna.sedna.status.observe import JobRows, Pairs, Warnings, is_stuck, node_of, troubled_datasets, warnings_of
+from pysedna.sedna.status.observe import (
+    JobRows,
+    Pairs,
+    Warnings,
+    datasets_of,
+    is_stuck,
+    node_of,
+    stopping_pods,
+    warnings_of,
+)
 from pysedna.sedna.status.snapshot import Leader, Node, Server, Snapshot, Unreadable
 
 LEASE = ObjectKey("pysedna-system", "pysedna-manager")
@@ -37,7 +46,7 @@ def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease_namesp
     leaders = (_leader(client, LEASE._replace(namespace=place)) for place in places)
     leader, now = next(filter(None, leaders), Leader()), server_time(client)
     pairs: Pairs = []
-    missing = []
+    missing, workers = [], []
     for kind in JOB_KINDS.values():
         try:
             jobs = _read(client, kind.resource, namespaces)
@@ -45,7 +54,8 @@ def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease_namesp
             missing.append(Unreadable(" ".join(kind.resource), rfc3339(now), str(error), missing=True))
             continue
         label = labels.name_label(kind.name)
-        pods = _read(client, POD, namespaces, label) if jobs else []
+        pods = _read(client, POD, namespaces, label)
+        workers += pods
         pairs += [(job, [pod for pod in pods if _belongs(pod, job, label)]) for job in jobs]
     rows = JobRows()
     found = rows.update(pairs, {}, now)
@@ -57,7 +67,8 @@ def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease_namesp
         leader=leader,
         jobs=found,
         nodes=_nodes(client),
-        datasets=troubled_datasets(_datasets(client, namespaces), (job for job, _ in pairs)),
+        datasets=datasets_of(_datasets(client, namespaces), found),
+        stopping=stopping_pods(workers, JOB_KINDS),
     )
 
 
@@ -89,7 +100,7 @@ def read_warnings(client: Client, namespaces: Sequence[str]) -> Warnings:
 
 
 def _read(client: Client, kind: tuple[str, str], namespaces: Sequence[str], label: str | None = None) -> list[Object]:
-    resource = client.resource(kind)
+    resource = client.resource(kind).with_managed_fields(kind not in (POD, DATASET))  # they tell when a job was edited
     return [obj for place in namespaces or (None,) for obj in resource.iterate(namespace=place, label_selector=label)]
 
 

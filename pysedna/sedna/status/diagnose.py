@@ -1,7 +1,7 @@
 """`diagnose`: finds out what is wrong in a snapshot. Pure.
 
 There is one finding per cause, however many jobs it affects. `causes` explains a single job; here the explanations are
-put together, with what is wrong with the API server, the managers and the nodes.
+put together, with what is wrong with the API server, the managers and the nodes, and with what is `overdue`.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from informers.objects.timestamps import rfc3339, unix_time
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.status.causes import causes, lost_node
+from pysedna.sedna.status.overdue import overdue
 from pysedna.sedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
 
 LEADERLESS = 30.0  # seconds; a change of leaders takes less
@@ -30,6 +31,9 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
         for finding in causes(job, nodes, now):
             _add(found, finding)
     for finding in (*_managers(snapshot, now), *_nodes(snapshot, now), *_datasets(snapshot)):
+        _add(found, finding)
+    explained = [job for finding in found.values() for job in finding.jobs]
+    for finding in overdue(snapshot, explained, now):
         _add(found, finding)
 
     def order(finding: Finding) -> tuple[bool, bool, int, float]:

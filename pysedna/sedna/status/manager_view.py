@@ -12,22 +12,25 @@ from urllib.parse import urlsplit
 
 from msgspec.structs import replace
 
-from informers import Client, InformerStatus, Object, SharedInformerFactory, SyncError
+from informers import Client, InformersError, InformerStatus, Object, SharedInformerFactory, SyncError
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import EventRecord, Manager
 from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.edge import NodeStatus
-from pysedna.sedna.jobs import cached_jobs
-from pysedna.sedna.status.cluster_view import read_warnings
+from pysedna.sedna.jobs import cached_jobs, cached_pods
+from pysedna.sedna.status.cluster_view import BRIEFLY, read_warnings
 from pysedna.sedna.status.observe import (
     JobRows,
     Pairs,
     Warnings,
     clean,
+    datasets_of,
+    edit_time,
+    has_new_spec,
     is_stuck,
     node_of,
     small_node,
-    troubled_datasets,
+    stopping_pods,
 )
 from pysedna.sedna.status.samples import INTERVAL, Samples
 from pysedna.sedna.status.snapshot import Dataset, Event, Job, Leader, Link, Server, Snapshot, ThisManager, Unreadable
@@ -37,6 +40,7 @@ _log = logging.getLogger(__name__)
 IDLE = 60.0
 BRIEF = 3.0  # seconds; shorter failures are normal when the API server ends its watches
 ASK_AGAIN = 30.0  # seconds between two requests for the warnings about pods
+EDITS = 10  # jobs per snapshot that are read to find out when they were edited
 _DOWN = ("refused", "connection", "tls", "unavailable")  # kinds of failures if the API server does not work
 _ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # and those that somebody has to correct
 
@@ -50,7 +54,8 @@ class ManagerView:
     `namespaces`: those that it caches (none: all). `links`: returns the edge nodes, if it serves them while it leads.
 
     As a runnable it takes samples, without requests. All else is done only for `snapshot`: the nodes are watched until
-    it has not been called for `IDLE` seconds, and warnings about pods are requested if some do not start.
+    it has not been called for `IDLE` seconds, warnings about pods are requested if some do not start, and a job is
+    read if its status lags behind its spec.
     """
 
     name = "status"
@@ -63,6 +68,7 @@ class ManagerView:
         self._lock = threading.Lock()
         self._samples = Samples()
         self._warnings: Warnings = {}
+        self._edits: dict[tuple[str, int], str] = {}  # by uid and generation
         self._asked = 0.0
         self._is_running = False
         self._called = 0.0
@@ -87,7 +93,8 @@ class ManagerView:
             now = time.time()
             api, leader, links = self._managers(now)
             pairs = cached_jobs(self._manager)
-            jobs = self._jobs(pairs, now, may_ask=api.ok)
+            jobs = self._with_edits(self._jobs(pairs, now, may_ask=api.ok), pairs, may_ask=api.ok)
+            kinds = [controller.kind[1] for controller in self._manager.controllers()]
             return Snapshot(
                 cluster=urlsplit(self._manager.client.server).hostname or "",
                 api=api,
@@ -102,7 +109,8 @@ class ManagerView:
                     for controller in self._manager.controllers()
                 ),
                 manager=ThisManager(self._manager.identity, version("pysedna")),
-                datasets=self._datasets(pairs) if api.synced else (),
+                datasets=self._datasets(jobs) if api.synced else (),
+                stopping=stopping_pods(cached_pods(self._manager), kinds) if api.synced else (),
             )
 
     def _sample(self) -> None:
@@ -123,10 +131,23 @@ class ManagerView:
         links = self._read_links() if self._read_links is not None and self._manager.is_leader() else {}
         return api, leader, self._samples.links(links, now)
 
-    def _datasets(self, pairs: Pairs) -> tuple[Dataset, ...]:
-        if all(controller.kind != DATASET for controller in self._manager.controllers()):
+    def _datasets(self, jobs: Sequence[Job]) -> tuple[Dataset, ...]:
+        is_cached = any(controller.kind == DATASET for controller in self._manager.controllers())
+        if not is_cached and not any(job.round for job in jobs):
             return ()
-        return troubled_datasets(self._manager.informers.informer(DATASET).lister.list(), (job for job, _ in pairs))
+        return datasets_of(self._manager.informers.informer(DATASET).lister.list(), jobs)
+
+    def _with_edits(self, jobs: Sequence[Job], pairs: Pairs, *, may_ask: bool) -> tuple[Job, ...]:
+        """Add when jobs with a new spec were edited. The caches lack the managedFields, which tell."""
+        edited = {(job.uid, job.generation): job for job, _ in pairs if has_new_spec(job)}
+        self._edits = {version: at for version, at in self._edits.items() if version in edited}
+        with suppress(InformersError):
+            for version in [version for version in edited if may_ask and version not in self._edits][:EDITS]:
+                job = edited[version]
+                resource = self._manager.client.resource(job.api_version, job.kind).with_managed_fields()
+                self._edits[version] = edit_time(resource.get(job.key, timeout=BRIEFLY))
+        times = {f"{edited[version].kind}/{edited[version].key}": at for version, at in self._edits.items()}
+        return tuple(replace(job, edited=times[job.id]) if job.id in times else job for job in jobs)
 
     def _jobs(self, pairs: Pairs, now: float, *, may_ask: bool) -> tuple[Job, ...]:
         jobs = self._rows.update(pairs, self._warnings, now)

@@ -1,7 +1,7 @@
 """Turns API objects into the parts of a `Snapshot`. Pure.
 
-Whoever reaches the status page can read it. So it contains no specs, and of messages neither credentials in URLs nor
-more than `LIMIT` characters.
+Whoever reaches the status page can read it. So it contains no pod templates, and of messages neither credentials in
+URLs nor more than `LIMIT` characters.
 """
 
 from __future__ import annotations
@@ -10,11 +10,13 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+import msgspec
 from msgspec.structs import replace
 
 from informers import Object
 from informers.objects.timestamps import rfc3339, unix_time
 from informers.redaction import redact
+from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.disconnections import disconnected_nodes
 from pysedna.sedna.jobs.children import labels
@@ -24,12 +26,26 @@ from pysedna.sedna.jobs.children.pod_state import (
     container_statuses,
     failure_message,
     node_name,
+    pending_message,
     pod_problem,
     pod_state,
     restarts,
 )
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
-from pysedna.sedna.status.snapshot import Condition, Dataset, Job, Link, Node, State, Worker, WorkerState
+from pysedna.sedna.status.snapshot import (
+    TERMINATING,
+    Condition,
+    Dataset,
+    Job,
+    Link,
+    Node,
+    Round,
+    State,
+    StoppingPod,
+    Training,
+    Worker,
+    WorkerState,
+)
 
 LIMIT = 1000
 EDGE = "node-role.kubernetes.io/edge"
@@ -82,29 +98,79 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     created = str(obj.creation_timestamp or "")
     mine = [pod for pod in pods if pod.labels.get(labels.uid_label(obj.kind)) == obj.uid]
     workers = _workers(obj.kind, _current(obj.kind, mine), warnings, now)
-    away = disconnected_nodes(obj)
+    round = None
     if stored and stored[-1].get("stage"):
-        state, current = _round(stored[-1], workers)
-        return Job(obj.kind, obj.namespace, obj.name, created, state, current.since, (current,), workers, away)
-    conditions = tuple(_condition(condition) for condition in stored)
-    state, since = _state(status, conditions, created)
-    return Job(obj.kind, obj.namespace, obj.name, created, state, since, conditions, workers, away)
+        state, current = _stage(stored[-1], workers)
+        since, conditions, round = current.since, [current], _round(obj, stored)
+    else:
+        conditions = [_condition(condition) for condition in stored]
+        state, since = _state(status, conditions, created)
+    spec = obj.get("spec") or {}
+    datasets = [(part.get("dataset") or {}).get("name") for part in (spec, *(spec.get("trainingWorkers") or ()))]
+    return Job(
+        kind=obj.kind,
+        namespace=obj.namespace,
+        name=obj.name,
+        created=created,
+        state=state,
+        since=since,
+        conditions=tuple(conditions),
+        workers=workers,
+        disconnected=disconnected_nodes(obj),
+        datasets=tuple(filter(None, datasets)),
+        round=round,
+        edited=edit_time(obj) if has_new_spec(obj) else "",
+        deleted=str(obj.deletion_timestamp or ""),
+        finalizers=tuple(obj.finalizers) if obj.deletion_timestamp else (),
+    )
 
 
-def troubled_datasets(datasets: Iterable[Object], jobs: Iterable[Object]) -> tuple[Dataset, ...]:
-    """The Datasets that have no samples, or whose local controller is away."""
-    rows = [
-        Dataset(obj.namespace, obj.name, _condition(_find(obj, "Ready") or {}), (), disconnected_nodes(obj))
-        for obj in datasets
+def has_new_spec(job: Object) -> bool:
+    """Whether the status of a job is that of an earlier spec. Sedna's own definitions drop the field that tells."""
+    return bool(0 < ((job.get("status") or {}).get("observedGeneration") or 0) < job.generation)
+
+
+def edit_time(obj: Object) -> str:
+    """When the spec was last written; empty if the object was read without its managedFields."""
+    entries = obj["metadata"].get("managedFields") or ()
+    return max((entry.get("time") or "" for entry in entries if "f:spec" in (entry.get("fieldsV1") or ())), default="")
+
+
+def stopping_pods(pods: Iterable[Object], kinds: Iterable[str]) -> tuple[StoppingPod, ...]:
+    """The workers of these kinds of jobs that are being deleted, the longest overdue first."""
+    kind_by_label = {labels.name_label(kind): kind for kind in kinds}
+    found = [
+        StoppingPod(
+            namespace=pod.namespace,
+            name=pod.name,
+            node=node_name(pod),
+            job=f"{kind}/{pod.namespace}/{pod.labels[label]}",
+            deadline=str(pod.deletion_timestamp),
+            finalizers=tuple(pod.finalizers),
+        )
+        for pod in pods
+        if pod.deletion_timestamp is not None
+        for label, kind in kind_by_label.items()
+        if label in pod.labels
     ]
-    rows = [row for row in rows if row.disconnected or row.ready.reason == NO_SAMPLES]
-    users: dict[tuple[str, str], set[str]] = {}
-    for job in jobs if rows else ():
-        spec = job.get("spec") or {}
-        for part in (spec, *(spec.get("trainingWorkers") or ())):
-            name = (part.get("dataset") or {}).get("name", "")
-            users.setdefault((job.namespace, name), set()).add(f"{job.kind}/{job.key}")
-    return tuple(replace(row, jobs=tuple(sorted(users.get((row.namespace, row.name), ())))) for row in rows)
+    return tuple(sorted(found, key=lambda pod: (pod.deadline, pod.namespace, pod.name)))
+
+
+def datasets_of(datasets: Iterable[Object], jobs: Iterable[Job]) -> tuple[Dataset, ...]:
+    """The Datasets that have no samples, whose local controller is away, or whose samples trigger a training."""
+    users: dict[tuple[str, str], dict[str, Job]] = {}
+    for job in jobs:
+        for name in job.datasets:
+            users.setdefault((job.namespace, name), {})[job.id] = job
+    rows = []
+    for obj in datasets:
+        ready, away = _condition(_find(obj, "Ready") or {}), disconnected_nodes(obj)
+        used_by, status = users.get((obj.namespace, obj.name), {}), obj.get("status") or {}
+        if away or ready.reason == NO_SAMPLES or any(job.round for job in used_by.values()):
+            node = (obj.get("spec") or {}).get("nodeName") or ""
+            count = status.get("numberOfSamples"), status.get("updateTime") or ""
+            rows.append(Dataset(obj.namespace, obj.name, ready, tuple(sorted(used_by)), away, node, *count))
+    return tuple(rows)
 
 
 def node_of(obj: Object, link: Link | None = None) -> Node:
@@ -160,13 +226,39 @@ def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: 
     return "running" if running.status == "True" else "starting", running.since or created
 
 
-def _round(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, Condition]:
+def _round(obj: Object, conditions: Sequence[Mapping[str, Any]]) -> Round:
+    base = stages.data_of(stages.newest(conditions, stages.TRAIN, stages.WAITING))
+    failed = next((condition for condition in reversed(conditions) if condition.get("type") == stages.FAILED), None)
+    model = ((obj.get("spec") or {}).get("deploySpec") or {}).get("model") or {}
+    return Round(
+        *stages.state(conditions),
+        training=_training(obj, conditions, base),
+        failures=base.get("failures", 0),
+        failure=None if failed is None else _condition(failed),
+        poll_period=model.get("pollPeriodSeconds") or 0,
+    )
+
+
+def _training(obj: Object, conditions: Sequence[Mapping[str, Any]], base: Mapping[str, Any]) -> Training | None:
+    """None if the spec is invalid, or if Sedna's manager has begun the round: it does not record the used samples."""
+    try:
+        spec = obj.to_dict()["spec"]
+        trigger = msgspec.convert(spec["trainSpec"]["trigger"], TrainTrigger)
+        share, used = spec["dataset"]["trainProb"], base["samples"]
+    except (KeyError, msgspec.ValidationError):
+        return None
+    previous = _condition(stages.newest(conditions, stages.TRAIN, stages.READY) or {}).since
+    enough = obj["status"].get("enoughSamplesTime") or ""
+    return Training(trigger, share, used, previous or str(obj.creation_timestamp), enough)
+
+
+def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, Condition]:
     """The state of a job that learns in rounds, and the condition that says so: the last one. The others are history.
 
     Its reason says what the job waits for. That is a problem of the job, unless a worker has it.
     """
     condition = _condition(last)
-    known = {"", "WorkersStarting", *(worker.reason for worker in workers)}
+    known = {"", "WorkersStarting", "WaitingForResult", *(worker.reason for worker in workers)}
     if last["type"] != stages.FAILED and condition.reason not in known:
         return "starting", replace(condition, type="Pending")
     return "starting" if last["type"] in (stages.READY, stages.STARTING) else "running", condition
@@ -202,7 +294,7 @@ def _workers(kind: str, pods: Sequence[Object], warnings: Warnings, now: float) 
         elif types[type_] > 1:
             numbers[type_] += 1
             role = f"{role} {numbers[type_]}"
-        found.append(_worker(pod, role, warnings, now))
+        found.append(replace(_worker(pod, role, warnings, now), type=type_ or ""))
     return tuple(found)
 
 
@@ -217,7 +309,12 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
     elif phase is PodState.FAILED:
         message = failure_message(pod)
     elif phase is PodState.WAITING:
-        reason, message = warnings.get(pod.uid, ("", ""))
+        waits = (bad.get("state") or {}).get("waiting") or {}
+        told = waits.get("reason") or "", waits.get("message") or _progress(pod)
+        reason, message = warnings.get(pod.uid, told)
+        bad = bad or _running_init_container(pod)
+    elif phase is PodState.STOPPING:
+        reason = TERMINATING
     return Worker(
         role=role,
         pod=pod.name,
@@ -230,6 +327,22 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
         container=str(bad.get("name") or ""),
         image=str(bad.get("image") or ""),
     )
+
+
+def _progress(pod: Object) -> str:
+    """How far a pod has come that has not started."""
+    if container := _running_init_container(pod):
+        return f"pod {pod.name}: init container {container.get('name')} is still running"
+    volumes = [volume.get("hostPath") or {} for volume in (pod.get("spec") or {}).get("volumes") or ()]
+    paths = [volume["path"] for volume in volumes if volume.get("type") in ("Directory", "File")]
+    needs = f"; it needs {', '.join(paths)} on the node" if paths else ""
+    return pending_message(pod) or f"node {node_name(pod)} has accepted pod {pod.name}, but not started it{needs}"
+
+
+def _running_init_container(pod: Object) -> Mapping[str, Any]:
+    """The last one, because sidecars before it keep running."""
+    containers = (pod.get("status") or {}).get("initContainerStatuses") or ()
+    return next((container for container in reversed(containers) if "running" in (container.get("state") or ())), {})
 
 
 def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:

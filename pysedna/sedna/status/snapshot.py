@@ -11,9 +11,12 @@ from typing import Literal
 
 import msgspec
 
+from pysedna.sedna.api.learning import TrainTrigger
+
 State = Literal["starting", "running", "succeeded", "failed"]
 WorkerState = Literal["starting", "running", "trouble", "succeeded", "failed"]
 ENDED = ("succeeded", "failed")
+TERMINATING = "Terminating"  # the reason of a worker whose pod is being deleted
 
 
 class _Value(msgspec.Struct, frozen=True, rename="camel"):
@@ -34,7 +37,7 @@ class Worker(_Value, frozen=True):
     """A pod of a job.
 
     `role` is for people, and unique within the job. `reason` and `message` say what keeps the worker from running.
-    `container` and `image` are those of the container that has the problem.
+    `container` and `image` are those of the container that has the problem. `type` is that in the pod's labels.
     """
 
     role: str
@@ -47,12 +50,54 @@ class Worker(_Value, frozen=True):
     message: str = ""
     container: str = ""
     image: str = ""
+    type: str = ""
+
+
+class StoppingPod(_Value, frozen=True):
+    """A pod that is being deleted. `job` may be gone already. `deadline`: the end of the grace period."""
+
+    namespace: str
+    name: str
+    node: str
+    job: str
+    deadline: str
+    finalizers: tuple[str, ...] = ()
+
+
+class Training(_Value, frozen=True):
+    """What the next training waits for.
+
+    `share`: the part of the new samples that is for training. `used`: the samples that earlier rounds have used.
+    `previous`: when the last training took its samples. `enough`: since when there are enough new ones, if known.
+    """
+
+    trigger: TrainTrigger
+    share: float
+    used: int
+    previous: str
+    enough: str = ""
+
+
+class Round(_Value, frozen=True):
+    """The state of a job that learns in rounds. `training` is None if the spec is invalid.
+
+    `failures`: how often this round has failed, and `failure` the last time. `poll_period`: that of hot updates.
+    """
+
+    stage: str
+    type: str
+    training: Training | None = None
+    failures: int = 0
+    failure: Condition | None = None
+    poll_period: int = 0
 
 
 class Job(_Value, frozen=True):
     """A job or service. `workers`: the one in the cloud comes first.
 
-    `disconnected`: the nodes whose local controllers it misses, and since when.
+    `disconnected`: the nodes whose local controllers it misses, and since when. `datasets`: the names of those
+    that it uses. `edited`: when its spec was changed, if the manager has yet to take that up. `deleted`: when it was
+    deleted, if `finalizers` hold it.
     """
 
     kind: str
@@ -64,6 +109,11 @@ class Job(_Value, frozen=True):
     conditions: tuple[Condition, ...] = ()
     workers: tuple[Worker, ...] = ()
     disconnected: Mapping[str, str] = {}
+    datasets: tuple[str, ...] = ()
+    round: Round | None = None
+    edited: str = ""
+    deleted: str = ""
+    finalizers: tuple[str, ...] = ()
 
     @property
     def id(self) -> str:
@@ -72,13 +122,19 @@ class Job(_Value, frozen=True):
 
 
 class Dataset(_Value, frozen=True):
-    """A Dataset. `ready`: its condition Ready; `jobs`: the ids of those that use it; `disconnected`: as for `Job`."""
+    """A Dataset. `ready`: its condition Ready; `jobs`: the ids of those that use it; `disconnected`: as for `Job`.
+
+    `samples`: how many the local controller of `node` has counted, and `counted` when that number changed last.
+    """
 
     namespace: str
     name: str
     ready: Condition
     jobs: tuple[str, ...] = ()
     disconnected: Mapping[str, str] = {}
+    node: str = ""
+    samples: int | None = None
+    counted: str = ""
 
 
 class Link(_Value, frozen=True):
@@ -165,7 +221,10 @@ class ThisManager(_Value, frozen=True):
 
 
 class Snapshot(_Value, frozen=True):
-    """Everything that is known. `nodes` is empty if they cannot be read. `datasets`: only those in trouble."""
+    """Everything that is known. `nodes` is empty if they cannot be read.
+
+    `datasets`: only those in trouble, and those of jobs that learn in rounds.
+    """
 
     cluster: str
     api: Server
@@ -176,6 +235,7 @@ class Snapshot(_Value, frozen=True):
     controllers: tuple[ControllerLoad, ...] = ()
     manager: ThisManager | None = None
     datasets: tuple[Dataset, ...] = ()
+    stopping: tuple[StoppingPod, ...] = ()
 
 
 class Finding(_Value, frozen=True):

@@ -15,7 +15,7 @@ LISTED = 10  # jobs per finding
 # Control characters could move the cursor, and others change the order of the text around them.
 _UNSEEN = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]")
 
-_LAST_COMMAND = re.compile(r"(?<=: )(pysedna|kubectl) .*$")  # stays on one line, so that it can be copied
+_LAST_COMMAND = re.compile(r"(?<=: )(pysedna|kubectl|journalctl) .*$")  # stays on one line, so that it can be copied
 
 
 def describe(snapshot: Snapshot, findings: Sequence[Finding], now: float, width: int = 80) -> str:

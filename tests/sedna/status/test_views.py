@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -16,8 +17,11 @@ from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import NodeStatus
-from pysedna.sedna.jobs import federated_learning
+from pysedna.sedna.jobs import federated_learning, reid
+from pysedna.sedna.jobs.reconcile.controller import JobReconciler
 from pysedna.sedna.status import manager_view, web
+from pysedna.sedna.status.cluster_view import read_cluster
+from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.manager_view import ManagerView, add_status_page
 from pysedna.testing import FakeClient
 from tests.support.managers import RunningManager
@@ -112,6 +116,33 @@ def test_the_page_and_the_command_name_the_same_cause_until_it_is_gone(
     eventually(lambda: not state()["problems"])
     eventually(lambda: command() == (0, "Nothing is wrong. 1 job: 1 running.\n"))
     assert command("-n", "other") == (0, "Nothing is wrong. There are no jobs.\n")
+
+
+def test_both_views_know_of_an_ignored_edit_and_of_the_pod_of_a_deleted_job(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(JobReconciler, "reconcile", lambda *_: None)
+    client: Any = FakeClient(kinds=crds())
+    jobs, pods = client.resource("sedna.io/v1alpha1", "FederatedLearningJob"), client.resource("v1", "Pod")
+    jobs.create(JOB)
+    jobs.patch(
+        "default/defects",
+        {"status": {"observedGeneration": 1, "conditions": [{"type": "Training", "status": "True"}]}},
+        subresource="status",
+    )
+    jobs.patch("default/defects", {"spec": {"aggregationWorker": {"model": {"name": "other"}}}})
+    metadata = {"name": "p", "namespace": "default", "labels": {"reidjob.sedna.io/name": "gone"}}
+    pods.create({"metadata": metadata, "spec": {"nodeName": "edge", "containers": [{"name": "a", "image": "a:1"}]}})
+    pods.delete("default/p")
+    manager = Manager(client, name="gm", http=None)
+    federated_learning.setup(manager)
+    reid.setup(manager)
+    view = ManagerView(manager, namespaces=(), links=None)
+    with RunningManager(manager):
+        eventually(lambda: view.snapshot().api.synced)
+        for snapshot in (view.snapshot(), read_cluster(client)):
+            assert {finding.title for finding in diagnose(snapshot, time.time() + 3600)} >= {
+                "An edit of defects has not been applied",
+                "Deleted pods do not stop on node edge",
+            }
 
 
 def test_nothing_is_watched_for_the_page_while_nobody_reads_it(

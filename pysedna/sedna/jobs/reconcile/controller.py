@@ -94,6 +94,15 @@ def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
     return [(job, by_job.find(POD, job.key)) for by_job in found for job in by_job.jobs.list()]
 
 
+def cached_pods(manager: Manager) -> list[Object]:
+    """The pods in the cache that the job controllers of a manager share, including those of deleted jobs.
+
+    :param manager: a running manager. Without a job controller, the result is empty.
+    """
+    found = (_finders[controller] for controller in manager.controllers() if controller in _finders)
+    return next((by_job.pods.list() for by_job in found), [])
+
+
 class JobReconciler(Generic[S]):
     """Reconciles the jobs of one kind."""
 

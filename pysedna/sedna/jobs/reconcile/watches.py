@@ -51,6 +51,7 @@ class ByJob:
         self.jobs, self._index = manager.informers.informer(kind.resource).lister, f"job-{kind.name}"
         kinds = (POD, kind.lifecycle.workload_kind)
         self._caches = {of: manager.informers.informer(of, managed_fields=True) for of in kinds}
+        self.pods = self._caches[POD].lister
         for cache in self._caches.values():
             if self._index not in cache.lister.index_names():
                 cache.add_index(self._index, lambda obj: [*map(str, _job_of(obj, kind.name))])

@@ -1,0 +1,239 @@
+"""Finds what is overdue, whatever the cause. Pure.
+
+Each state of a job or pod is a `Wait` for the next one, with a time limit. Only two things may take any time: the work
+of a running worker, and the wait for a trigger that is not met yet. So a cause that `causes` does not recognize is
+still reported, with what is known and where to look.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from informers.objects.timestamps import rfc3339, unix_time
+from pysedna.sedna.edge import stages
+from pysedna.sedna.jobs.dataset import NO_SAMPLES
+from pysedna.sedna.jobs.learning.edge_controller import HOT_UPDATE_SECONDS
+from pysedna.sedna.jobs.learning.trigger import first_chance, is_met, training_samples
+from pysedna.sedna.status.causes import LOOK, job_finding, worker_finding, worker_name
+from pysedna.sedna.status.snapshot import ENDED, Dataset, Finding, Job, Node, Round, Snapshot, StoppingPod, Training
+
+# The time limits, in seconds.
+STOP = 30.0  # for a pod to disappear after its grace period
+UNSEEN = 60.0  # for the manager to take up a job or an edit
+STEP = 120.0  # for a pod to start, and for any step of a round
+SLOW = 600.0  # for downloads, and for all workers of a job to start or to end
+
+COUNT_INTERVAL = 60.0  # seconds between two counts of a local controller
+ROUNDING = 0.2  # the share of the training samples that a local controller may lose without being reported early
+LISTED = 3  # workers per finding
+
+_MANAGER = ("kubectl", "get", "pods", "-A", "-l", "app=pysedna-manager")
+_STAGES = {stages.TRAIN: "training", stages.EVAL: "evaluation", stages.DEPLOY: "deployment"}
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """Something that should happen within `limit` seconds from `finding.since`, and what to report if it does not.
+
+    `is_symptom`: any other finding about the job explains it.
+    """
+
+    finding: Finding
+    limit: float
+    is_symptom: bool = False
+
+
+def overdue(snapshot: Snapshot, explained: Iterable[str], now: float) -> list[Finding]:
+    """What has taken too long at the Unix time `now`. `explained`: the ids of the jobs that have other findings."""
+    found, named = [], set(explained)
+    for wait in sorted(_waits(snapshot), key=lambda wait: wait.is_symptom):
+        is_late = now - unix_time(wait.finding.since, math.inf) >= wait.limit
+        if is_late and not (wait.is_symptom and named.intersection(wait.finding.jobs)):
+            found.append(wait.finding)
+            named.update(wait.finding.jobs)
+    return found
+
+
+def _waits(snapshot: Snapshot) -> Iterator[Wait]:
+    nodes = {node.name: node for node in snapshot.nodes}
+    datasets = {(dataset.namespace, dataset.name): dataset for dataset in snapshot.datasets}
+    ids = {job.id for job in snapshot.jobs}
+    yield from (_for_pod_to_stop(pod, nodes, ids) for pod in snapshot.stopping)
+    deadlines = {pod.job: pod.deadline for pod in sorted(snapshot.stopping, key=lambda pod: pod.deadline)}
+    for job in snapshot.jobs:
+        stopped = deadlines.get(job.id, "")  # the next step may have to wait for an old pod
+        if job.deleted:
+            yield _for_deletion(job, max(job.deleted, stopped))
+        elif job.state not in ENDED:
+            yield from _for_manager(job)
+            yield from _for_pods_to_start(job, nodes)
+            if job.round is None:
+                yield from _for_workers(job, stopped)
+            else:
+                dataset = datasets.get((job.namespace, next(iter(job.datasets), "")))
+                yield from _for_stage(job, job.round, dataset, stopped)
+
+
+def _for_pod_to_stop(pod: StoppingPod, nodes: Mapping[str, Node], jobs: Container[str]) -> Wait:
+    """Pods that stay on the same node share a finding, unless finalizers hold them."""
+    command: Sequence[str] = ("kubectl", "describe", "pod", pod.name, "-n", pod.namespace)
+    title, message = f"Pod {pod.name} in {pod.namespace} is not removed", f"Finalizers: {', '.join(pod.finalizers)}."
+    advice = "Check the controllers that these finalizers belong to."
+    if not pod.finalizers:
+        title = f"Deleted pods do not stop on node {pod.node}"
+        gone = "" if pod.job in jobs else ", whose job has been deleted,"
+        message = f"Pod {pod.name} in {pod.namespace}{gone} is past its grace period."
+        message += " Its containers may still run."
+        advice = f"Force the deletion only if the node is gone for good. {_node_log(pod.node, pod.name, nodes)}"
+        command = ("kubectl", "get", "pods", "-A", "-o", "wide", f"--field-selector=spec.nodeName={pod.node}")
+    affected = (pod.job,) if pod.job in jobs else ()
+    return Wait(Finding(title, title, message, advice, command, pod.deadline, pod.node, affected), STOP)
+
+
+def _for_deletion(job: Job, since: str) -> Wait:
+    advice = "Check the controllers that these finalizers belong to. For foregroundDeletion, look at the job's pods."
+    message = f"Finalizers: {', '.join(job.finalizers)}."
+    return Wait(job_finding(job, f"{job.name} was deleted, but still exists", message, advice, since=since), STEP, True)
+
+
+def _for_manager(job: Job) -> Iterator[Wait]:
+    advice = "Check that a manager is running, and that its options --controllers and --namespace include the job."
+    if job.state == "starting" and not job.conditions and not job.workers:
+        title = f"No manager handles {job.kind}s"
+        yield Wait(Finding(title, title, "", advice, _MANAGER, job.created, jobs=(job.id,)), UNSEEN)
+    elif job.edited:
+        title, message = f"An edit of {job.name} has not been applied", "The status is that of an earlier spec."
+        advice += " If so, read its log."
+        yield Wait(Finding(job.id, title, message, advice, _MANAGER, job.edited, jobs=(job.id,)), UNSEEN, True)
+
+
+def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
+    """Those of which `causes` knows nothing: they have no warning, and their node is not known to be away."""
+    for worker in job.workers:
+        node = nodes.get(worker.node)
+        is_away = bool(worker.node and nodes) and (node is None or not node.ready)
+        if worker.state != "starting" or worker.reason or is_away:
+            continue
+        advice = "Check that the scheduler is running."
+        if worker.container:
+            advice = "Read the log of the init container. A download may be slow, or its server may not respond."
+        elif worker.node:
+            advice = (
+                f"A directory may be missing, or the image may be large. {_node_log(worker.node, worker.pod, nodes)}"
+            )
+        finding = worker_finding(job, worker, f"{worker_name(worker)} of {job.name} does not start", advice)
+        yield Wait(finding, SLOW if worker.container else STEP)
+
+
+def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
+    """A job without rounds waits for all its workers to start and, once those of one type have ended, to end."""
+    if job.state == "starting":
+        detail = next((condition.message for condition in reversed(job.conditions) if condition.message), "")
+        title = f"{job.name} has not started yet"
+        yield Wait(job_finding(job, title, detail, LOOK, since=max(job.since, stopped)), SLOW, True)
+        return
+    busy = [worker for worker in job.workers if worker.state not in ENDED]
+    ended = [worker for worker in job.workers if all(worker.type != other.type for other in busy)]
+    if ended:
+        last = max(ended, key=lambda worker: worker.since)
+        message = f"{worker_name(last)} has {last.state}."
+        advice = "Read the log of the manager, which has neither ended the job nor started another worker."
+        if busy:
+            message += f" Still running: {', '.join(worker.role for worker in busy[:LISTED])}"
+            message += f" and {len(busy) - LISTED} more." if len(busy) > LISTED else "."
+            advice = "Read the logs of these workers. They may be waiting for one that has ended."
+        finding = job_finding(job, f"{job.name} does not end", message, advice, since=last.since)
+        yield Wait(finding, SLOW if busy or last.state == "failed" else STEP, True)
+
+
+def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) -> Iterator[Wait]:
+    """A job that learns in rounds waits for its next state."""
+    if (round.stage, round.type) == (stages.TRAIN, stages.WAITING):
+        is_explained = job.state == "starting" or (dataset is not None and dataset.node in job.disconnected)
+        if dataset is not None and round.training is not None and not is_explained:
+            yield from _for_training(job, round.training, dataset)
+        return
+    stage, since, limit = _STAGES.get(round.stage, round.stage), job.since, STEP
+    title, message = f"The {stage} of {job.name} does not go on", f"Its state is still {round.stage}/{round.type}."
+    advice, node = "The next step is the manager's. Read its log and the job's events.", ""
+    worker = next((worker for worker in job.workers if worker.type == round.stage.lower()), None)
+    if round.type == stages.WAITING:
+        node = dataset.node if dataset is not None else ""
+        title, advice = f"The {stage} of {job.name} does not start", _local_log(node)
+    elif round.type == stages.FAILED:
+        limit = SLOW
+    elif round.type in stages.AT_WORK and round.stage == stages.DEPLOY:
+        limit += HOT_UPDATE_SECONDS + round.poll_period
+        advice = "Read the log of the inference worker, which has not reported that it has loaded the new model."
+    elif round.type in stages.AT_WORK and worker is not None:
+        if worker.state == "starting" or (worker.state not in ENDED and round.type == stages.RUNNING):
+            return  # it is at work, or its pod has a time limit of its own
+        since, message = max(since, worker.since), f"{message} Pod {worker.pod} is {worker.state}."
+        if worker.state == "succeeded":
+            node, message = worker.node, f"Pod {worker.pod} has succeeded, but no result has been reported."
+            advice = f"Check in the pod's log that it sends its result to LC_SERVER. {_local_log(node)}"
+    yield Wait(job_finding(job, title, message, advice, since=max(since, stopped), node=node), limit, True)
+
+
+def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wait]:
+    """A training is due when the samples meet its trigger and its timer allows it."""
+    since, name = max(job.since, dataset.counted), f"Dataset {dataset.name}"
+
+    def wait(message: str, advice: str, since: str, limit: float) -> Wait:
+        title = f"The training of {job.name} does not start"
+        return Wait(job_finding(job, title, message, advice, since=since, node=dataset.node), limit)
+
+    if dataset.ready.reason == NO_SAMPLES:
+        return  # the Dataset has a finding of its own
+    if dataset.samples is None:
+        advice = f"Check that the manager serves edge nodes (--edge). {_local_log(dataset.node)}"
+        yield wait(f"The samples of {name} have not been counted.", advice, max(since, dataset.ready.since), STEP)
+        return
+    if dataset.samples < training.used:
+        message = f"{name} has {dataset.samples} samples, but earlier rounds have used {training.used}."
+        advice = (
+            f"Only lines after the first {training.used} count as new. Restore the file and append to it, or delete "
+            "the Dataset and create it again to start from the first line."
+        )
+        yield wait(message, advice, since, 0.0)
+        return
+    condition, timer = training.trigger.condition, training.trigger.timer
+    most = training_samples(dataset.samples, training.used, training.share)
+    loss = _rounding_loss(training, dataset)
+    least = most - min(loss, int(most * ROUNDING))
+    message = f"{name} has {dataset.samples - training.used} new samples, {most} of them for training."
+    trigger = f"The trigger num_of_samples {condition.operator} {condition.threshold:.15g}"
+    if is_met(condition, most):
+        is_certain = is_met(condition, least)
+        if is_certain and training.enough:
+            since = max(job.since, training.enough)
+        message += f" {trigger} is met."
+        message += f" The timer allows a start from {timer.start} to {timer.end} UTC." if timer else ""
+        advice = _local_log(dataset.node)
+        if not is_met(condition, most - loss):
+            advice += " It rounds down each batch of new samples, so it may count fewer."
+        due = rfc3339(first_chance(timer, unix_time(since, 0.0)))
+        yield wait(message, advice, due, STEP if is_certain else SLOW)
+    elif not training.share or (least > condition.threshold and not is_met(condition, math.inf)):
+        advice = "Correct trainSpec.trigger or dataset.trainProb in the job's spec."
+        yield wait(f"{message} {trigger} cannot be met by more samples.", advice, job.since, STEP)
+
+
+def _rounding_loss(training: Training, dataset: Dataset) -> int:
+    """How many training samples a local controller may lack: up to one for each further batch of new samples."""
+    seconds = unix_time(dataset.counted, 0.0) - unix_time(training.previous, 0.0)
+    return max(0, math.ceil(seconds / COUNT_INTERVAL))
+
+
+def _local_log(node: str) -> str:
+    return f"Read the log of the local controller on {f'node {node}' if node else 'the node of the Dataset'}."
+
+
+def _node_log(name: str, pod: str, nodes: Mapping[str, Node]) -> str:
+    """Where a node tells what happens to a pod. If the nodes cannot be read, it may be of either kind."""
+    if name in nodes and not nodes[name].edge:
+        return f"Look at the pod's events, or run on {name}: journalctl -u kubelet -g {pod}"
+    units = "-u edgecore" if name in nodes else "-u edgecore -u kubelet"
+    return f"KubeEdge sends no pod events by default, so run on {name}: journalctl {units} -g {pod}"
