@@ -179,7 +179,8 @@ class ApiError(RequestError):
 
     @property
     def retriable(self) -> bool:
-        return self.status == 429 or self.status >= 500
+        too_large = "request is too large" in self.message or "larger than max" in self.message  # etcd's, with code 500
+        return self.status == 429 or (self.status >= 500 and not too_large)
 
     def __str__(self) -> str:
         said = f"{self.status} {self.reason}".rstrip()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import re
 import threading
 import time
 from collections.abc import Callable, Collection, Mapping
@@ -24,7 +23,6 @@ from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.changes import merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
-_TOO_LARGE = re.compile(r"request is too large|larger than max")  # etcd refuses these, so they have the code 500
 _AWAITED_EVENTS = 64  # per object; a new list skips events, so some never come
 _CHECKED_WRITES = 4  # then the changed fields are written whatever the version
 
@@ -75,7 +73,7 @@ def status_of(obj: Object) -> Json:
 
 def is_temporary(error: Exception) -> bool:
     """Whether the same status may be accepted later."""
-    return isinstance(error, RequestError) and error.retriable and not _TOO_LARGE.search(error.message)
+    return isinstance(error, RequestError) and error.retriable
 
 
 class StatusWriter:
