@@ -31,6 +31,7 @@ from aiohttp.http import HttpProcessingError
 from pysedna.serving.addresses import listen
 from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, Phase
 from workqueue.fork import after_fork, disown_socket
+from workqueue.rate_limiters import BucketRateLimiter
 
 Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
 """Answers a request, given its body. It may be cancelled until it calls `activate`."""
@@ -100,6 +101,7 @@ class HttpServer:
         self._wake = asyncio.Event()
         self._stop_by: float | None = None
         self._garbage = 0
+        self._log_rate = BucketRateLimiter(1.0, 20)
         self.port = 0
         self.drained = True
         """False if stopping has interrupted a request."""
@@ -204,7 +206,7 @@ class HttpServer:
             after_fork(client, disown_socket)
             connection = _Connection(self._connections, server(), self._discard)
             self._connections.add(connection, address[0], monotonic())
-            yield connection.open(client, address[0], self._tls() if self._tls else None)
+            yield connection.open(client, address[0], self._tls() if self._tls else None, self._log_rate)
 
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         if request.transport is None or request.transport.is_closing():
@@ -309,14 +311,17 @@ class _Connection(asyncio.Protocol):
         self.pipelines = False
         """Whether the client sends requests ahead. It is disconnected after a response, and must repeat the others."""
 
-    async def open(self, client: socket.socket, peer: str, tls: ssl.SSLContext | None) -> None:
-        """Start to serve `client`. Does not wait for the handshake."""
+    async def open(
+        self, client: socket.socket, peer: str, tls: ssl.SSLContext | None, log_rate: BucketRateLimiter
+    ) -> None:
+        """Start to serve `client`. Does not wait for the handshake. `log_rate` limits the lines about failed ones."""
 
         def check_handshake(handshake: asyncio.Future[None]) -> None:
             if error := handshake.exception():
                 self._connections.remove(self)
                 level = logging.INFO if isinstance(error, ssl.SSLError) else logging.DEBUG
-                _log.log(level, "TLS handshake with %s failed: %s", peer, error)
+                if _log.isEnabledFor(level) and not log_rate.reserve(max_wait=0.0):
+                    _log.log(level, "TLS handshake with %s failed: %s", peer, error)
                 error.__traceback__ = None  # a reference cycle, which would keep the buffers of TLS
 
         loop = asyncio.get_running_loop()
