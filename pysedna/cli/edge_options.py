@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 import click
 
@@ -98,13 +98,19 @@ class EdgeOptions:
         """Add the message layer to a manager, and return the sink for its controllers. `namespace`: of the Lease."""
         if not self.edge:
             return None
+        from pysedna.sedna.edge.errors import CannotCheck
+        from pysedna.sedna.edge.identity import ClientCertificates
         from pysedna.sedna.edge.layer import EdgeLayer
 
+        try:
+            identity = self._identity(manager)
+        except CannotCheck as error:
+            raise Failure(str(error)) from error
         layer = EdgeLayer(
             manager,
             self.edge,
-            identity=self._identity(manager),
-            tls=self._tls(),
+            identity=identity,
+            tls=identity.context if isinstance(identity, ClientCertificates) else self._tls(),
             namespace=namespace,
             service=self.edge_service,
             host_paths=host_paths,
@@ -112,41 +118,34 @@ class EdgeOptions:
         return layer.claims
 
     def _identity(self, manager: Manager) -> Identity:
-        from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, NodeTokens, ServiceAccountTokens
+        from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, ServiceAccountTokens, TokenFile
 
         if self.edge_client_ca:
-            return ClientCertificates()
+            return ClientCertificates(Path(self.edge_client_ca), self._server_context)
         if self.edge_account:
             manager.permit(("authentication.k8s.io/v1", "TokenReview"), "create")
             return ServiceAccountTokens(manager.client, self.edge_account)
         if self.edge_tokens:
-            return NodeTokens(_tokens(Path(self.edge_tokens)))
+            return TokenFile(Path(self.edge_tokens))
         _log.warning("--edge-any-client: every client that reaches %s can report as any node", self.edge)
         return AnyClient()
 
     def _tls(self) -> ssl.SSLContext | None:
-        import ssl
-
         if not self.edge_certificate:
             _log.warning("edge nodes connect without encryption: Datasets with credentials are not sent to them")
             return None
-        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=self.edge_client_ca)
-        if self.edge_client_ca:
-            context.verify_mode = ssl.CERT_REQUIRED
         try:
-            context.load_cert_chain(self.edge_certificate, self.edge_key, password="")
+            return self._server_context()
+        except OSError as error:
+            raise Failure(str(error)) from error
+
+    def _server_context(self) -> ssl.SSLContext:
+        import ssl
+
+        context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        try:
+            context.load_cert_chain(self.edge_certificate or "", self.edge_key, password="")
         except ssl.SSLError as error:
             pair = f"{self.edge_certificate} and {self.edge_key}"
-            raise Failure(f"{pair} are not a certificate and its private key: {error}") from error
+            raise OSError(f"{pair} are not a certificate and its private key: {error}") from error
         return context
-
-
-def _tokens(path: Path) -> dict[str, str]:
-    tokens: dict[str, Any] = {}
-    for number, line in enumerate(path.read_text().splitlines(), 1):
-        words = line.split()
-        if words and len(words) != 2:
-            raise Failure(f"{path}, line {number}: expected 'NODE TOKEN', got {len(words)} words")
-        if words:
-            tokens[words[0]] = words[1]
-    return tokens

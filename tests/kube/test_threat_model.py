@@ -24,7 +24,10 @@ from informers import Client, Object, yaml
 from informers.objects.views import Json
 from informers.private_files import write_private
 from pysedna.sedna.api import API_VERSION, KINDS, crds
-from pysedna.sedna.edge import Key
+from pysedna.sedna.edge import Claims, EdgeObject, Key, edge_dataset
+from pysedna.sedna.edge.ledger import Ledger
+from pysedna.sedna.edge.node import Save
+from pysedna.sedna.edge.objects import digest
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import BinariesMissingError, ControlPlane, self_signed
 from pysedna.testing.control_plane.credentials import for_user
@@ -133,6 +136,7 @@ class Endpoints:
     edge: int
     http: int
     tls: ssl.SSLContext
+    folder: Path
 
     def connect(self, node: str, token: str | None = None, **options: Any) -> LocalController:
         token = f"token-of-{node}" if token is None else token
@@ -169,7 +173,7 @@ def run_manager(plane: ControlPlane, folder: Path, *options: str) -> Iterator[En
             *("--no-leader-elect", f"--lease-namespace={HOME}", f"--http=127.0.0.1:{http}"),
             *(f"--edge=127.0.0.1:{edge}", f"--edge-certificate={certificate}", f"--edge-key={key}", *options),
         ]
-        endpoints = Endpoints(edge, http, ssl.create_default_context(cafile=certificate))
+        endpoints = Endpoints(edge, http, ssl.create_default_context(cafile=certificate), folder)
         with subprocess.Popen(command) as process:
             try:
                 eventually(lambda: endpoints.listens() or process.poll() is not None)
@@ -319,6 +323,22 @@ def test_only_allowed_directories_are_mounted(tenant: Tenant) -> None:
     assert {volume["hostPath"]["path"] for pod in tenant.workers() for volume in pod["volumes"]} == {"/model", "/data"}
 
 
+def test_namespaces_share_a_node(tenant: Tenant, plane: ControlPlane) -> None:
+    """The API server accepts the fullest ledger that authors can cause. Creating its objects would take minutes."""
+    claims = Claims()
+    for space in range(5):
+        for number in range(900):
+            key = Key("dataset", f"author-{space}", f"{number:0253}")
+            claims.claim(key, {tenant.node: [EdgeObject(key, b"{}", digest(key.name))]})
+    ours = edge_dataset(tenant.dataset())
+    claims.claim(ours.key, {tenant.node: [ours]})
+    claims.connect(tenant.node, 0.0)
+    step = claims.next(tenant.node, 1.0)
+    assert isinstance(step, Save)
+    assert ours.key in step.record
+    Ledger(plane.client, tenant.namespace).save(tenant.node, step.record)
+
+
 def test_pod_security_applies_to_workers(tenant: Tenant, new_tenant: NewTenant) -> None:
     metadata = {"name": "baseline", "labels": {"pod-security.kubernetes.io/enforce": "baseline"}}
     confined = new_tenant(tenant.admin.resource("v1", "Namespace").create({"metadata": metadata}).name)
@@ -343,6 +363,17 @@ def test_node_gets_only_its_keys(tenant: Tenant, manager: Endpoints) -> None:
         node.wait_for_objects(key)
         sent = node.state.objects[key]["metadata"]["annotations"]["sedna.io/credential"]
     assert json.loads(sent) == {**KEYS, "s3-endpoint": "store"}
+
+
+def test_revoked_node_gets_no_new_keys(tenant: Tenant, manager: Endpoints) -> None:
+    dataset, tokens = tenant.dataset("s3://data/d.txt", credentialName=tenant.secret()), manager.folder / "tokens"
+    with manager.connect(tenant.node) as node:
+        node.wait_for_objects(Key.of(dataset))
+        tokens.write_text(tokens.read_text().replace(f"{tenant.node} token-of-{tenant.node}\n", ""))
+        rotated = {"stringData": {"SECRET_ACCESS_KEY": "ROTATED"}}
+        tenant.admin.resource("v1", "Secret").patch(f"{tenant.namespace}/keys", rotated)
+        node.wait(lambda: node.refused == 403, WAIT)
+        assert "ROTATED" not in str(node.state.objects)
 
 
 def test_node_cannot_pose_as_another(manager: Endpoints) -> None:

@@ -9,7 +9,9 @@ workers run there too, only reports from the edge are missing.
 
 from __future__ import annotations
 
+import math
 import threading
+import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
@@ -17,6 +19,9 @@ from typing import Protocol
 from pysedna.sedna.edge.errors import InsecureConnection
 from pysedna.sedna.edge.node import EdgeNode, Record, Save, Send, Wait
 from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
+
+NOT_SENT = "NotSentToNode"
+"""The reason of a condition or event about an object that a node does not get."""
 
 
 class EdgeSink(Protocol):
@@ -38,6 +43,13 @@ class EdgeSink(Protocol):
         :param node: the name of the Node.
         :param key: the object, which need not be the owner of the claim.
         """
+
+    def withheld(self, owner: Key) -> str | None:
+        """Return why a node does not get what an owner has claimed; None if its ledger is no obstacle. Thread-safe.
+
+        :param owner: the job or Dataset. The claim stays, and is sent when the obstacle is gone.
+        """
+        return None
 
 
 class NullSink(EdgeSink):
@@ -84,7 +96,7 @@ class Claims(EdgeSink):
             )
         with self._lock:
             places = self._claimed.pop(owner, set()) | fresh.keys()
-            touched = {place[0] for place in places if self._update(place, owner, fresh.get(place))}
+            touched = {place[0] for place in sorted(places) if self._update(place, owner, fresh)}
             if fresh:
                 self._claimed[owner] = set(fresh)
             touched |= self._note(owner)
@@ -126,14 +138,34 @@ class Claims(EdgeSink):
         with self._lock:
             return self._node(node).next(now)
 
-    def connect(self, node: str, now: float) -> None:
+    def connect(self, node: str, now: float, *, checked: float = math.inf) -> None:
         """A connection to this node has begun.
 
         :param node: the name of the Node.
         :param now: seconds of `time.monotonic()`.
+        :param checked: see `on_checked`. By default, credentials never wait for a check.
         """
         with self._lock:
             self._node(node).connect(now)
+            self._node(node).on_checked(checked)
+
+    def on_checked(self, node: str, at: float) -> None:
+        """The identity of a connected node was valid at a time, so it may get the credentials claimed until then.
+
+        :param node: the name of the Node.
+        :param at: seconds of `time.monotonic()`.
+        """
+        with self._lock:
+            self._node(node).on_checked(at)
+        self.wake(node)
+
+    def unchecked_since(self, node: str) -> float | None:
+        """Return since when credentials have waited for `on_checked`, by `time.monotonic()`; None if none wait.
+
+        :param node: the name of the Node.
+        """
+        with self._lock:
+            return self._node(node).unchecked_since()
 
     def disconnect(self, node: str) -> None:
         """The connection to this node has ended.
@@ -164,6 +196,18 @@ class Claims(EdgeSink):
             self._drop_if_empty(node)
         self.wake(node)
 
+    def on_save_failed(self, node: str, record: Record, reason: str, retry: float) -> None:
+        """A record could not be written. The node still gets the objects that its ledger already has.
+
+        :param node: the name of the Node.
+        :param record: that of the `Save` which `next` has returned.
+        :param reason: the error, for `withheld`.
+        :param retry: when to try the same record again, by `time.monotonic()`; infinity for the next connection.
+        """
+        with self._lock:
+            self._node(node).on_save_failed(record, reason, retry)
+        self.wake(node)
+
     def on_report(self, node: str, key: Key, needs: Memory = Memory.UNKNOWN) -> bool:
         """The node reports on an object. Returns False if the object does not concern it.
 
@@ -181,6 +225,13 @@ class Claims(EdgeSink):
             state = self._nodes.get(node)
             return None if state is None else state.told_since(key)
 
+    def withheld(self, owner: Key) -> str | None:
+        with self._lock:
+            for node, key in sorted(self._claimed.get(owner, ())):
+                if reason := self._nodes[node].withheld(key):
+                    return f"node {node} does not get this {owner.kind}: {reason}"
+        return None
+
     def status(self) -> dict[str, NodeStatus]:
         """Return the state of each known node."""
         with self._lock:
@@ -196,19 +247,20 @@ class Claims(EdgeSink):
                         found.setdefault(owner, set()).add(node)
         return found
 
-    def _update(self, place: tuple[str, Key], owner: Key, obj: EdgeObject | None) -> bool:
+    def _update(self, place: tuple[str, Key], owner: Key, fresh: Mapping[tuple[str, Key], EdgeObject]) -> bool:
         """Change an owner's claim for an object on a node, and return whether it differs from the one before.
 
         If several owners claim the same object, the latest claim counts.
         """
-        claims = self._claims.setdefault(place, {})
+        claims, obj = self._claims.setdefault(place, {}), fresh.get(place)
         if claims.get(owner) == obj:
             return False
         claims.pop(owner, None)
         if obj is not None:
             claims[owner] = obj
         node, key = place
-        self._node(node).want(key, next(reversed(claims.values()), None))
+        companions = frozenset(other for where, other in fresh if where == node and key == owner and other != key)
+        self._node(node).want(key, next(reversed(claims.values()), None), time.monotonic(), companions)
         if not claims:
             del self._claims[place]
             self._drop_if_empty(node)

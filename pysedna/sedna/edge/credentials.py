@@ -37,7 +37,8 @@ def claim_with_credentials(
 ) -> str | None:
     """Claim what `wanted` returns for `obj`. If credentials prevent it, claim nothing and record an event.
 
-    Returns the message of that event. Raises ForbiddenError, also with an event, if the manager may not read Secrets.
+    Returns the message of that event, or that of `EdgeSink.withheld`. Raises ForbiddenError, also with an event, if the
+    manager may not read Secrets.
     """
     owner = Key.of(obj)
     try:
@@ -51,4 +52,4 @@ def claim_with_credentials(
     except ForbiddenError as error:
         recorder.event(obj, "Warning", "SecretForbidden", f"the node does not get this {owner.kind}: {error}")
         raise
-    return None
+    return sink.withheld(owner)

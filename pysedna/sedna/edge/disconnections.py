@@ -1,6 +1,7 @@
 """Lists the nodes whose local controllers are away in `status.disconnectedNodes` of the objects that need them.
 
-Only the leader knows the connections. The status makes them known to every user who may read the job or Dataset.
+Only the leader knows the connections. The status makes them known to every user who may read the job or Dataset. An
+object that a node does not get because of its ledger has an event that says so.
 """
 
 from __future__ import annotations
@@ -11,16 +12,19 @@ import time
 from collections.abc import Container, Iterator
 
 from informers import InformersError, Object
-from informers.errors import InvalidError
 from pysedna.controller import Manager, rfc3339
-from pysedna.sedna.edge.claims import Claims
+from pysedna.sedna.edge.claims import NOT_SENT, Claims
+from pysedna.sedna.edge.errors import is_permanent
 from pysedna.sedna.edge.objects import Key
+from pysedna.sedna.edge.rates import LimitedLog, Rate
 
 _log = logging.getLogger(__name__)
 
 GRACE = 30.0  # seconds that a node may take to connect, as after a change of leaders
 INTERVAL = 2.0  # seconds between two checks
 TIMEOUT = 5.0  # seconds for a write
+EVENTS = 10  # per check
+REMINDER = 1800.0  # seconds until an event is repeated; the API server keeps it for an hour
 
 
 def disconnected_nodes(obj: Object) -> dict[str, str]:
@@ -38,14 +42,27 @@ class DisconnectionWriter:
         self._away: dict[str, float] = {}  # by node: since when, by the manager's monotonic clock
         # By uid. The cache cannot tell what was written, because Sedna's own definitions drop the field.
         self._listed: dict[str, dict[str, str]] = {}
+        self._recorder, self._log = manager.recorder("edge"), LimitedLog(_log)
+        self._writes, self._events = Rate(1 / 30, 4), Rate(1 / REMINDER, 1)  # by uid
 
     def run(self, stop: threading.Event) -> None:
-        """Check the connections until `stop` is set. A write that fails is repeated at the next check."""
+        """Check the connections until `stop` is set. A write that fails is repeated at a later check."""
         while not stop.wait(INTERVAL):
             for obj, nodes in self._changes():
                 if stop.is_set() or not self._manager.is_leader():
                     break
-                self._write(obj, nodes)
+                if not self._writes.delay(obj.uid, now := self._manager.clock.now()):
+                    self._writes.spend(obj.uid, now)
+                    self._write(obj, nodes)
+            self._report_withheld()
+
+    def _report_withheld(self) -> None:
+        now, left = self._manager.clock.now(), EVENTS
+        for obj in self._objects():
+            if left and not self._events.delay(obj.uid, now) and (reason := self._claims.withheld(Key.of(obj))):
+                self._events.spend(obj.uid, now)
+                self._recorder.event(obj, "Warning", NOT_SENT, reason)
+                left -= 1
 
     def _changes(self) -> Iterator[tuple[Object, dict[str, str]]]:
         """Yield the objects whose lists are out of date, with the new lists."""
@@ -74,7 +91,7 @@ class DisconnectionWriter:
         try:
             resource.patch(obj.key, patch, subresource="status", timeout=TIMEOUT)
         except InformersError as error:
-            _log.warning("cannot list the disconnected nodes of %s %s: %s", obj.kind, obj.key, error)
-            if not isinstance(error, InvalidError):
+            self._log(logging.WARNING, "cannot list the disconnected nodes of %s %s: %s", obj.kind, obj.key, error)
+            if not is_permanent(error):
                 return
         self._listed[obj.uid] = nodes

@@ -6,10 +6,15 @@ EdgeError
 ├── ListenError         the server cannot listen on its address
 ├── BadFrame            a peer sent something that is not a frame of the protocol
 ├── BadReport           a report names a location that its job does not allow, or is malformed
-└── Refused             a client may not connect as the node that it names
+├── Refused             a client may not connect as the node that it names
+├── CannotCheck         it is unknown whether a client may connect
+└── RateLimited         a client has to connect later
 """
 
 from __future__ import annotations
+
+from informers import InformersError
+from informers.errors import ApiError
 
 
 class EdgeError(Exception):
@@ -38,3 +43,21 @@ class BadReport(EdgeError):
 
 class Refused(EdgeError):
     """A client may not connect as the node that it names."""
+
+
+class CannotCheck(EdgeError):
+    """It is unknown whether a client may connect, for example because the file of tokens is malformed."""
+
+
+class RateLimited(EdgeError):
+    """A client has to connect later."""
+
+
+def is_permanent(error: InformersError) -> bool:
+    """Return whether it is useless to repeat a write, because the API server rejects its content.
+
+    A conflict, a missing permission and a kind that is not served can all end while the content stays the same.
+    """
+    if not isinstance(error, ApiError):
+        return isinstance(error, ValueError)
+    return not (error.retriable or error.status in (401, 403, 408, 409) or error.reason == "KindNotFound")

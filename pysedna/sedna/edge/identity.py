@@ -3,6 +3,8 @@
 A local controller sends the text of its environment variable NODENAME in the header `Node-Name`, and uses the variable
 for nothing else. So NODENAME can be "edge1 TOKEN". A local controller cannot use TLS, but a tunnel on its node can, and
 present a client certificate for the node.
+
+A check is repeated while the client is connected, so it always uses the present contents of a file.
 """
 
 from __future__ import annotations
@@ -10,40 +12,60 @@ from __future__ import annotations
 import hmac
 import json
 import re
-from collections.abc import Mapping
+import ssl
+import threading
+import time
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from pathlib import Path
+from typing import Any, Generic, Protocol, TypeVar
 
 from informers import Client
 from informers.redaction import redact
-from pysedna.sedna.edge.errors import Refused
+from pysedna.sedna.edge.errors import CannotCheck, Refused
 
+T = TypeVar("T")
+
+REVIEW_CACHE = 10.0  # seconds for which kube-apiserver remembers that a token was valid
 _NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
+# What a TokenReview says if the API server could not look up the token's account or pod.
+_NO_LOOKUP = re.compile(r"deadline exceeded|context canceled|connection refused|timed out|i/o timeout|etcdserver: ")
 _NODE_OF_TOKEN = "authentication.kubernetes.io/node-name"
 
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """What a client presents. `certificate` is None if TLS has not verified one (see `ssl.SSLSocket.getpeercert`)."""
+    """What a client presents. `certificate` is None if TLS has not verified one (see `ssl.SSLSocket.getpeercert`).
+
+    `verifier` is the context that has verified it.
+    """
 
     node: str
     token: str = field(default="", repr=False)
     certificate: Mapping[str, Any] | None = None
+    verifier: ssl.SSLContext | None = None
 
     @classmethod
-    def of(cls, header: str, certificate: Mapping[str, Any] | None) -> Credentials:
+    def of(
+        cls, header: str, certificate: Mapping[str, Any] | None, verifier: ssl.SSLContext | None = None
+    ) -> Credentials:
         """Read the header `Node-Name`. Raises Refused if it names no node."""
         node, _, token = header.strip().partition(" ")
         if not _NAME.fullmatch(node):
             raise Refused(f"Node-Name: expected the name of a node, got {node[:253]!r}")
-        return cls(node, token.strip(), certificate or None)
+        if not token.strip().isprintable():
+            raise Refused(f"{node}: the token has unprintable characters")
+        return cls(node, token.strip(), certificate or None, verifier)
 
 
 class Identity(Protocol):
     """A way to check clients."""
 
     def check(self, credentials: Credentials) -> None:
-        """Raise Refused if the client is not the node that it names. May block; called from several threads."""
+        """Raise Refused if the client is not the node that it names. May block; called from several threads.
+
+        Raises CannotCheck, or an error of the client, if the answer is unknown.
+        """
 
 
 class AnyClient:
@@ -53,15 +75,63 @@ class AnyClient:
         """Accept the client."""
 
 
-@dataclass(frozen=True, slots=True)
+class _FollowedFile(Generic[T]):
+    """What `load` makes of a file, loaded again when the file changes. Thread-safe. Raises CannotCheck."""
+
+    def __init__(self, path: Path, load: Callable[[bytes], T]) -> None:
+        self._path, self._load, self._lock = path, load, threading.Lock()
+        self._content: bytes | None = None
+        self.last_valid: T
+        self.current()
+
+    def current(self) -> T:
+        with self._lock:
+            try:
+                if (content := self._path.read_bytes()) != self._content:
+                    self.last_valid, self._content = self._load(content), content
+            except (OSError, ValueError) as error:
+                raise CannotCheck(f"{self._path}: {error}") from error
+            return self.last_valid
+
+
 class ClientCertificates:
-    """Accepts clients whose certificate has the node's name, or `system:node:NAME`, as common name."""
+    """Accepts clients whose certificate has the node's name, or `system:node:NAME`, as common name, until it expires.
+
+    The server must take its TLS contexts from `context`. Only a handshake can verify a certificate, so all clients have
+    to connect again when the file changes. Raises CannotCheck.
+
+    :param authority: a PEM file with the certificates of the authorities, and optionally their revocation lists.
+    :param new_context: returns a new context with the server's certificate, which trusts no authority.
+    """
+
+    def __init__(self, authority: Path, new_context: Callable[[], ssl.SSLContext]) -> None:
+        def load(_: bytes) -> ssl.SSLContext:
+            context = new_context()
+            context.load_verify_locations(authority)
+            context.verify_mode = ssl.CERT_REQUIRED
+            if context.cert_store_stats()["crl"]:
+                context.verify_flags |= ssl.VERIFY_CRL_CHECK_LEAF
+            return context
+
+        self._file = _FollowedFile(authority, load)
+
+    def context(self) -> ssl.SSLContext:
+        """Return the context for a new connection."""
+        try:
+            return self._file.current()
+        except CannotCheck:  # `check` reports it
+            return self._file.last_valid
 
     def check(self, credentials: Credentials) -> None:
         """See `Identity.check`."""
-        subject = dict(pair for part in (credentials.certificate or {}).get("subject", ()) for pair in part)
+        certificate = credentials.certificate or {}
+        subject = dict(pair for part in certificate.get("subject", ()) for pair in part)
         if subject.get("commonName") not in (credentials.node, f"system:node:{credentials.node}"):
             raise Refused(f"{credentials.node}: the client's certificate is for {subject.get('commonName')!r}")
+        if ssl.cert_time_to_seconds(certificate["notAfter"]) < time.time():
+            raise Refused(f"{credentials.node}: the client's certificate expired on {certificate['notAfter']}")
+        if credentials.verifier is not self._file.current():
+            raise Refused(f"{credentials.node}: the file of the authority has changed since the client connected")
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +145,25 @@ class NodeTokens:
         expected = self.tokens.get(credentials.node, "")
         if not expected or not hmac.compare_digest(expected.encode(), credentials.token.encode()):
             raise Refused(f"{credentials.node}: missing or wrong token")
+
+
+class TokenFile:
+    """Accepts clients by a file that has a line `NODE TOKEN` for each node. Raises CannotCheck."""
+
+    def __init__(self, path: Path) -> None:
+        self._file = _FollowedFile(path, _node_tokens)
+
+    def check(self, credentials: Credentials) -> None:
+        """See `Identity.check`."""
+        self._file.current().check(credentials)
+
+
+def _node_tokens(content: bytes) -> NodeTokens:
+    lines = [line.split() for line in content.decode().splitlines()]
+    for number, words in enumerate(lines, 1):
+        if len(words) not in (0, 2):
+            raise ValueError(f"line {number}: expected 'NODE TOKEN', got {len(words)} words")
+    return NodeTokens({words[0]: words[1] for words in lines if words})
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,9 +193,14 @@ class ServiceAccountTokens:
             headers={"Content-Type": "application/json"},
             timeout=5.0,
         )
-        status = json.loads(answer).get("status") or {}
+        try:
+            status = json.loads(answer)["status"]
+        except (ValueError, KeyError, TypeError) as error:
+            raise CannotCheck("the response of the API server is not a TokenReview") from error
         if not status.get("authenticated"):
             reason = redact(status.get("error") or "not authenticated", [credentials.token])
+            if _NO_LOOKUP.search(reason):
+                raise CannotCheck(f"the API server cannot review tokens: {reason}")
             raise Refused(f"{credentials.node}: invalid token: {reason}")
         user = status.get("user") or {}
         if user.get("username") != f"system:serviceaccount:{self.account}":

@@ -7,13 +7,12 @@ from __future__ import annotations
 
 import logging
 import socket
-import ssl
 import threading
 from contextlib import suppress
 from typing import Any
 from urllib.parse import urlsplit
 
-from informers import Client, InformersError, KindNotFoundError, ObjectKey
+from informers import Client, ForbiddenError, InformersError, KindNotFoundError, ObjectKey
 from informers.kinds import POD, SECRET
 from pysedna.controller import Manager, create_or_update
 from pysedna.sedna.api.common import API_VERSION
@@ -27,7 +26,7 @@ from pysedna.sedna.edge.metrics import EdgeMetrics
 from pysedna.sedna.edge.node import Record
 from pysedna.sedna.edge.objects import Key
 from pysedna.sedna.edge.report_writer import ReportWriter
-from pysedna.sedna.edge.server import EdgeServer
+from pysedna.sedna.edge.server import EdgeServer, Tls
 from pysedna.serving.addresses import parse_address
 
 _log = logging.getLogger(__name__)
@@ -65,7 +64,7 @@ class EdgeLayer:
         address: str,
         *,
         identity: Identity,
-        tls: ssl.SSLContext | None = None,
+        tls: Tls | None = None,
         namespace: str = "default",
         service: str | None = None,
         host_paths: HostPaths = DEFAULT_HOST_PATHS,
@@ -156,8 +155,9 @@ class EdgeLayer:
                 try:
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace)
                     existing |= {Key(kind.lower(), obj.namespace, obj.name) for obj in found}
-                except KindNotFoundError:  # its objects may still exist, so the nodes must keep them
-                    existing |= {key for record in ledger.values() for key in record if key.kind == kind.lower()}
+                except (KindNotFoundError, ForbiddenError):  # the objects may still exist, so the nodes must keep them
+                    place = (kind.lower(), namespace)
+                    existing |= {key for record in ledger.values() for key in record if key[:2] == place}
         return existing
 
 

@@ -7,10 +7,13 @@ from __future__ import annotations
 
 import hashlib
 import json
+import logging
 
 from informers import Client, NotFoundError, ObjectKey
 from pysedna.sedna.edge.node import Record
 from pysedna.sedna.edge.objects import Key
+
+_log = logging.getLogger(__name__)
 
 LABEL = "sedna.io/edge-ledger"
 TIMEOUT = 5.0  # seconds for a write, so that a manager can stop while the API server does not answer
@@ -27,13 +30,16 @@ class Ledger:
         """Return the records of all nodes."""
         records = {}
         for found in self._maps.iterate(namespace=self._namespace, label_selector=LABEL):
-            data = found["data"]
-            objects = json.loads(data["objects"])
-            records[data["node"]] = {Key(*key.split("/")): identity for key, identity in objects.items()}
+            try:
+                data = found["data"]
+                objects = json.loads(data["objects"])
+                records[data["node"]] = {Key(*key.split("/")): identity for key, identity in objects.items()}
+            except (KeyError, TypeError, ValueError, AttributeError) as error:
+                _log.warning("ignoring the malformed ledger in ConfigMap %s: %r", found.key, error)
         return records
 
     def save(self, node: str, record: Record) -> None:
-        """Write the record of a node. A record may have about 10,000 objects, as a ConfigMap has at most 1 MiB."""
+        """Write the record of a node. `Shares` keeps it within the size of a ConfigMap."""
         objects = {str(key): identity for key, identity in sorted(record.items())}
         data = {"node": node, "objects": json.dumps(objects)}
         key = ObjectKey(self._namespace, _name(node))

@@ -14,17 +14,22 @@ local controller handles frames concurrently, and crashes if there are many at o
 A new connection may lead to a local controller that has restarted and knows nothing, so everything is sent again.
 
 Before an object is sent for the first time, the ledger must say so (`Save`). Otherwise nobody would delete the object
-from the node if the job was deleted while another manager took over.
+from the node if the job was deleted while another manager took over. An object waits if its namespace has no
+room in the ledger (see `Shares`). Namespaces take turns, so one that has many changes does not delay the others.
+
+New credentials are sent only after the node's identity was checked again, because they may replace stolen ones.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 from pysedna.sedna.edge.frames import Operation
 from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
+from pysedna.sedna.edge.shares import Shares
 
 GAP = 0.02
 SETTLE = 1.0
@@ -46,7 +51,7 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class Save:
-    """Write this record to the ledger. Call `on_saved` when it is written."""
+    """Write this record to the ledger. Call `on_saved` when it is written, or else `on_save_failed`."""
 
     record: Record
 
@@ -100,6 +105,15 @@ class _Task:
         return self.repeats, not self.removes, -rank if self.removes else rank, self.send.key
 
 
+@dataclass(frozen=True, slots=True)
+class _Failure:
+    """A record that could not be written, and the time at which to try it again."""
+
+    record: Record
+    reason: str
+    retry: float
+
+
 class EdgeNode:
     """The state of one node. Times are seconds of any monotonic clock."""
 
@@ -113,6 +127,12 @@ class EdgeNode:
         self._quiet_until = 0.0
         self._saved: Record = {}
         self._saving = False
+        self._failure: _Failure | None = None
+        self._shares = Shares()
+        self._companions: dict[Key, frozenset[Key]] = {}
+        self._served: dict[str, float] = {}  # by namespace: the time of its last frame
+        self._keys_since: dict[Key, float] = {}  # when the credentials of a wanted object changed
+        self._checked = math.inf
 
     def restore(self, record: Mapping[Key, str]) -> None:
         """Take over what the ledger says of the time before this manager. Call it before the first `connect`.
@@ -122,20 +142,49 @@ class EdgeNode:
         self._saved = dict(record)
         self._told = {key: _Delivery(identity) for key, identity in record.items()}
         self._undecided = record.keys() - self._wanted.keys()
+        self._shares = Shares(record)
+        for key in self._wanted:
+            self._shares.request(key)
 
     def release(self, key: Key) -> None:
         """Delete this object of an earlier manager, unless it is wanted."""
         self._undecided.discard(key)
         self._open.add(key)
 
-    def want(self, key: Key, obj: EdgeObject | None) -> None:
-        """Set what the node should have under this key; None for nothing."""
+    def want(self, key: Key, obj: EdgeObject | None, now: float, companions: frozenset[Key] = frozenset()) -> None:
+        """Set what the node should have under this key; None for nothing. It is useless without its `companions`."""
+        before = self._wanted.get(key)
+        if obj is None or not obj.secret:
+            self._keys_since.pop(key, None)
+        elif before is None or not obj.has_keys_of(before):
+            self._keys_since[key] = now
         if obj is None:
             self._wanted.pop(key, None)
+            self._companions.pop(key, None)
+            if key not in self._told:
+                self._close(key)
+                return
         else:
-            self._wanted[key] = obj
+            self._wanted[key], self._companions[key] = obj, companions
             self._undecided.discard(key)
+            self._shares.request(key)
         self._open.add(key)
+
+    def withheld(self, key: Key) -> str | None:
+        """Return why a wanted object cannot be sent, if the reason is the ledger."""
+        if self._shares.is_waiting(key):
+            return f"namespace {key.namespace} has used up its share of the node's ledger; delete Datasets or jobs"
+        if self._failure is not None and key not in self._saved:
+            return f"the node's ledger cannot be written: {self._failure.reason}"
+        return None
+
+    def on_checked(self, at: float) -> None:
+        """The identity of the connected client was valid at this time."""
+        self._checked = at
+
+    def unchecked_since(self) -> float | None:
+        """Return when the oldest credentials changed that wait for a check; None if there are none."""
+        return min((since for since in self._keys_since.values() if since > self._checked), default=None)
 
     def wants(self, key: Key) -> bool:
         """Return whether the node should have this object, and so may report on it.
@@ -146,7 +195,7 @@ class EdgeNode:
         wanted, told = self._wanted.get(key), self._told.get(key)
         if wanted is None:
             return key in self._undecided
-        return told is None or told.identity == wanted.identity
+        return not self._shares.is_waiting(key) if told is None else told.identity == wanted.identity
 
     def memory(self, key: Key) -> Memory:
         """Return how much the local controller is known to remember of an object."""
@@ -165,32 +214,38 @@ class EdgeNode:
         self.connected, self._in_flight, self._quiet_until = True, None, now + GAP
         self._told = {key: _Delivery(told.identity, not_before=now + SETTLE) for key, told in self._told.items()}
         self._open = self._wanted.keys() | self._told.keys()
+        if self._failure is not None:
+            self._failure = replace(self._failure, retry=now)
 
     def disconnect(self) -> None:
         """The connection has ended. It is unknown whether the last frame arrived."""
         self.connected, self._in_flight = False, None
 
     def next(self, now: float) -> Send | Save | Wait:
-        """Return what to do now. Until `Send` is acknowledged or `Save` is saved, the answer is to wait."""
-        if not self.connected or self._in_flight is not None or self._saving:
+        """Return what to do now. Until `Send` is acknowledged, the answer is to wait."""
+        if not self.connected or self._in_flight is not None:
             return Wait(None)
         if now < self._quiet_until:
             return Wait(self._quiet_until - now)
-        tasks = self._without_early_jobs(
-            [task for key in list(self._open) if (task := self._task(key, now)) is not None]
-        )
-        ready = [task for task in tasks if task.due <= now]
+        tasks = self._tasks(now)
+        due = [task for task in tasks if task.due <= now]
+        unrecorded = {task.send for task in due if self._is_unrecorded(task)}
+        ready = [task for task in due if task.send not in unrecorded]
+        times = [task.due for task in tasks if task.due > now]
+        if not self._saving and (unrecorded or not ready):
+            record = self._record(task.send for task in due if task.send.operation == "insert" and not task.repeats)
+            failure = self._failure
+            if failure is not None and failure.record == record and now < failure.retry:
+                times.append(failure.retry)
+            elif failure is not None or record != self._saved:
+                return self._save(record)
         if not ready:
-            if self._saved != self._record():
-                return self._save(self._record())
-            return Wait(min(task.due for task in tasks) - now if tasks else None)
-        task = min(ready, key=lambda task: task.order)
+            soonest = min(times, default=math.inf)
+            return Wait(None if soonest == math.inf else soonest - now)
+        task = min(ready, key=lambda task: (task.repeats, self._served.get(task.send.key.namespace, 0.0), task.order))
         if task.send.operation == "insert" and not task.repeats:
-            told = self._after_insert(task.send)
-            if self._saved.get(task.send.key) != told.identity:
-                return self._save(self._record(task.send for task in ready if task.send.operation == "insert"))
-            self._told[task.send.key] = told
-        self._in_flight = task
+            self._told[task.send.key] = self._after_insert(task.send)
+        self._in_flight, self._served[task.send.key.namespace] = task, now
         return task.send
 
     def acknowledge(self, now: float) -> None:
@@ -220,7 +275,11 @@ class EdgeNode:
 
     def on_saved(self, record: Record) -> None:
         """The ledger has this record."""
-        self._saved, self._saving = record, False
+        self._saved, self._saving, self._failure = record, False, None
+
+    def on_save_failed(self, record: Record, reason: str, retry: float) -> None:
+        """The record may not have been written. It is not tried again before `retry`, unless the node reconnects."""
+        self._saving, self._failure = False, _Failure(record, reason, retry)
 
     @property
     def is_empty(self) -> bool:
@@ -230,23 +289,45 @@ class EdgeNode:
     @property
     def outstanding(self) -> int:
         """The number of objects that the node has yet to be told about."""
-        return sum(1 for key in self._open if self._change(key) is not None)
+        changes = (key for key in self._open if not self._shares.is_waiting(key) and self._change(key) is not None)
+        return self._shares.waiting + sum(1 for _ in changes)
 
-    def _without_early_jobs(self, tasks: list[_Task]) -> list[_Task]:
-        """The tasks without those about jobs while Datasets or Models are missing.
+    def _tasks(self, now: float) -> list[_Task]:
+        """Return the next frame about each object, except those about jobs while Datasets or Models are missing.
 
         A local controller looks for them only once: when it first sees the job.
         """
-        first = [task for task in tasks if task.send.key.kind in _RANKS or task.removes]
-        missing = any(
-            not task.repeats and task.send.key.kind in _RANKS and task.send.key in self._wanted for task in first
-        )
-        return first if missing else tasks
+        tasks = [task for key in list(self._open) if (task := self._task(key, now)) is not None]
+        if not tasks:
+            self._served.clear()
+        keys = (task.send.key for task in tasks if not task.repeats)
+        missing = {key for key in keys if key.kind in _RANKS and key in self._wanted}
+        # What the ledger lacks may never be sent, so it holds back only the jobs that need it.
+        early = {key.namespace for key in missing if self._failure is None or key in self._saved}
+
+        def is_early(key: Key) -> bool:
+            companions = self._companions.get(key, ())
+            return key.namespace in early or any(
+                each in missing or self._shares.is_waiting(each) for each in companions
+            )
+
+        return [task for task in tasks if task.send.key.kind in _RANKS or task.removes or not is_early(task.send.key)]
+
+    def _is_unrecorded(self, task: _Task) -> bool:
+        """Whether the ledger must be written before this frame is sent."""
+        if task.send.operation != "insert" or task.repeats:
+            return False
+        return self._saved.get(task.send.key) != self._after_insert(task.send).identity
 
     def _task(self, key: Key, now: float) -> _Task | None:
         """Return the next frame about an object. If there is none, close the key."""
+        if self._shares.is_waiting(key):
+            self._open.discard(key)
+            return None
         told, change = self._told.get(key), self._change(key)
         if change is not None:
+            if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:
+                return _Task(math.inf, change)
             # A parting is no removal for a local controller that may have restarted: it needs the job's Models first.
             parts = told is not None and told.content is not None and self._is_outdated(key)
             removes = change.operation == "delete" or parts
@@ -258,8 +339,14 @@ class EdgeNode:
             if now < told.not_before:  # to be remembered until then, in case the object comes back
                 return _Task(told.not_before, Send("delete", key), repeats=True, removes=True)
             del self._told[key]
-        self._open.discard(key)
+        self._close(key)
         return None
+
+    def _close(self, key: Key) -> None:
+        """Note that an object needs no frame. If it is gone, others may take its place in the ledger."""
+        self._open.discard(key)
+        if key not in self._wanted and key not in self._told:
+            self._open.update(self._shares.release(key))
 
     def _change(self, key: Key) -> Send | None:
         """Return the frame that brings the local controller closer to what it should have."""
@@ -288,6 +375,8 @@ class EdgeNode:
         return _Delivery(wanted.identity, send.content, wanted.needs)
 
     def _save(self, record: Record) -> Save:
+        """Until the write has succeeded, the ledger is only known to have what is in both records."""
+        self._saved = {key: identity for key, identity in self._saved.items() if record.get(key) == identity}
         self._saving = True
         return Save(record)
 

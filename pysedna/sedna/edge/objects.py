@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import IntEnum
@@ -22,6 +23,7 @@ from typing import Any, NamedTuple
 from informers import Object
 
 CREDENTIAL = "sedna.io/credential"
+_CREDENTIALS = re.compile(rb'"%b":"(?:[^"\\]|\\.)*"' % re.escape(CREDENTIAL).encode())  # as `to_json` writes it
 
 
 class Key(NamedTuple):
@@ -76,6 +78,13 @@ class EdgeObject:
     needs: Memory = Memory.UNKNOWN
     rehearsal: bytes | None = field(default=None, repr=False)
     parting: bytes | None = field(default=None, repr=False)
+
+    def has_keys_of(self, other: EdgeObject) -> bool:
+        """Return whether both have the same credentials.
+
+        :param other: an earlier state of the object.
+        """
+        return self.secret == other.secret and _CREDENTIALS.findall(self.content) == _CREDENTIALS.findall(other.content)
 
 
 def edge_object(obj: Object) -> EdgeObject:

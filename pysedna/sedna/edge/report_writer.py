@@ -1,37 +1,47 @@
 """`ReportWriter`: writes the reports of local controllers into the status of their objects.
 
 Local controllers never repeat a report, so each is kept until it is written. Of a node's reports about an object with
-the same phase and status, only the latest counts. Each object is retried on its own, so one that cannot be written
-delays no other.
+the same phase and status, only the latest counts; but all that may end a stage of a learning job are kept, in order.
+Each object is retried on its own, so one that cannot be written delays no other.
+
+The rate limits only delay. A node has one for each kind, so a flood of metrics does not delay its learning jobs.
 """
 
 from __future__ import annotations
 
+import itertools
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypeAlias
 
-from informers import Client, InvalidNameError, KindNotFoundError, NotFoundError, ObjectKey
-from informers.errors import ApiError, ConflictError
+from cachetools import LRUCache
+
+from informers import Client, InformersError, InvalidNameError, NotFoundError, Object, ObjectKey
 from informers.kinds import POD
-from pysedna.controller import Context, Controller, Manager, TerminalError, rfc3339
+from pysedna.controller import Context, Controller, Manager, Result, TerminalError, rfc3339
 from pysedna.sedna.api.common import API_VERSION
+from pysedna.sedna.edge.errors import is_permanent
 from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.objects import Key
-from pysedna.sedna.edge.reports import REPORTED, apply_report, federated_metrics
+from pysedna.sedna.edge.rates import WRITE_BYTES, Rate
+from pysedna.sedna.edge.reports import REPORTED, STAGED, apply_report, federated_metrics
+from pysedna.sedna.edge.stages import may_change_state
 from workqueue import ItemExponentialFailureRateLimiter
 
 LIMIT = 10_000
 MOST = 30  # reports of one node about one object; there are fewer combinations of phase and status
 MAX_BYTES = 32 << 20  # of all waiting reports
+NODE_BYTES = 2 << 20  # a node whose waiting reports take more has to wait
 WORKERS = 2
 
 
-_Reports: TypeAlias = dict[tuple[str | None, str, str], Report]
-"""The reports about one object by node, phase and status, the oldest first."""
+_Subject: TypeAlias = tuple[str | None, str, str] | int
+_Reports: TypeAlias = dict[_Subject, Report]
+"""The reports about one object, the oldest first. A report replaces the one with the same subject."""
 
 
 class ReportWriter:
@@ -41,28 +51,43 @@ class ReportWriter:
         self._limit, self._now = limit, now
         self._lock = threading.Lock()
         self._waiting: dict[Key, _Reports] = {}
-        self._bytes = 0
+        self._bytes: Counter[str | None] = Counter()  # by node
+        self._clock, self._numbers = manager.clock, itertools.count()
+        self._object_rate, self._node_rate = Rate(1.0, 5), Rate(5.0, 100)
+        self._turns: LRUCache[tuple[str | None, Key], float] = LRUCache(LIMIT)  # when a node's reports are due
         self._controllers = {kind.lower(): self._controller(manager, kind) for kind in REPORTED}
 
     def accept(self, report: Report) -> bool:
         """Take a report. Returns False if too many are waiting. Reports on kinds without such a status are dropped."""
         controller = self._controllers.get(report.key.kind)
-        if controller is None:
+        if controller is None or (report.key.kind in STAGED and not may_change_state(report.content)):
             return True
-        subject = (report.node, str(report.content.get("phase")), str(report.content.get("status")))
         with self._lock:
-            if report.key not in self._waiting and len(self._waiting) >= self._limit:
+            if not self._store(report):
                 return False
-            if self._bytes + report.size > MAX_BYTES:
-                return False
-            reports = self._waiting.setdefault(report.key, {})
-            if subject not in reports and sum(node == report.node for node, _, _ in reports) >= MOST:
-                return False
-            if replaced := reports.pop(subject, None):
-                self._bytes -= replaced.size
-            reports[subject] = report
-            self._bytes += report.size
-        controller.enqueue(ObjectKey(report.key.namespace, report.key.name))
+            now, turn = self._clock.now(), (report.node, report.key)
+            if self._turns.get(turn, now) <= now:
+                self._turns[turn] = now + self._node_rate.spend((report.node, report.key.kind), now)
+            delay = self._turns[turn] - now
+        controller.enqueue(ObjectKey(report.key.namespace, report.key.name), after=delay)
+        return True
+
+    def _store(self, report: Report) -> bool:
+        reports = self._waiting.get(report.key, {})
+        if not reports and len(self._waiting) >= self._limit:
+            return False
+        own = [subject for subject, other in reports.items() if other.node == report.node]
+        subject: _Subject = (report.node, str(report.content.get("phase")), str(report.content.get("status")))
+        if report.key.kind in STAGED:
+            subject = own[-1] if own and reports[own[-1]] == report else next(self._numbers)
+        freed = reports[subject].size if subject in reports else 0
+        if self._bytes.total() + report.size > MAX_BYTES or (subject not in reports and len(own) >= MOST):
+            return False
+        if report.node is not None and self._bytes[report.node] - freed > NODE_BYTES:
+            return False
+        reports.pop(subject, None)
+        self._waiting.setdefault(report.key, reports)[subject] = report
+        self._bytes[report.node] += report.size - freed
         return True
 
     def __len__(self) -> int:
@@ -78,33 +103,34 @@ class ReportWriter:
             rate_limiter=ItemExponentialFailureRateLimiter(0.05, 30.0, clock=manager.clock),
         )
 
-    def _write(self, kind: str, name: ObjectKey, context: Context) -> None:
+    def _write(self, kind: str, name: ObjectKey, context: Context) -> Result | None:
         key = Key(kind.lower(), name.namespace, name.name)
         with self._lock:
             reports = dict(self._waiting.get(key) or {})
-        if not reports:
-            return
-        resource = context.client.resource(API_VERSION, kind)
+            if not reports:
+                return None
+            if delay := self._object_rate.delay(key, self._clock.now()):
+                return Result(requeue_after=delay)
+            self._object_rate.spend(key, self._clock.now())
         try:
-            live = resource.get(name)
-            obj, now = live.to_dict(), rfc3339(self._now())
-            status, related = obj.get("status") or {}, _LiveObjects(context.client, name.namespace)
-            fields: dict[str, Any] = {}
-            for report in reports.values():
-                fields |= apply_report({**obj, "status": {**status, **fields}}, report, related, now) or {}
-            if fields:
-                version = {"resourceVersion": live.resource_version}
-                resource.patch(name, {"metadata": version, "status": fields}, subresource="status")
-            if kind == "FederatedLearningJob":
-                _write_model_metrics(context.client, obj, reports, now)
+            for written in _write_reports(context.client, kind, name, reports, rfc3339(self._now())):
+                self._charge(reports, len(written.raw))
         except (NotFoundError, InvalidNameError):
             pass
-        except ApiError as error:
-            if error.retriable or isinstance(error, ConflictError | KindNotFoundError) or error.status in (401, 403):
+        except (InformersError, LookupError, TypeError, ValueError) as error:
+            if isinstance(error, InformersError) and not is_permanent(error):
                 raise
             self._done(key, reports)
-            raise TerminalError(f"the API server rejects a report: {error}") from error
+            raise TerminalError(f"a report cannot be written: {error}") from error
         self._done(key, reports)
+        return None
+
+    def _charge(self, reports: _Reports, size: int) -> None:
+        """Let the senders pay for the size of an object: etcd keeps all of it for each write."""
+        senders = {(report.node, report.key.kind) for report in reports.values()}
+        with self._lock:
+            for sender in senders:
+                self._node_rate.spend(sender, self._clock.now(), size / WRITE_BYTES / len(senders))
 
     def _done(self, key: Key, written: _Reports) -> None:
         """Forget reports, except those that newer ones have replaced."""
@@ -112,36 +138,64 @@ class ReportWriter:
             reports = self._waiting[key]
             for subject, report in written.items():
                 if reports[subject] is report:
-                    self._bytes -= report.size
+                    self._bytes[report.node] -= report.size
+                    if not self._bytes[report.node]:
+                        del self._bytes[report.node]
                     del reports[subject]
             if not reports:
                 del self._waiting[key]
 
 
-def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Reports, now: str) -> None:
+def _write_reports(client: Client, kind: str, name: ObjectKey, reports: _Reports, now: str) -> Iterator[Object]:
+    """Apply reports to the live object, and yield the objects that were written."""
+    resource = client.resource(API_VERSION, kind)
+    live = resource.get(name)
+    obj, related = live.to_dict(), _LiveObjects(client, name.namespace)
+    status = obj.get("status") or {}
+    fields: dict[str, Any] = {}
+    for report in reports.values():
+        fields |= apply_report({**obj, "status": {**status, **fields}}, report, related, now) or {}
+    if fields:
+        version = {"resourceVersion": live.resource_version}
+        yield resource.patch(name, {"metadata": version, "status": fields}, subresource="status")
+    if kind == "FederatedLearningJob":
+        yield from _write_model_metrics(client, obj, reports, now)
+
+
+def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Reports, now: str) -> Iterator[Object]:
     """Write the newest metrics into the Model of a federated job, which may be complete by now."""
     for report in reversed(reports.values()):
         if metrics := federated_metrics(report.content):
             key = ObjectKey(report.key.namespace, job["spec"]["aggregationWorker"]["model"]["name"])
             patch = {"status": {"metrics": metrics, "updateTime": now}}
-            client.resource(API_VERSION, "Model").patch(key, patch, subresource="status")
+            yield client.resource(API_VERSION, "Model").patch(key, patch, subresource="status")
             return
 
 
 @dataclass(frozen=True, slots=True)
 class _LiveObjects:
-    """Implements `RelatedObjects` without caches: a report that was dropped because of a stale cache would be lost."""
+    """Implements `RelatedObjects` without informers: a report that was dropped because of a stale cache would be lost.
+
+    It makes each request once, however many reports need it.
+    """
 
     client: Client
     namespace: str
+    _specs: dict[tuple[str, str], Mapping[str, Any]] = field(default_factory=dict)
+    _nodes: dict[str, list[str]] = field(default_factory=dict)
 
     def spec(self, kind: str, name: str) -> Mapping[str, Any]:
-        try:
-            return dict(self.client.resource(API_VERSION, kind).get(ObjectKey(self.namespace, name))["spec"])
-        except (NotFoundError, InvalidNameError):
-            return {}
+        if (kind, name) not in self._specs:
+            try:
+                spec = self.client.resource(API_VERSION, kind).get(ObjectKey(self.namespace, name))["spec"]
+            except (NotFoundError, InvalidNameError):
+                spec = {}
+            self._specs[kind, name] = dict(spec)
+        return self._specs[kind, name]
 
     def nodes(self, labels: Mapping[str, str]) -> Iterable[str]:
         selector = ",".join(f"{key}={value}" for key, value in labels.items())
-        pods = self.client.resource(POD).iterate(namespace=self.namespace, label_selector=selector)
-        return [node for pod in pods if (node := pod["spec"].get("nodeName"))]
+        if selector not in self._nodes:
+            pods = self.client.resource(POD).iterate(namespace=self.namespace, label_selector=selector)
+            self._nodes[selector] = [node for pod in pods if (node := pod["spec"].get("nodeName"))]
+        return self._nodes[selector]

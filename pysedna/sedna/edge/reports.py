@@ -126,6 +126,9 @@ REPORTED: Mapping[str, Callable[[Status, Mapping[str, Any], str], Fields | None]
 }
 """The kinds whose status has what local controllers report."""
 
+STAGED = frozenset(kind.lower() for kind, change in REPORTED.items() if change is _stage)
+"""The kinds, in lower case, whose reports end a state instead of replacing a value."""
+
 
 class _ReportedModel(msgspec.Struct):
     """What a worker reports of a model. `current_metric`: the metrics of each task model by name."""

@@ -4,6 +4,8 @@ Each node has one connection. When a second client arrives under the same name, 
 lives; only if it does not, the second replaces it. Local controllers reconnect at once when they are cut off, so two of
 them with the same name would otherwise throw each other out all the time.
 
+A client is checked again while it is connected. It loses the connection if it is refused, but not if the check fails.
+
 If every client is accepted, so are the reports of workers: then nodes need no local controller.
 """
 
@@ -11,11 +13,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import itertools
 import logging
+import math
 import ssl
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from dataclasses import replace
@@ -24,11 +27,14 @@ from aiohttp import WSCloseCode, WSMsgType, web
 
 from informers import InformersError
 from pysedna.sedna.edge.claims import Claims
-from pysedna.sedna.edge.errors import BadFrame, ListenError, Refused
+from pysedna.sedna.edge.errors import BadFrame, CannotCheck, ListenError, RateLimited, Refused, is_permanent
 from pysedna.sedna.edge.frames import MAX_FRAME, WORKER_REPORT_PATH, Report, decode, encode, worker_report
+from pysedna.sedna.edge.gate import Gate
 from pysedna.sedna.edge.identity import AnyClient, Credentials, Identity
 from pysedna.sedna.edge.learning import needed_memory
 from pysedna.sedna.edge.node import Record, Save, Send
+from pysedna.sedna.edge.rates import WRITE_BYTES, LimitedLog, Rate
+from pysedna.sedna.edge.shares import entry_size
 from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate, messages
 from workqueue.rate_limiters import exponential_delay
@@ -37,7 +43,8 @@ _log = logging.getLogger(__name__)
 
 # Edge links are slow, and all nodes connect at once after a restart.
 LIMITS = Limits(connections=5000, buffered_bytes=32 << 20, body_bytes=1 << 20, request_seconds=20.0, grace_seconds=4.0)
-CHECKS = 4  # clients whose identity is checked at the same time; each takes a thread
+RECHECK = 60.0  # seconds between two checks of a connected client
+CHECK_GAP = 1.0  # the least seconds between them, however often credentials change
 RETRY = (1.0, 30.0)  # seconds between attempts to write to the ledger: the first and the longest pause
 
 SaveRecord = Callable[[str, Record], None]
@@ -45,6 +52,9 @@ PATIENCE = 5.0  # seconds without any answer after which a connection counts as 
 KEEPALIVE = 10.0  # seconds between pings while there is nothing to send
 SLOWEST = 10_000  # bytes per second that a line must manage
 FULL = 0.1  # seconds until a report is offered again that was not accepted
+
+Tls = ssl.SSLContext | Callable[[], ssl.SSLContext]
+"""The context for all connections, or a function that returns the one for a new connection."""
 
 Accept = Callable[[Report], bool]
 """Takes a report. Returns False if there are too many now; it is then offered again."""
@@ -65,13 +75,15 @@ class EdgeServer:
         identity: Identity,
         accept: Accept,
         save: SaveRecord,
-        tls: ssl.SSLContext | None = None,
+        tls: Tls | None = None,
     ) -> None:
         self._host, self._port, self._tls = host, port, tls
         self._claims, self._identity, self._accept, self._save_record = claims, identity, accept, save
         self._connections: dict[str, Connection] = {}
         self._saves: set[asyncio.Task[None]] = set()
-        self._checks = asyncio.Semaphore(CHECKS)
+        self._failed_saves: Counter[str] = Counter()
+        self._gate, self._log = Gate(identity), LimitedLog(_log)
+        self._save_rate, self._frame_rate = Rate(5.0, 100), Rate(200.0, 1000)
         self._listening: Future[int] = Future()
 
     def port(self, timeout: float | None = None) -> int:
@@ -81,9 +93,8 @@ class EdgeServer:
     def run(self, stop: threading.Event) -> None:
         """Serve until `stop` is set. Raises ListenError."""
         tls = self._tls
-        server = HttpServer(
-            "edge-server", self._handle, LIMITS, tls=(lambda: tls) if tls else None, on_stop=self._disconnect
-        )
+        context = (lambda: tls) if isinstance(tls, ssl.SSLContext) else tls
+        server = HttpServer("edge-server", self._handle, LIMITS, tls=context, on_stop=self._disconnect)
 
         def wake(node: str) -> None:
             with contextlib.suppress(RuntimeError):  # the server does not run, so no node is connected
@@ -113,6 +124,7 @@ class EdgeServer:
         connection = self._connections.get(node)
         if connection is not None:
             connection.wake.set()
+            connection.wake_checker.set()
 
     async def _handle(self, request: web.BaseRequest, body: bytes) -> web.StreamResponse:
         if request.method == "GET":
@@ -124,6 +136,9 @@ class EdgeServer:
     def _take_worker_report(self, body: bytes) -> web.Response:
         if not isinstance(self._identity, AnyClient):  # workers have no credentials
             return web.Response(status=403, text="workers report to the local controller of their node\n")
+        if self._frame_rate.delay(None, time.monotonic()):
+            return web.Response(status=429, text="too many reports\n")
+        self._frame_rate.spend(None, time.monotonic(), 1 + len(body) / WRITE_BYTES)
         try:
             report = worker_report(body)
         except BadFrame as error:
@@ -134,16 +149,15 @@ class EdgeServer:
 
     async def _admit(self, request: web.BaseRequest) -> web.StreamResponse:
         """Serve a client, or refuse it with an HTTP response, after which a local controller waits for 5 s."""
-        certificate = request.transport.get_extra_info("peercert") if request.transport else None
+        certificate, verifier = request.get_extra_info("peercert"), request.get_extra_info("sslcontext")
         try:
-            credentials = Credentials.of(request.headers.get("Node-Name", ""), certificate)
-            async with self._checks:
-                await asyncio.to_thread(self._identity.check, credentials)
-        except Refused as error:
-            _log.warning("refused a client from %s: %s", request.remote, error)
-            return web.Response(status=403, text=f"{error}\n")
-        except InformersError as error:
-            _log.warning("cannot check a client from %s: %s", request.remote, error)
+            credentials = Credentials.of(request.headers.get("Node-Name", ""), certificate, verifier)
+            checked = await self._gate.admit(credentials, request.remote)
+        except (Refused, RateLimited) as error:
+            self._log(logging.WARNING, "refused a client from %s: %s", request.remote, error)
+            return web.Response(status=403 if isinstance(error, Refused) else 429, text=f"{error}\n")
+        except (CannotCheck, InformersError) as error:
+            self._log(logging.WARNING, "cannot check a client from %s: %s", request.remote, error)
             return web.Response(status=503, text="cannot check the client now\n")
         node = credentials.node
         while (holder := self._connections.get(node)) is not None:
@@ -153,36 +167,48 @@ class EdgeServer:
             await holder.ended.wait()
         if request.transport is None:
             return web.Response(status=503, text="the client has gone\n")
-        return await self._serve(request, node)
+        return await self._serve(request, credentials, checked)
 
-    async def _serve(self, request: web.BaseRequest, node: str) -> web.StreamResponse:
+    async def _serve(self, request: web.BaseRequest, credentials: Credentials, checked: float) -> web.StreamResponse:
         activate()
-        connection = Connection(node, self._claims, self._accept, self._save)
+        node = credentials.node
+        connection = Connection(
+            credentials,
+            self._claims,
+            accept=self._accept,
+            save=self._save,
+            gate=self._gate,
+            frame_rate=self._frame_rate,
+            log=self._log,
+        )
         self._connections[node] = connection
-        _log.info("node %s has connected", node)
+        self._log(logging.INFO, "node %s has connected", node)
         try:
-            return await connection.run(request)
+            return await connection.run(request, checked)
         finally:
             del self._connections[node]
-            _log.info("node %s has disconnected", node)
+            self._log(logging.INFO, "node %s has disconnected", node)
 
     def _save(self, node: str, record: Record) -> None:
         """Write to the ledger in the background. It goes on if the node disconnects, so writes keep their order."""
-        task = asyncio.create_task(self._save_until_done(node, record))
+        task = asyncio.create_task(self._try_to_save(node, record))
         self._saves.add(task)
         task.add_done_callback(self._saves.discard)
 
-    async def _save_until_done(self, node: str, record: Record) -> None:
-        base, cap = RETRY
-        for retries in itertools.count():
-            try:
-                await asyncio.to_thread(self._save_record, node, record)
-                break
-            except InformersError as error:
-                pause = exponential_delay(base, retries, cap)
-                _log.warning("node %s: cannot write to the ledger, retrying in %g s: %s", node, pause, error)
-                await asyncio.sleep(pause)
-        self._claims.on_saved(node, record)
+    async def _try_to_save(self, node: str, record: Record) -> None:
+        tokens = 1 + sum(map(entry_size, record)) / WRITE_BYTES
+        await asyncio.sleep(self._save_rate.spend(node, time.monotonic(), tokens))
+        try:
+            await asyncio.to_thread(self._save_record, node, record)
+        except InformersError as error:
+            base, cap = RETRY
+            pause = math.inf if is_permanent(error) else exponential_delay(base, self._failed_saves[node], cap)
+            self._failed_saves[node] += 1
+            self._log(logging.WARNING, "node %s gets no new objects: cannot write to its ledger: %s", node, error)
+            self._claims.on_save_failed(node, record, str(error), time.monotonic() + pause)
+        else:
+            del self._failed_saves[node]
+            self._claims.on_saved(node, record)
 
 
 def _ignore(node: str) -> None:
@@ -192,11 +218,22 @@ def _ignore(node: str) -> None:
 class Connection:
     """A connection of a node. All methods are for the server's event loop. `save` starts to write a record."""
 
-    def __init__(self, node: str, claims: Claims, accept: Accept, save: Callable[[str, Record], None]) -> None:
-        self.node = node
-        self.wake = asyncio.Event()
+    def __init__(
+        self,
+        credentials: Credentials,
+        claims: Claims,
+        *,
+        accept: Accept,
+        save: SaveRecord,
+        gate: Gate,
+        frame_rate: Rate,
+        log: LimitedLog,
+    ) -> None:
+        self.node = credentials.node
+        self.wake, self.wake_checker = asyncio.Event(), asyncio.Event()
         self.ended = asyncio.Event()
         self._claims, self._accept, self._save = claims, accept, save
+        self._credentials, self._gate, self._frame_rate, self._log = credentials, gate, frame_rate, log
         self._socket = web.WebSocketResponse(autoping=False, compress=False, max_msg_size=MAX_FRAME, timeout=1.0)
         self._transport: asyncio.Transport | None = None
         self._started = False
@@ -205,19 +242,26 @@ class Connection:
         self._read_frames = 0
         self._congested = False
 
-    async def run(self, request: web.BaseRequest) -> web.WebSocketResponse:
-        """Serve the connection until it ends. Reports that have arrived before the end are passed on."""
+    async def run(self, request: web.BaseRequest, checked: float) -> web.WebSocketResponse:
+        """Serve the connection until it ends. `checked`: when the client was known to be valid.
+
+        Reports that have arrived before the end are passed on, unless the client was revoked.
+        """
         self._transport = request.transport
         try:
             await self._socket.prepare(request)
-            self._claims.connect(self.node, time.monotonic())
+            self._claims.connect(self.node, time.monotonic(), checked=checked)
             try:
                 reader, writer = asyncio.create_task(self._read()), asyncio.create_task(self._write())
+                checker = asyncio.create_task(self._check_until_revoked())
                 self._started = True
-                await asyncio.wait({reader, writer}, return_when=asyncio.FIRST_COMPLETED)
+                await asyncio.wait({reader, writer, checker}, return_when=asyncio.FIRST_COMPLETED)
                 self.cut()
                 writer.cancel()
-                self._log_failures(await asyncio.gather(reader, writer, return_exceptions=True))
+                await asyncio.wait({reader, checker}, return_when=asyncio.FIRST_COMPLETED)
+                reader.cancel()
+                checker.cancel()
+                self._log_failures(await asyncio.gather(reader, writer, checker, return_exceptions=True))
             finally:
                 self._claims.disconnect(self.node)
         finally:
@@ -244,9 +288,32 @@ class Connection:
     def _log_failures(self, results: Iterable[BaseException | None]) -> None:
         for result in results:
             if isinstance(result, TimeoutError):
-                _log.info("node %s does not answer: closing its connection", self.node)
+                self._log(logging.INFO, "node %s does not answer: closing its connection", self.node)
             elif isinstance(result, Exception) and not isinstance(result, ConnectionError):
-                _log.error("the connection of node %s failed", self.node, exc_info=result)
+                self._log(logging.ERROR, "the connection of node %s failed", self.node, error=result)
+
+    async def _check_until_revoked(self) -> None:
+        """Check the client every `RECHECK` seconds, and when credentials wait for it. Returns when it is refused."""
+        last, failures = time.monotonic(), 0
+        while True:
+            self.wake_checker.clear()
+            since = self._claims.unchecked_since(self.node)
+            due = min(last + RECHECK, math.inf if since is None else since + self._gate.lag)
+            if (left := due - time.monotonic()) > 0:
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(left):
+                        await self.wake_checker.wait()
+                continue
+            try:
+                self._claims.on_checked(self.node, await self._gate.recheck(self._credentials))
+                last, failures = time.monotonic(), 0
+            except Refused as error:
+                self._log(logging.WARNING, "node %s is no longer accepted: %s", self.node, error)
+                return
+            except (CannotCheck, InformersError) as error:
+                self._log(logging.WARNING, "cannot check node %s, so it gets no new keys: %s", self.node, error)
+                failures += 1
+            await asyncio.sleep(exponential_delay(CHECK_GAP, failures, RECHECK))
 
     async def _write(self) -> None:
         while True:
@@ -299,6 +366,7 @@ class Connection:
     async def _read(self) -> None:
         async for message in messages(self._socket):
             self._read_frames += 1
+            await self._pace(len(message.data) if isinstance(message.data, str | bytes) else 0)
             if message.type is WSMsgType.PONG:
                 pong = self._pongs.get(bytes(message.data))
                 if pong is not None and not pong.done():
@@ -307,22 +375,29 @@ class Connection:
                 with contextlib.suppress(ConnectionError):  # reports that arrived before the end may follow
                     await self._socket.pong(message.data)
             elif message.type is WSMsgType.ERROR:
-                _log.warning("node %s: closing its connection: %s", self.node, message.data)
+                self._log(logging.WARNING, "node %s: closing its connection: %s", self.node, message.data)
                 return
             else:
                 try:
                     report = decode(message.data)
                 except BadFrame as error:
-                    _log.warning("node %s: closing its connection: %s", self.node, error)
+                    self._log(logging.WARNING, "node %s: closing its connection: %s", self.node, error)
                     await self._socket.close(code=WSCloseCode.POLICY_VIOLATION, message=b"bad frame")
                     return
                 if report is not None:
                     await self._pass_on(replace(report, node=self.node))
 
+    async def _pace(self, size: int) -> None:
+        """Wait if the node sends too much. Nothing is read from it meanwhile, so nothing is lost."""
+        if delay := self._frame_rate.spend(self.node, time.monotonic(), 1 + size / WRITE_BYTES):
+            self._congested = True
+            await asyncio.sleep(delay)
+            self._congested = False
+
     async def _pass_on(self, report: Report) -> None:
         await asyncio.sleep(0)  # a flood of reports must not keep other connections waiting
         if not self._claims.on_report(self.node, report.key, needed_memory(report.content)):
-            _log.debug("node %s: ignoring a stale or foreign report about %s", self.node, report.key)
+            self._log(logging.DEBUG, "node %s: ignoring a stale or foreign report about %s", self.node, report.key)
             return
         while not self._accept(report):  # meanwhile nothing is read from this node, so it has to wait
             self._congested = True

@@ -43,6 +43,12 @@ def reported_state(content: Mapping[str, Any]) -> tuple[str, str]:
     return str(content.get("phase")).capitalize(), str(content.get("status")).capitalize()
 
 
+def may_change_state(content: Mapping[str, Any]) -> bool:
+    """Return whether there is any state in which a report counts."""
+    stage, type = reported_state(content)
+    return stage in (TRAIN, EVAL, DEPLOY) and type in _FITS
+
+
 def newest(conditions: Sequence[Condition], stage: str, type: str) -> Condition | None:
     """Return the newest condition of a stage and type."""
     return next((condition for condition in reversed(conditions) if state([condition]) == (stage, type)), None)

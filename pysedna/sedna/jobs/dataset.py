@@ -9,6 +9,7 @@ from informers import Object
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.edge import EdgeSink, Key, NullSink
+from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.locations import check_location
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.worker import Input
@@ -30,6 +31,8 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
         if obstacle := check_location(spec["url"], spec.get("credentialName")):
             message = f"workers can use it, but its samples are not counted: {obstacle}"
             return Readiness(True, "Usable", message, {"numberOfSamples": None})
+        if obstacle := sink.withheld(Key.of(dataset)):
+            return Readiness(False, NOT_SENT, obstacle, requeue_after=COUNT_SECONDS)
         told = sink.told_since(spec["nodeName"], Key.of(dataset))
         return _readiness(dataset, stored, 0.0 if told is None else manager.clock.now() - told)
 

@@ -3,25 +3,25 @@
 from __future__ import annotations
 
 import json
-import ssl
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
-import trustme
 
 from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from pysedna.controller import Controller, Manager
 from pysedna.controller.reconcile.metrics import exposition
 from pysedna.sedna.edge import Key, disconnections, edge_object
-from pysedna.sedna.edge.identity import AnyClient, ClientCertificates, Identity
+from pysedna.sedna.edge.identity import AnyClient, Identity
 from pysedna.sedna.edge.layer import EdgeLayer, own_address, point_service
-from pysedna.sedna.edge.server import EdgeServer
+from pysedna.sedna.edge.ledger import LABEL, Ledger
+from pysedna.sedna.edge.server import EdgeServer, Tls
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import FakeClient
+from tests.sedna.edge.test_identity import Authority
 from tests.sedna.jobs import make
 from tests.sedna.jobs.world import DEFINITIONS
 from tests.support.managers import RunningManager
@@ -31,18 +31,10 @@ CREATED_BY_THE_TEST = {("create", "Secret"), ("create", "Dataset")}
 DEPLOY = Path(__file__).parents[3] / "deploy"
 
 
-def tls_context(authority: trustme.CA, name: str, purpose: ssl.Purpose) -> ssl.SSLContext:
-    """A context with a new certificate, for one side of a connection."""
-    context = ssl.create_default_context(purpose, cadata=authority.cert_pem.bytes().decode())
-    authority.issue_cert("127.0.0.1", common_name=name).configure_cert(context)
-    context.verify_mode = ssl.CERT_REQUIRED
-    return context
-
-
 class Site:
     """A manager that serves the edge."""
 
-    def __init__(self, client: FakeClient, identity: Identity, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, client: FakeClient, identity: Identity, tls: Tls | None) -> None:
         self.client = client
         self.manager = Manager(client, name="edge-test", http=None)
         self.layer = EdgeLayer(self.manager, "127.0.0.1:0", identity=identity, tls=tls)
@@ -74,7 +66,7 @@ def start_site() -> Iterator[Callable[..., Site]]:
     client = FakeClient(kinds=DEFINITIONS)
     sites = []
 
-    def start(identity: Identity | None = None, tls: ssl.SSLContext | None = None) -> Site:
+    def start(identity: Identity | None = None, tls: Tls | None = None) -> Site:
         sites.append(Site(client, identity or AnyClient(), tls))
         return sites[-1]
 
@@ -184,19 +176,44 @@ def with_credentials(site: Site) -> Key:
     return dataset(site, credentialName="keys")
 
 
-def test_a_node_with_a_certificate_gets_credentials(start_site: Callable[..., Site]) -> None:
-    authority = trustme.CA()
-    site = start_site(ClientCertificates(), tls_context(authority, "server", ssl.Purpose.CLIENT_AUTH))
-    data = with_credentials(site)
-    tunnel = tls_context(authority, "edge-0", ssl.Purpose.SERVER_AUTH)
-    with (
-        LocalController(site.url, "edge-0", tls=tunnel) as node,
-        LocalController(site.url, "edge-1", tls=tunnel) as other,
-    ):
+def test_a_node_with_a_certificate_gets_credentials_until_it_is_revoked(
+    start_site: Callable[..., Site], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pysedna.sedna.edge.server.CHECK_GAP", 0.01)
+    authority = Authority(tmp_path)
+    site = start_site(authority.identity, authority.identity.context)
+    data, certificate = with_credentials(site), authority.issue("edge-0")
+    tunnel = authority.tunnel(certificate)
+    with LocalController(site.url, "edge-0", tls=tunnel) as node:
         node.wait_for_objects(data)
         sent = node.state.objects[data]["metadata"]["annotations"]["sedna.io/credential"]
         assert json.loads(sent) == {"ACCESS_KEY_ID": "id", "SECRET_ACCESS_KEY": "key", "s3-endpoint": "store"}
-        assert other.refused == 403
+        authority.revoke(certificate)
+        site.client.resource("v1", "Secret").patch("default/keys", {"data": {"ACCESS_KEY_ID": "bmV3"}})
+        node.wait(lambda: not node.connected)
+        assert node.state.objects[data]["metadata"]["annotations"]["sedna.io/credential"] == sent
+
+
+def test_a_dataset_without_room_in_the_ledger_says_so(
+    start_site: Callable[..., Site], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pysedna.sedna.edge.shares.CAPACITY", 0)
+    monkeypatch.setattr(disconnections, "INTERVAL", 0.01)
+    site = start_site()
+    dataset(site)
+    events = site.client.resource("v1", "Event").watch(namespace="default", timeout=60)
+    found = next(event.object for event in events if event.object.get("reason"))
+    assert found["reason"] == "NotSentToNode"
+    assert "namespace default has used up its share" in found["message"]
+
+
+def test_a_malformed_ledger_does_not_keep_the_layer_from_starting() -> None:
+    client = FakeClient()
+    Ledger(client, "default").save("edge-0", {})
+    client.resource("v1", "ConfigMap").create(
+        {"metadata": {"name": "x", "namespace": "default", "labels": {LABEL: ""}}}
+    )
+    assert Ledger(client, "default").load() == {"edge-0": {}}
 
 
 def test_credentials_are_not_sent_without_encryption(start_site: Callable[..., Site]) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from itertools import pairwise
 from typing import Any
 
@@ -31,7 +32,7 @@ class Player:
 
     def __init__(self, ledger: Record | None = None, existing: list[Key] | None = None) -> None:
         self.now = 0.0
-        self.claims = Claims()
+        self.claims = Claims(secure=True)
         self.claims.restore({NODE: ledger} if ledger else {}, existing or [])
         self.sent: list[tuple[float, Send]] = []
         self.saved: list[Record] = []
@@ -288,3 +289,71 @@ def test_the_objects_of_a_recorded_round_give_the_same_frames() -> None:
     assert sent == [(key, state or CONTENTS[key]) for _, key, state in RECORDED]
     for (time, send), (recorded, *_) in zip(player.sent, RECORDED, strict=True):
         assert time == pytest.approx(recorded, abs=0.2), send
+
+
+def test_new_keys_wait_for_a_check_that_began_after_they_changed() -> None:
+    player = Player()
+
+    def claim(key: str, format: str) -> None:
+        spec = {"url": "s3://b/d", "format": format}
+        player.claim("dataset/d", edge_dataset(stored("Dataset", "d", spec=spec), {"ACCESS_KEY_ID": f'"{key}'}))
+
+    player.claims.on_checked(NODE, -math.inf)
+    for end, key in ((2.0, "old"), (6.0, "new")):
+        claim(key, "txt")
+        assert player.until(end) == []
+        since = player.claims.unchecked_since(NODE)
+        assert since is not None
+        player.claims.on_checked(NODE, since)
+        assert player.until(end + 2) == ["insert dataset/d"]
+    claim("new", "csv")
+    assert player.until(10.0) == ["insert dataset/d"], "the same keys need no check"
+
+
+def test_a_namespace_beyond_its_share_waits_until_it_makes_room(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pysedna.sedna.edge.shares.CAPACITY", 400)  # two objects per namespace
+    player, other = Player(), Key("dataset", "other", "z")
+    player.claim("dataset/a", named("dataset/a"))
+    player.claim("job/j", named("job/j"), named("model/m"))
+    player.claims.claim(other, {NODE: [EdgeObject(other, b"")]})
+    assert player.until(1.0) == ["insert dataset/a", "insert dataset/z"], "no job is sent without its Model"
+    assert "share of the node's ledger" in str(player.claims.withheld(named("job/j").key))
+    monkeypatch.setattr("pysedna.sedna.edge.shares.CAPACITY", 440)
+    player.claim("dataset/a")
+    assert player.until(60.0)[-2:] == ["insert model/m", "insert job/j"]
+    assert player.claims.withheld(named("job/j").key) is None
+
+
+def test_namespaces_take_turns() -> None:
+    player, other = Player(), Key("job", "other", "z")
+    for name in "abc":
+        player.claim(f"dataset/{name}", named(f"dataset/{name}"))
+    player.claims.claim(other, {NODE: [EdgeObject(other, b"")]})
+    assert player.until(1.0)[:2] == ["insert dataset/a", "insert job/z"]
+
+
+def test_a_rejected_record_holds_back_only_the_objects_that_the_ledger_lacks() -> None:
+    player = Player()
+    player.claim("job/j", named("job/j"))
+    player.until(2.0)
+    player.claim("dataset/d", named("dataset/d"))
+    step = player.claims.next(NODE, player.now)
+    assert isinstance(step, Save)
+    player.claims.on_save_failed(NODE, step.record, "denied", math.inf)
+    player.claim("job/j", named("job/j", "changed"))
+    assert set(player.until(1000.0)) == {"insert job/j"}
+    assert "cannot be written: denied" in str(player.claims.withheld(named("dataset/d").key))
+    player.claim("dataset/e", named("dataset/e"))
+    assert player.until(1001.0) == ["insert dataset/d", "insert dataset/e"], "another record is tried"
+
+
+def test_an_object_that_is_claimed_during_a_write_of_the_ledger_displaces_no_other() -> None:
+    player = Player()
+    player.claim("job/a", named("job/a"))
+    for name in "bc":
+        step = player.claims.next(NODE, 1.0)
+        assert isinstance(step, Save)
+        assert named("job/a").key in step.record
+        player.claim(f"job/{name}", named(f"job/{name}"))
+        player.claims.on_saved(NODE, step.record)
+    assert player.until(2.0) == ["insert job/a", "insert job/b", "insert job/c"]

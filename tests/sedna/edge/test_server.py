@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
+import queue
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any
@@ -12,10 +14,10 @@ import pytest
 from aiohttp import ClientSession, WSMsgType
 
 from informers import Object
-from informers.errors import ServiceUnavailableError
-from pysedna.sedna.edge import Key, edge_dataset, edge_object
+from informers.errors import ApiError, InternalError, InvalidError, ServiceUnavailableError
+from pysedna.sedna.edge import Key, Refused, edge_dataset, edge_object
 from pysedna.sedna.edge.frames import MAX_FRAME, Report
-from pysedna.sedna.edge.identity import NodeTokens
+from pysedna.sedna.edge.identity import Credentials, NodeTokens
 from pysedna.sedna.edge.server import FULL, Connection
 from pysedna.testing import FakeClient
 from tests.sedna.edge.running_edge import StartEdge
@@ -91,6 +93,37 @@ def test_nothing_is_sent_until_the_ledger_is_written(start_edge: StartEdge) -> N
     with edge.node("edge-0") as node:
         node.wait_for_objects(JOB)
     assert [action.verb for action in client.writes] == ["patch", "patch", "create"]
+
+
+@pytest.mark.parametrize("error", [InvalidError("Too long"), InternalError("etcdserver: request is too large")])
+def test_a_record_that_the_api_server_rejects_is_not_tried_again(
+    start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch, error: ApiError
+) -> None:
+    client, retries = FakeClient(), queue.Queue[float]()
+    edge = start_edge(client)
+    monkeypatch.setattr(edge.claims, "on_save_failed", lambda node, record, reason, retry: retries.put(retry))
+    client.fail_next("patch", "ConfigMap", error)
+    edge.claims.claim(JOB, {"edge-0": [edge_object(job())]})
+    with edge.node("edge-0"):
+        assert retries.get(timeout=60) == math.inf
+
+
+def test_a_node_stays_connected_while_it_cannot_be_checked_and_until_it_is_refused(
+    start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr("pysedna.sedna.edge.server.RECHECK", 0.01)
+    caplog.set_level(logging.INFO, "pysedna.sedna.edge")
+    answers = [None, ServiceUnavailableError("away"), None]
+
+    class Scripted:
+        def check(self, credentials: Credentials) -> None:
+            if error := answers.pop(0) if answers else Refused("revoked"):
+                raise error
+
+    node = start_edge(identity=Scripted()).node("edge-0")
+    with node:
+        node.wait(lambda: node.refused == 403)
+    assert caplog.text.count("has connected") == caplog.text.count("is no longer accepted: revoked") == 1
 
 
 def test_a_wait_for_a_node_ends_when_the_node_is_stopped(start_edge: StartEdge) -> None:

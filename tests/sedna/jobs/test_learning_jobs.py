@@ -13,7 +13,7 @@ from click.testing import CliRunner
 from informers import Lister, Object, ObjectKey
 from informers.errors import ForbiddenError
 from pysedna.cli.validate import command as validate
-from pysedna.sedna.edge import Key
+from pysedna.sedna.edge import EdgeObject, Key
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.learning.workers import input_at
 from pysedna.sedna.jobs.lifelong_learning import LIFELONG_LEARNING
@@ -334,6 +334,19 @@ def test_a_job_with_credentials_says_if_its_node_cannot_get_it(learning_scene: N
     assert "has no SECRET_ACCESS_KEY" in scene.conditions()[-1]["message"]
     scene.cluster.patch(scene.kind, "a", {"spec": {"outputDir": "/output", "credentialName": None}})
     scene.until(lambda: scene.rounds() == 1)
+
+
+def test_a_job_says_so_while_the_ledger_withholds_it(learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch) -> None:
+    scene = learning_scene()
+    with monkeypatch.context() as patch:
+        patch.setattr("pysedna.sedna.edge.shares.CAPACITY", 0)
+        running(scene)
+        scene.until(lambda: scene.reason() == "NotSentToNode")
+        assert "share of the node's ledger" in scene.conditions()[-1]["message"]
+    other = Key("dataset", "other", "d")
+    for wanted in ([EdgeObject(other, b"{}")], []):  # a deletion makes room
+        scene.claims.claim(other, dict.fromkeys(scene.nodes, wanted))
+    scene.until(lambda: scene.reason() != "NotSentToNode")
 
 
 def test_trouble_of_a_pod_and_of_the_node_do_not_replace_each_other_for_ever(learning_scene: NewScene) -> None:

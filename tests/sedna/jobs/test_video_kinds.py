@@ -183,7 +183,8 @@ def test_models_and_datasets_say_whether_jobs_can_use_them() -> None:
 
 def test_a_dataset_is_ready_when_its_node_has_counted_samples_at_its_url() -> None:
     cluster, told = world.Cluster(), None
-    sink = SimpleNamespace(told_since=lambda node, key: told)
+    obstacle: str | None = None
+    sink = SimpleNamespace(told_since=lambda node, key: told, withheld=lambda key: obstacle)
     manager = world.HandManager(cluster, [dataset.setup], recorder=FakeRecorder(), sink=sink)
     cluster.create(make.dataset("data"))
 
@@ -193,6 +194,10 @@ def test_a_dataset_is_ready_when_its_node_has_counted_samples_at_its_url() -> No
         return condition["status"], condition["reason"]
 
     assert ready_after(100) == ("Unknown", "NotCounted"), "the node is away"
+    obstacle = "the ledger is full"
+    assert ready_after(35) == ("False", "NotSentToNode")
+    obstacle = None
+    assert ready_after(35) == ("Unknown", "NotCounted")
     told = manager.clock.now()
     assert ready_after(25) == ("Unknown", "NotCounted")
     assert ready_after(10) == ("False", "NoSamples")

@@ -127,7 +127,7 @@ class LearningClaims:
         obstacle = claim_with_credentials(self._sink, seen, wanted, self._recorder)
         if obstacle is not None or job.conditions[-1].get("reason") == NOT_SENT:
             self._write(job, functools.partial(_with_obstacle, obstacle=obstacle), context)
-            return None
+            return Result(requeue_after=CHECK_SECONDS) if self._sink.withheld(Key.of(seen)) else None
         expected = self._expected_report(job, found.datasets[job.spec.dataset.name])
         return None if expected is None else self._expect(job, expected, timer, context)
 
