@@ -95,6 +95,9 @@ class LearningJobs:
         memory.evaluation = memory.evaluation or count > memory.used
         if stage == TRAIN:
             memory.handled.clear()
+        is_local_text = data["spec"]["url"].startswith("/") and data["spec"]["format"] == "txt"
+        if stage != DEPLOY and is_local_text and memory.spec["outputDir"].startswith("s3://"):
+            return None  # it uploads the samples to `s3:/bucket`, and only logs the error
         answer = {TRAIN: _train, EVAL: _evaluate, DEPLOY: _deploy}[stage](key, memory, conditions, objects, count)
         if answer is None:
             return None

@@ -5,6 +5,7 @@ Time is that of the manager's clock. Everything happens in steps, so a test can 
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -26,7 +27,7 @@ from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 
 NODES = ("edge-0", "edge-1")
-URL = "/data/d.txt"
+URL, STORED_URL = "/data/d.txt", "s3://store/data/d.txt"
 LOOK, WORK = 10.0, 5.0  # seconds between two looks of a local controller, and for which a worker works
 
 
@@ -66,10 +67,27 @@ class LearningScene:
         self.cluster.create(make.model("model", "/models/deployed.pb"))
         self.cluster.create(make.dataset("samples", URL, format="txt"))
 
+    def set_key(self, key: str, secret: str = "keys") -> None:
+        """Create or change a Secret for the store."""
+        data = dict.fromkeys(("ACCESS_KEY_ID", "SECRET_ACCESS_KEY"), base64.b64encode(key.encode()).decode())
+        if self.cluster.find(("v1", "Secret"), secret) is None:
+            self.cluster.create({**make.secret(secret, **{"s3-endpoint": "store"}), "data": data})
+        else:
+            self.cluster.patch(("v1", "Secret"), secret, {"data": data})
+
+    def start_in_store(self, **spec: Any) -> None:
+        """Create a job whose Dataset and output are in a store, with enough samples for a round."""
+        self.set_key("first")
+        self.references()
+        self.cluster.patch(world.DATASET, "samples", {"spec": {"url": STORED_URL, "credentialName": "keys"}})
+        self.samples(10)
+        self.create(outputDir="s3://store/output", credentialName="keys", **spec)
+
     def samples(self, number: int) -> None:
         """More samples arrive at the Dataset."""
         for node in self.nodes.values():
             node.samples[URL] += number
+            node.samples[STORED_URL] = node.samples[URL]
 
     def restart_manager(self) -> None:
         """The manager's process ends, and another one takes over."""
@@ -219,6 +237,7 @@ class LearningScene:
             urls = [(variables.get("MODEL_URL") or variables.get("OUTPUT_URL", "")) + "/model.pb"]
             if type == "eval":
                 urls = variables.get("MODEL_URLS", "").split(";")
+            urls = [url.replace("/downloads/", "s3://") for url in urls]
             metrics = [self.metrics, {name: [0.5] for name in self.metrics}]
             models = [
                 {"format": "pb", "url": url.removeprefix("/home/data"), "metrics": measured}

@@ -324,15 +324,29 @@ def test_what_a_local_controller_cannot_handle_is_refused(
     assert scene.nodes["edge-0"].objects == {}
 
 
+@pytest.mark.parametrize(
+    ("kind", "format", "refused"), [(KINDS[0], "txt", True), (KINDS[1], "TXT", True), (KINDS[1], "csv", False)]
+)
+def test_a_txt_dataset_of_the_node_cannot_have_its_output_in_a_store(
+    learning_scene: NewScene, kind: str, format: str, refused: bool
+) -> None:
+    scene = learning_scene(kind)
+    scene.set_key("first")
+    running(scene, outputDir="s3://store/output", credentialName="keys")
+    scene.cluster.patch(world.DATASET, "samples", {"spec": {"format": format}})
+    scene.until(lambda: scene.reason() == "InvalidSpec" or scene.state() == "Train/Running", 30)
+    assert ("move the Dataset to the S3 store" in str(scene.conditions())) is refused
+
+
 def test_a_job_with_credentials_says_if_its_node_cannot_get_it(learning_scene: NewScene) -> None:
     scene = learning_scene()
     secret = make.secret("keys", **{"s3-endpoint": "store"})
     scene.cluster.create({**secret, "data": {"ACCESS_KEY_ID": "aWQ="}})
-    running(scene, outputDir="s3://store/output", credentialName="keys")
+    running(scene, credentialName="keys")
     scene.pass_time(2)
     assert scene.reason() == "NotSentToNode"
     assert "has no SECRET_ACCESS_KEY" in scene.conditions()[-1]["message"]
-    scene.cluster.patch(scene.kind, "a", {"spec": {"outputDir": "/output", "credentialName": None}})
+    scene.cluster.patch(scene.kind, "a", {"spec": {"credentialName": None}})
     scene.until(lambda: scene.rounds() == 1)
 
 
@@ -352,7 +366,7 @@ def test_a_job_says_so_while_the_ledger_withholds_it(learning_scene: NewScene, m
 def test_trouble_of_a_pod_and_of_the_node_do_not_replace_each_other_for_ever(learning_scene: NewScene) -> None:
     scene = learning_scene()
     scene.cluster.create(make.secret("keys", **{"s3-endpoint": "store"}))
-    running(scene, outputDir="s3://store/output", credentialName="keys")
+    running(scene, credentialName="keys")
     scene.until(lambda: scene.reason() == "NotSentToNode")
     waiting = {"name": "worker", "state": {"waiting": {"reason": "ImagePullBackOff", "message": "no such image"}}}
     trouble = {"status": {"phase": "Running", "containerStatuses": [waiting]}}
@@ -445,15 +459,12 @@ def test_a_dataset_may_be_deleted_while_its_node_is_about_to_be_told(
 
 def test_a_node_has_time_to_answer_after_it_was_told_of_the_job_again(learning_scene: NewScene) -> None:
     scene = learning_scene()
-    keys = {"ACCESS_KEY_ID": "aWQ=", "SECRET_ACCESS_KEY": "a2V5"}
-    secret = {**make.secret("keys", **{"s3-endpoint": "store"}), "data": keys}
-    scene.cluster.create(secret)
-    running(scene, outputDir="s3://store/output", credentialName="keys")
+    scene.start_in_store()
     scene.until(lambda: scene.state() == "Eval/Waiting")
     scene.cluster.delete(("v1", "Secret"), "keys")
     scene.pass_time(200)
     assert scene.state() == "Eval/Waiting"
-    scene.cluster.create(secret)
+    scene.set_key("first")
     scene.until(lambda: scene.state() != "Eval/Waiting")
     assert scene.state() == "Eval/Ready"
 

@@ -59,6 +59,13 @@ def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedRefere
     """The local controller reads the Dataset with the Dataset's keys. It writes with the job's keys, also to Models."""
     if obstacle := check_location(dataset.spec.url, dataset.spec.credential_name):
         return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {obstacle}")
+    if spec.output_dir.startswith("s3://") and dataset.spec.url.startswith("/") and dataset.spec.format.lower() == "txt":
+        # It cleans the URL of the samples like a path, and the upload to `s3:/bucket` fails without a report.
+        return _invalid(
+            "outputDir",
+            f"a local controller cannot upload the samples of Dataset {spec.dataset.name}, a txt file of its node, to "
+            f"{redact_url(spec.output_dir)}; use a directory of the node, or move the Dataset to the S3 store",
+        )
     targets = {"outputDir": spec.output_dir}
     if isinstance(spec, IncrementalLearningJobSpec):
         for field, reference in (

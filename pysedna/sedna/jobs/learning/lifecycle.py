@@ -290,7 +290,7 @@ def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusE
         return []
     message = (
         f"the local controller overwrites {' and '.join(files)} without truncating, so a smaller model keeps the end "
-        "of the old one; if the size of the model can shrink, use an s3 URL as outputDir"
+        "of the old one; if the size of the model can shrink, keep both the Dataset and outputDir in an S3 store"
     )
     return [StatusEvent("Warning", "ModelNotTruncated", message)]
 
