@@ -5,6 +5,17 @@ only, so it gets the number of the round and of the samples used so far, and som
 
 From its second training on, it looks up a trained model in the format of the initial Model, and panics if there is
 none. It counts trainings itself, also while the manager is away. So it is always shown one, if only the initial model.
+
+It reads much of a job only once, so a change takes effect only if the job is deleted and sent again:
+
+| read once | what sends the job again |
+| --- | --- |
+| the triggers, `outputDir`, and the URL, format and devices of each Model | the round starts over: a new `identity` |
+| the round, and the number of used samples | the same, or too little memory for what the job `needs` |
+| the address and the keys of the store | other `keys` |
+| the Dataset, as a pointer | the deletion of its `dataset` |
+
+After a new connection, nothing is known of what it has read, so it gets the job again before its next step.
 """
 
 from __future__ import annotations
@@ -45,7 +56,12 @@ _ROUNDS = "sedna.io/rounds"
 SAMPLES = "sedna.io/number-of-samples"
 _FIELDS = ("type", "status", "stage", "reason", "message", "data")
 _TIMES = ("lastHeartbeatTime", "lastTransitionTime")
-_NEEDS = {(TRAIN, WAITING): Memory.COMPLETE, (EVAL, WAITING): Memory.REHEARSED, (DEPLOY, WAITING): Memory.REHEARSED}
+_NEEDS = {
+    (TRAIN, WAITING): Memory.COMPLETE,
+    (EVAL, WAITING): Memory.REHEARSED,
+    (DEPLOY, WAITING): Memory.REHEARSED,
+    (DEPLOY, RUNNING): Memory.REHEARSED,  # a hot update
+}
 _NEVER = {"condition": {"operator": ">", "threshold": 1e18, "metric": "num_of_samples"}}
 _IDLE = {"type": COMPLETED, "status": "True", "stage": DEPLOY}
 
@@ -97,9 +113,11 @@ def edge_learning_job(
         content([_IDLE] if rests else _visible_conditions(job, conditions, starting_point), spec, samples),
         digest(job.uid, str(base.get("start", 0)), *epoch),
         secret=credential is not None,
-        needs=_NEEDS.get(current, Memory.UNKNOWN) if decides else Memory.UNKNOWN,
+        needs=Memory.UNKNOWN if rests else _NEEDS.get(current, Memory.UNKNOWN),
         rehearsal=rehearsal,
         parting=content([_IDLE], spec, samples) if newest(conditions, DEPLOY, RUNNING) is not None else None,
+        keys=digest(to_json(credential)),
+        dataset=Key("dataset", job.namespace, spec["dataset"]["name"]) if decides else None,
     )
 
 

@@ -68,7 +68,8 @@ class _Delivery:
     """What the local controller was told about an object.
 
     `content` is None if it was told nothing on this connection. `since` is the time at which it had read the content,
-    `repeat` the time at which to repeat it.
+    `repeat` the time at which to repeat it. `keys` are those of the first insert, None if that may have been sent on
+    an earlier connection.
     """
 
     identity: str
@@ -78,6 +79,7 @@ class _Delivery:
     not_before: float = 0.0
     since: float | None = None
     repeat: float | None = None
+    keys: str | None = None
 
 
 _RANKS = {"dataset": 0, "model": 1}
@@ -266,6 +268,8 @@ class EdgeNode:
             repeat=None if task.repeats else now + REPEAT,
         )
         self._open.add(key)
+        if not inserted and key.kind == "dataset":
+            self._lose_samples(key)
 
     def on_report(self, key: Key) -> None:
         """The local controller reported on an object, so it has handled the last frame about it."""
@@ -366,13 +370,20 @@ class EdgeNode:
         wanted, told = self._wanted.get(key), self._told.get(key)
         if wanted is None or told is None or told.deleted:
             return False
-        return told.identity != wanted.identity or told.memory < wanted.needs
+        return told.identity != wanted.identity or told.memory < wanted.needs or told.keys not in (None, wanted.keys)
+
+    def _lose_samples(self, dataset: Key) -> None:
+        """The jobs of a deleted Dataset do not notice when it comes back."""
+        for key, wanted in self._wanted.items():
+            if wanted.dataset == dataset and key in self._told:
+                self._told[key] = replace(self._told[key], memory=Memory.UNKNOWN)
+                self._open.add(key)
 
     def _after_insert(self, send: Send) -> _Delivery:
         wanted, told = self._wanted[send.key], self._told.get(send.key)
         if told is not None and not told.deleted:
             return replace(told, content=send.content, since=None)
-        return _Delivery(wanted.identity, send.content, wanted.needs)
+        return _Delivery(wanted.identity, send.content, wanted.needs, keys=wanted.keys)
 
     def _save(self, record: Record) -> Save:
         """Until the write has succeeded, the ledger is only known to have what is in both records."""

@@ -69,6 +69,11 @@ class EdgeObject:
 
     `parting`: a harmless state of the object, sent before the object is deleted to be replaced. When a local controller
     deletes an object, it cleans up what the last content names.
+
+    `keys` identifies credentials that the local controller reads only once. If they change, the object is deleted and
+    sent again. Unlike with a new `identity`, its reports still count, and nothing about the keys is in the ledger.
+
+    `dataset`: the local controller keeps a pointer to this object, which gets no more samples once it is deleted.
     """
 
     key: Key
@@ -78,6 +83,8 @@ class EdgeObject:
     needs: Memory = Memory.UNKNOWN
     rehearsal: bytes | None = field(default=None, repr=False)
     parting: bytes | None = field(default=None, repr=False)
+    keys: str = field(default="", repr=False)
+    dataset: Key | None = None
 
     def has_keys_of(self, other: EdgeObject) -> bool:
         """Return whether both have the same credentials.

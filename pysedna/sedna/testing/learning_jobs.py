@@ -1,8 +1,9 @@
 """`LearningJobs`: how Sedna's local controller takes part in the rounds of learning jobs. Pure.
 
-It remembers which samples are new, and binds the spec when it first sees a job. It binds each Model when it first
-needs it. In Train/Waiting it starts a training whenever there are enough new samples, whether or not the manager has
-heard of the last one. It takes every other step once, and again only after it has seen Train/Waiting.
+It remembers which samples are new, and binds the spec and the keys when it first sees a job. It binds the Dataset and
+each Model when it first needs them. In Train/Waiting it starts a training whenever there are enough new samples,
+whether or not the manager has heard of the last one. It takes every other step once, and again only after it has seen
+Train/Waiting.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge.objects import CREDENTIAL
 from pysedna.sedna.edge.stages import (
     COMPLETED,
     DEPLOY,
@@ -36,11 +38,17 @@ class LocalControllerCrashed(AssertionError):
 
 @dataclass(slots=True)
 class _Memory:
-    """`used`: the samples of earlier rounds. `evaluation`: whether it has samples for the next evaluation."""
+    """`used`: the samples of earlier rounds. `evaluation`: whether it has samples for the next evaluation.
+
+    `count`: the samples that it last saw in its Dataset. `orphaned`: that Dataset was deleted, so it sees no more.
+    """
 
     spec: Mapping[str, Any]
     rounds: int
     used: int
+    access_key: str | None
+    count: int | None = None
+    orphaned: bool = False
     evaluation: bool = False
     handled: set[tuple[str, str]] = field(default_factory=set)
     models: dict[str, dict[str, Any]] = field(default_factory=dict)
@@ -52,6 +60,7 @@ class LearningJobs:
     def __init__(self) -> None:
         self._jobs: dict[Key, _Memory] = {}
         self.hot_updates: list[str] = []
+        self.revoked_keys: set[str] = set()
 
     def insert(self, key: Key, content: Mapping[str, Any]) -> None:
         """The manager has sent an object."""
@@ -62,11 +71,15 @@ class LearningJobs:
         if key not in self._jobs:
             notes = content["metadata"]["annotations"]
             rounds, used = (int(notes[f"sedna.io/{name}"]) for name in ("rounds", "number-of-samples"))
-            self._jobs[key] = _Memory(content["spec"], rounds, used)
+            access_key = json.loads(notes.get(CREDENTIAL, "{}")).get("ACCESS_KEY_ID")
+            self._jobs[key] = _Memory(content["spec"], rounds, used, access_key)
 
     def delete(self, key: Key) -> None:
         """The manager has deleted an object."""
         self._jobs.pop(key, None)
+        for job, memory in self._jobs.items():
+            if memory.count is not None and key == Key("dataset", job.namespace, memory.spec["dataset"]["name"]):
+                memory.orphaned = True
 
     def restart(self) -> None:
         """Forget everything."""
@@ -80,7 +93,7 @@ class LearningJobs:
         job, memory = objects[key], self._jobs[key]
         conditions = job["status"]["conditions"]
         stage, type = state(conditions)
-        if (stage, type) in memory.handled:
+        if (stage, type) in memory.handled or memory.access_key in self.revoked_keys:
             return None
         if (stage, type) == (DEPLOY, RUNNING) and memory.spec["deploySpec"].get("model", {}).get("hotUpdateEnabled"):
             deployed = _model(key, memory, objects, memory.spec["deploySpec"]["model"])
@@ -91,7 +104,9 @@ class LearningJobs:
         data = objects.get(Key("dataset", key.namespace, memory.spec["dataset"]["name"]))
         if data is None:
             raise LocalControllerCrashed(f"{key}: waits in the stage {stage} without its Dataset")
-        count = samples.get(data["spec"]["url"], 0)
+        if not memory.orphaned:
+            memory.count = samples.get(data["spec"]["url"], 0)
+        count = memory.count or 0
         memory.evaluation = memory.evaluation or count > memory.used
         if stage == TRAIN:
             memory.handled.clear()

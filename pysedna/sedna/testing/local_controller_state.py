@@ -39,6 +39,8 @@ class LocalControllerState:
         self._learning = LearningJobs()
         self.hot_updates = self._learning.hot_updates
         """The URLs of the models that it has handed to running inference workers."""
+        self.revoked_keys = self._learning.revoked_keys
+        """The values of ACCESS_KEY_ID that the store refuses. A job that was set up with one takes no step."""
         self._last = float("-inf")
         self._last_about: dict[Key, float] = {}
         self._deleted: dict[Key, float] = {}

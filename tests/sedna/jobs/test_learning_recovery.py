@@ -173,3 +173,55 @@ def test_samples_that_arrive_while_the_trainer_cannot_start_are_kept_for_the_nex
     scene.cluster.delete(world.POD, "a-train-0", grace=0)
     scene.workers_report = True
     scene.until(lambda: scene.rounds() == 2, 200)
+
+
+def rotate_keys(scene: LearningScene) -> None:
+    scene.set_key("second")
+    for node in scene.nodes.values():
+        node.revoked_keys.add("first")
+
+
+def finish_without_failure(scene: LearningScene) -> None:
+    scene.until(lambda: scene.rounds() == 1 or "Failed" in scene.state(), 120)
+    assert scene.rounds() == 1
+
+
+@pytest.mark.parametrize(("kind", "state"), [(LIFELONG, "Train/Waiting"), (INCREMENTAL, "Train/Running")])
+def test_a_round_goes_on_with_rotated_keys(learning_scene: NewScene, kind: str, state: str) -> None:
+    scene = learning_scene(kind)
+    scene.start_in_store()
+    scene.pass_time(3)
+    reach(scene, state)
+    rotate_keys(scene)
+    finish_without_failure(scene)
+
+
+def test_a_result_counts_although_the_keys_were_rotated_while_its_node_was_away(learning_scene: NewScene) -> None:
+    scene = learning_scene()
+    scene.start_in_store()
+    reach(scene, "Train/Running")
+    with scene.offline("edge-0"):
+        rotate_keys(scene)
+        scene.pass_time(10)
+    finish_without_failure(scene)
+
+
+def test_a_hot_update_uses_keys_that_were_rotated_between_two_managers(learning_scene: NewScene) -> None:
+    scene, spec = learning_scene(), make.spec_of(INCREMENTAL)["deploySpec"]
+    spec["template"]["spec"]["nodeName"] = "edge-1"
+    scene.start_in_store(deploySpec={**spec, "model": {"name": "model", "hotUpdateEnabled": True}})
+    reach(scene, "Eval/Running")
+    rotate_keys(scene)
+    scene.restart_manager()
+    scene.until(lambda: scene.nodes["edge-1"].hot_updates, 60)
+
+
+def test_a_job_sees_new_samples_after_its_dataset_was_sent_again(learning_scene: NewScene) -> None:
+    scene = start(learning_scene())
+    scene.until(lambda: scene.rounds() == 1)
+    scene.cut("edge-0")
+    scene.pass_time(15)
+    scene.cluster.patch(world.DATASET, "samples", {"status": None}, subresource="status")  # so it is counted again
+    scene.pass_time(5)
+    scene.samples(10)
+    reach(scene, "Train/Running", 30)
