@@ -109,6 +109,8 @@ def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now:
     output = content.get("output")
     if isinstance(output, dict) and output.get("models"):
         data["output"] = {"models": output["models"]}
+    if (stage, status) == (DEPLOY, READY) and (store := data_of(newest(conditions, TRAIN, WAITING)).get("store")):
+        data["store"] = store  # a deployment outlasts its round, and the spec of that round
     reason = "ReportedFailure" if status == FAILED else ""
     return put(conditions, stage, status, now, data=data, reason=reason, message="reported by lc")
 

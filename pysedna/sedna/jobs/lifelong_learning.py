@@ -18,6 +18,7 @@ from pysedna.sedna.jobs.learning.workers import (
     INFERENCE,
     StageInputs,
     data_inputs,
+    deployed_store,
     deployment_of,
     input_at,
     learning_worker,
@@ -67,8 +68,13 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
     ]
     deployed = deployment_of(job)
     if deployed is not None:
-        index = input_at(job, "MODEL_URLS", f"{spec.output_dir.rstrip('/')}/deploy/{INDEX}")
-        inputs = [index, _output(job, StageInputs())]
+        # The index refers to other files of its store, so the worker keeps the whole store until the next deployment.
+        store = deployed_store(job)
+        directory, secret = store.output_dir.rstrip("/"), store.credential_name
+        inputs = [
+            Input("MODEL_URLS", url=f"{directory}/deploy/{INDEX}", secret=secret),
+            Input("OUTPUT_URL", url=f"{directory}/", secret=secret),
+        ]
         template = spec.deploy_spec.template
         made.append(learning_worker(job, INFERENCE, template, inputs, options, shape={"deployed": deployed}))
     return made

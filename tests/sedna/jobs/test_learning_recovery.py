@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.sedna.jobs import make, world
-from tests.sedna.jobs.learning_scene import LearningScene, NewScene
+from tests.sedna.jobs.learning_scene import URL, LearningScene, NewScene
 
 INCREMENTAL, LIFELONG = "IncrementalLearningJob", "LifelongLearningJob"
 BASE = {INCREMENTAL: "BASE_MODEL_URL", LIFELONG: "CLOUD_KB_INDEX"}
@@ -225,3 +225,42 @@ def test_a_job_sees_new_samples_after_its_dataset_was_sent_again(learning_scene:
     scene.pass_time(5)
     scene.samples(10)
     reach(scene, "Train/Running", 30)
+
+
+def test_lifelong_inference_moves_to_a_new_output_directory_with_the_next_deployment(learning_scene: NewScene) -> None:
+    scene = start(learning_scene(LIFELONG))
+    scene.until(lambda: scene.rounds() == 1 and "a-inference-0" in scene.pods())
+    before = scene.pods()["a-inference-0"]["metadata"]["uid"]
+    scene.cluster.patch(scene.kind, "a", {"spec": {"outputDir": "/new"}})
+    scene.samples(10)
+    reach(scene, "Eval/Running")
+    assert scene.pods()["a-inference-0"]["metadata"]["uid"] == before
+    scene.until(lambda: scene.rounds() == 2)
+    scene.pass_time(2)
+    assert scene.environment("a-inference-0")["MODEL_URLS"] == "/home/data/new/deploy/index.pkl"
+
+
+@pytest.mark.parametrize(
+    ("kind", "edit", "secret"),
+    [
+        (INCREMENTAL, {"outputDir": "/new", "credentialName": None}, "keys"),
+        (LIFELONG, {"outputDir": "/new", "credentialName": None}, "keys"),
+        (LIFELONG, {"credentialName": "renamed"}, "renamed"),
+    ],
+)
+def test_an_earlier_result_is_read_with_the_secret_of_its_store(
+    learning_scene: NewScene, kind: str, edit: dict[str, Any], secret: str
+) -> None:
+    scene = learning_scene(kind)
+    scene.start_in_store()
+    scene.set_key("first", "renamed")
+    scene.until(lambda: scene.rounds() == 1)
+    scene.cluster.patch(scene.kind, "a", {"spec": edit})
+    if "outputDir" in edit:
+        scene.cluster.patch(world.DATASET, "samples", {"spec": {"url": URL, "credentialName": None}})
+    scene.samples(10)
+    assert "store/output/train/1/model.pb" in next_base_model(scene)
+    pod = scene.pods()["a-train-0"]["spec"]
+    reader = pod["initContainers" if kind == INCREMENTAL else "containers"][0]
+    sources = {variable["name"]: variable.get("valueFrom") for variable in reader["env"]}
+    assert sources["ACCESS_KEY_ID"]["secretKeyRef"]["name"] == secret

@@ -81,10 +81,12 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
     if newest(current, TRAIN, READY) is not None:
         before = {"round": max(0, number - 1), "samples": max(0, used - _smallest_round(job)) if number > 1 else 0}
     origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(conditions)}
+    stores = {"store": inputs.store, "modelStore": inputs.store}
     added: dict[tuple[str, str], dict[str, Any]] = {
-        (TRAIN, WAITING): {**before, **origin, "start": 0, "failures": 0},
+        (TRAIN, WAITING): {**before, **origin, **stores, "start": 0, "failures": 0},
         (TRAIN, READY): {"samples": used},
         (TRAIN, STARTING): {"samples": used},
+        (DEPLOY, READY): {"store": inputs.store},
     }
     past = [condition for condition in past if newest(current, *state([condition])) is None]
     return [

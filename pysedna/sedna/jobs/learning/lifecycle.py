@@ -41,7 +41,7 @@ from pysedna.sedna.jobs.learning import history
 from pysedna.sedna.jobs.learning.checks import check_references, check_results
 from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds_left, step
 from pysedna.sedna.jobs.learning.trigger import is_met, training_samples
-from pysedna.sedna.jobs.learning.workers import INFERENCE
+from pysedna.sedna.jobs.learning.workers import INFERENCE, current_store
 from pysedna.sedna.jobs.reconcile import naming
 from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusChange, StatusEvent, status_message
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
@@ -137,6 +137,7 @@ def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedRefere
     return RoundInputs(
         dataset=spec_hash([dataset.metadata.uid, dataset.spec.url, dataset.spec.node_name]),
         basis=spec_hash([spec, msgspec.to_builtins(dataset.spec), objects]),
+        store=msgspec.to_builtins(current_store(job)),
         samples=samples or 0,
     )
 

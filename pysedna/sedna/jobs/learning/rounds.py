@@ -19,7 +19,8 @@ The state of a job is its last condition. `step` makes these transitions:
 
 The others are reported (`pysedna.sedna.edge.stages`): the local controller answers Waiting with Ready, and the workers
 report Completed. The data of Train/Waiting says where the round starts: the rounds and samples before it, the `models`
-that they led to, and `start`, which counts how often the round was started over. Whether an answer is overdue depends
+that they led to, and `start`, which counts how often the round was started over. It also records where the round writes
+(`store`) and where those models are (`modelStore`), because the spec may change. Whether an answer is overdue depends
 on the connections to the nodes, so `edge_controller` decides that.
 """
 
@@ -45,6 +46,7 @@ class RoundInputs:
     """What the next step depends on, apart from the conditions.
 
     - `dataset` and `basis`: identify the data, and what else a round is based on. Empty if something is missing
+    - `store`: the job's `outputDir` and `credentialName`
     - `samples`: the number of samples in the Dataset
     - `generation`: that of the job
     - `blocked`: whether a worker cannot be created
@@ -56,6 +58,7 @@ class RoundInputs:
 
     dataset: str = ""
     basis: str = ""
+    store: Mapping[str, str | None] | None = None
     samples: int = 0
     generation: int = 0
     blocked: bool = False
@@ -121,6 +124,7 @@ def _next_round(conditions: Sequence[Condition], now: str) -> list[Condition]:
         "round": round_of(newest(conditions, stages.TRAIN, stages.READY)),
         "samples": data_of(newest(conditions, stages.TRAIN, stages.STARTING)).get("samples", 0),
         "failures": 0,
+        "modelStore": _base(conditions).get("store"),
     }
     return put(conditions, stages.TRAIN, stages.WAITING, now, data={**_base(conditions), **done})
 
@@ -133,8 +137,9 @@ def _start_over(conditions: Sequence[Condition], inputs: RoundInputs, now: str) 
         "start": base["start"] + 1 if "start" in base else 0,
         "failures": 0,
         "models": base["models"],
+        "modelStore": base.get("modelStore"),
     }
-    data = {**before, "dataset": inputs.dataset, "basis": inputs.basis}
+    data = {**before, "dataset": inputs.dataset, "basis": inputs.basis, "store": inputs.store}
     return put(conditions, stages.TRAIN, stages.WAITING, now, data=data)
 
 

@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+import msgspec
+
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.stages import data_of, models_of, newest, state
 from pysedna.sedna.jobs.children import names
@@ -31,6 +33,37 @@ class StageInputs:
     output: str = ""
 
 
+class Store(msgspec.Struct, frozen=True, rename="camel"):
+    """Where a round writes its results, and the Secret for that location."""
+
+    output_dir: str
+    credential_name: str | None = None
+
+    def contains(self, url: str) -> bool:
+        """Whether a URL is below the directory."""
+        return url.startswith(self.output_dir.rstrip("/") + "/")
+
+
+def current_store(job: Job[Any]) -> Store:
+    """The store that the spec names."""
+    return Store(job.spec.output_dir, job.spec.credential_name)
+
+
+def deployed_store(job: Job[Any]) -> Store:
+    """The store of the last deployment."""
+    return _recorded_store(job, newest(job.conditions, stages.DEPLOY, stages.READY), "store")
+
+
+def _recorded_store(job: Job[Any], condition: stages.Condition | None, field: str) -> Store:
+    """The store that a condition names. While the job has the same directory, its current Secret applies."""
+    current = current_store(job)
+    try:
+        recorded = msgspec.convert(data_of(condition).get(field), Store)
+    except msgspec.ValidationError:  # there is no such result yet
+        return current
+    return current if current.contains(recorded.output_dir + "/") else recorded
+
+
 def stage_inputs(job: Job[Any], stage: str) -> StageInputs:
     """Read the condition Ready of a stage, whose locations `pysedna.sedna.edge.screening` has checked."""
     ready = newest(job.conditions, stage, stages.READY)
@@ -41,9 +74,10 @@ def stage_inputs(job: Job[Any], stage: str) -> StageInputs:
 
 
 def input_at(job: Job[Any], variable: str, url: str, **more: Any) -> Input:
-    """An input at a URL that the local controller has given. What the job itself wrote needs the job's Secret."""
-    written_by_job = url.startswith(job.spec.output_dir.rstrip("/") + "/")
-    return Input(variable, url=url or None, secret=job.spec.credential_name if written_by_job else None, **more)
+    """An input at a URL that the local controller has given. What the job wrote needs the Secret of its store."""
+    earlier = _recorded_store(job, newest(job.conditions, stages.TRAIN, stages.WAITING), "modelStore")
+    secret = next((store.credential_name for store in (current_store(job), earlier) if store.contains(url)), None)
+    return Input(variable, url=url or None, secret=secret, **more)
 
 
 def data_inputs(job: Job[Any], variable: str, given: StageInputs) -> list[Input]:
