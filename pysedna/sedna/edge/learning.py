@@ -108,6 +108,9 @@ def edge_learning_job(
         patient = {**spec, "trainSpec": {**spec["trainSpec"], "trigger": _NEVER}}
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
         rehearsal = content([starting_point, waiting], patient, base.get("samples", 0))
+    is_new = current == (TRAIN, WAITING) and not base.get("round") and not base.get("start")
+    # Sedna's manager names the directory for hot updates at all times.
+    is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")
     return EdgeObject(
         Key.of(job),
         content([_IDLE] if rests else _visible_conditions(job, conditions, starting_point), spec, samples),
@@ -115,9 +118,10 @@ def edge_learning_job(
         secret=credential is not None,
         needs=Memory.UNKNOWN if rests else _NEEDS.get(current, Memory.UNKNOWN),
         rehearsal=rehearsal,
-        parting=content([_IDLE], spec, samples) if newest(conditions, DEPLOY, RUNNING) is not None else None,
+        parting=content([_IDLE], spec, samples) if is_hot or newest(conditions, DEPLOY, RUNNING) else None,
         keys=digest(to_json(credential)),
         dataset=Key("dataset", job.namespace, spec["dataset"]["name"]) if decides else None,
+        may_exist=not is_new,
     )
 
 
@@ -126,7 +130,12 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
 
     While it is cut off, it may start several trainings, each with a part of the new samples. Accepting one would lose
     the others. It gets a waiting job again after each interruption, and then starts one training with all of them.
+
+    Its decision on a deployment is repeated too. With a job from Sedna's manager, it copies the model to a path in its
+    own container, and reports success. The report of a hot update is the worker's, and has an output.
     """
+    if content.get("phase") == DEPLOY and content.get("output") is None:
+        return Memory.REHEARSED
     return Memory.COMPLETE if reported_state(content) == (TRAIN, READY) else Memory.UNKNOWN
 
 

@@ -328,6 +328,8 @@ class EdgeNode:
         if self._shares.is_waiting(key):
             self._open.discard(key)
             return None
+        if (wanted := self._wanted.get(key)) is not None and wanted.may_exist:
+            self._told.setdefault(key, _Delivery(wanted.identity))
         told, change = self._told.get(key), self._change(key)
         if change is not None:
             if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:

@@ -74,6 +74,8 @@ class EdgeObject:
     sent again. Unlike with a new `identity`, its reports still count, and nothing about the keys is in the ledger.
 
     `dataset`: the local controller keeps a pointer to this object, which gets no more samples once it is deleted.
+
+    `may_exist`: the node may have the object although the ledger does not say so, for example from Sedna's manager.
     """
 
     key: Key
@@ -85,6 +87,7 @@ class EdgeObject:
     parting: bytes | None = field(default=None, repr=False)
     keys: str = field(default="", repr=False)
     dataset: Key | None = None
+    may_exist: bool = False
 
     def has_keys_of(self, other: EdgeObject) -> bool:
         """Return whether both have the same credentials.

@@ -228,7 +228,7 @@ def test_a_job_sees_new_samples_after_its_dataset_was_sent_again(learning_scene:
 
 
 def test_lifelong_inference_moves_to_a_new_output_directory_with_the_next_deployment(learning_scene: NewScene) -> None:
-    scene = start(learning_scene(LIFELONG))
+    scene = start(learning_scene(LIFELONG), outputDir="/new/old")
     scene.until(lambda: scene.rounds() == 1 and "a-inference-0" in scene.pods())
     before = scene.pods()["a-inference-0"]["metadata"]["uid"]
     scene.cluster.patch(scene.kind, "a", {"spec": {"outputDir": "/new"}})

@@ -13,7 +13,9 @@ from pysedna.sedna.jobs.learning.rounds import RoundInputs, seconds_left, step
 
 BEGAN, NOW, LATER = "2026-01-02T03:04:00Z", "2026-01-02T03:04:05Z", "2026-01-02T03:05:05Z"
 BASE = {"dataset": "d", "basis": "b", "round": 1, "samples": 20, "start": 3, "failures": 0, "models": []}
-FACTS = {"dataset": "d", "basis": "b", "samples": 45}
+FIRST, SECOND = {"outputDir": "/first"}, {"outputDir": "/output"}
+BASE |= {"modelStore": FIRST, "store": SECOND}
+FACTS: dict[str, Any] = {"dataset": "d", "basis": "b", "samples": 45, "store": SECOND}
 OUTPUT = {"input": {"outputDir": "/output/train/2"}}
 
 
@@ -66,8 +68,8 @@ def test_the_pause_after_a_failure_doubles(failures: int, seconds: int) -> None:
 @pytest.mark.parametrize(
     ("before", "facts", "base"),
     [
-        (("Deploy", "Completed"), {}, {"round": 2, "samples": 40}),
-        (("Deploy", "Completed"), {"basis": "new"}, {"round": 2, "samples": 40}),
+        (("Deploy", "Completed"), {}, {"round": 2, "samples": 40, "modelStore": SECOND}),
+        (("Deploy", "Completed"), {"basis": "new", "store": {}}, {"round": 2, "samples": 40, "modelStore": SECOND}),
         (("Eval", "Failed"), {}, {"start": 4, "failures": 1}),
         (("Eval", "Running"), {"basis": "new"}, {"start": 4, "basis": "new"}),
         (("Eval", "Running"), {"dataset": "new"}, {"start": 4, "dataset": "new", "samples": 0}),

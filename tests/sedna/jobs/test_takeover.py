@@ -14,6 +14,8 @@ import pytest
 from informers import Object
 from informers.errors import ForbiddenError
 from pysedna.controller import owner_reference
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import encode
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.kinds import JOB_KINDS
@@ -310,6 +312,48 @@ def test_a_learning_job_goes_on_from_every_state(learning_scene: NewScene, kind:
     environment = scene.environment("a-train-0")
     assert f"/train/{rounds + 1}/" in environment["TRAIN_DATASET_URL"]
     assert f"/train/{rounds}/" in environment["BASE_MODEL_URL" if kind == INCREMENTAL else "CLOUD_KB_INDEX"]
+
+
+def leave_on_node(scene: Any, **annotations: str) -> None:
+    """Send edge-0 the job and its references as Sedna's manager does. It has used up all samples."""
+    job = copy.deepcopy(scene.cluster.find(scene.kind, "a"))
+    job["metadata"]["annotations"] = {"sedna.io/rounds": "2", "sedna.io/number-of-samples": "40", **annotations}
+    for age, obj in enumerate([*scene.cluster.all(world.DATASET), *scene.cluster.all(world.MODEL), job]):
+        frame = encode("insert", Key.of(Object.from_dict(obj)), json.dumps(obj).encode())
+        scene.nodes["edge-0"].handle(frame, scene.now - 10 + age)
+
+
+@pytest.mark.parametrize("state", ["Train/Waiting", "Eval/Waiting", "Deploy/Waiting", "Deploy/Ready"])
+def test_a_node_that_has_the_job_from_sedna_evaluates_and_deploys_to_its_own_file_system(
+    learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch, state: str
+) -> None:
+    scene = learning_scene()
+    inherit(scene, history(2, ROUND[: ROUND.index(state) + 1]))
+    leave_on_node(scene)
+    node, reports = scene.nodes["edge-0"], []
+    queued = node.poll()  # while no manager runs
+    poll = node.poll
+    monkeypatch.setattr(node, "poll", lambda: reports.extend(found := poll()) or found)
+    scene.until(lambda: "basis" in str(scene.conditions()))
+    for report in queued:
+        scene.report("edge-0", report.key.name, **report.content)
+    scene.samples(10 if state == "Train/Waiting" else 0)
+    scene.until(lambda: scene.rounds() == 2 or "Failed" in scene.state(), 120)
+    assert scene.rounds() == 2
+    (deployment,) = (report.content for report in reports if report.content.get("phase") == "Deploy")
+    assert [model["url"] for model in deployment["input"]["models"]] == [
+        "/output/train/2/model.pb",
+        "/rootfs/models/deployed.pb",
+    ]
+
+
+def test_the_folder_for_hot_updates_survives_the_switch(learning_scene: NewScene) -> None:
+    scene, deploy = learning_scene(), make.spec_of(INCREMENTAL)["deploySpec"]
+    deploy["model"]["hotUpdateEnabled"] = True
+    inherit(scene, history(2, ["Train/Waiting"]), deploySpec=deploy)
+    leave_on_node(scene, **{"sedna.io/model-hot-update-config": "/var/lib/sedna/model-hot-update/a/config.json"})
+    scene.pass_time(5)
+    assert scene.nodes["edge-0"].removed_files == {"/var/lib/sedna/model-hot-update/-/-"}
 
 
 def test_a_hot_update_reaches_the_adopted_worker_on_another_node(learning_scene: NewScene) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.stages import data_of, newest
 from tests.sedna.scenarios.edge_site import DATA, LearningJob, Site
 from tests.sedna.scenarios.edge_site.learning import template
@@ -103,6 +104,53 @@ def test_the_next_round_has_the_next_number_and_only_new_samples(
     assert not set(first) & set(second)
     assert any("/output/train/1/" in value for value in job.environment("train").values())
     assert len(running(site, "inference")) == 1
+
+
+@pytest.mark.parametrize("state", ["Eval/Waiting", "Deploy/Waiting", "Deploy/Ready"])
+def test_the_round_in_progress_is_evaluated_on_its_samples_and_replaces_the_model_file(
+    real_site: Site, state: str
+) -> None:
+    """The local controller has taken its step, but Sedna's manager has not stored what followed."""
+    site = real_site
+    site.start_go_manager()
+    job = LearningJob(site)
+    job.train()
+    job.reach("Eval/Running")
+    if state != "Eval/Waiting":
+        job.evaluate()
+        job.reach("Train/Waiting")
+    site.stop_manager()
+    assert job.node.path("/models/deployed/model.pb").read_text() == "deployed"
+    states = [f"{condition['stage']}/{condition['type']}" for condition in job.conditions()]
+    status = {"conditions": job.conditions()[: states.index(state) + 1]}
+    site.client.resource(API_VERSION, job.kind).patch("default/job", {"status": status}, subresource="status")
+    site.start_manager()
+    if state == "Eval/Waiting":
+        job.evaluate()
+    job.reach("Train/Waiting")
+    assert len(job.node.path("/output/data/eval/1/data.txt").read_text().split()) == 4
+    assert job.node.path("/models/deployed/model.pb").read_text() == "model of round 1"
+
+
+@pytest.mark.parametrize("kind", ["IncrementalLearningJob", "LifelongLearningJob"])
+def test_an_idle_job_goes_back_to_sedna_with_its_round_and_its_samples(real_site: Site, kind: str) -> None:
+    site = real_site
+    site.start_manager()
+    job = LearningJob(site, kind)
+    job.train()
+    job.evaluate()
+    job.reach("Train/Waiting")
+    site.stop_manager()
+    base = data_of(job.conditions()[-1])
+    annotations = {"sedna.io/rounds": str(base["round"]), "sedna.io/number-of-samples": str(base["samples"])}
+    site.client.resource(API_VERSION, kind).patch("default/job", {"metadata": {"annotations": annotations}})
+    job.add_samples()
+    job.node.restart()
+    site.start_go_manager()
+    job.reach("Train/Running")
+    assert job.round() == 2
+    assert job.node.path("/output/data/train/2/data.txt").read_text().split()[0] == "20.jpg"
+    assert any("/output/train/1/" in value for value in job.environment("train").values())
 
 
 def test_a_result_that_is_reported_between_the_two_managers_counts(real_site: Site) -> None:

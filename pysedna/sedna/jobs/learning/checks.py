@@ -59,7 +59,11 @@ def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedRefere
     """The local controller reads the Dataset with the Dataset's keys. It writes with the job's keys, also to Models."""
     if obstacle := check_location(dataset.spec.url, dataset.spec.credential_name):
         return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {obstacle}")
-    if spec.output_dir.startswith("s3://") and dataset.spec.url.startswith("/") and dataset.spec.format.lower() == "txt":
+    if (
+        spec.output_dir.startswith("s3://")
+        and dataset.spec.url.startswith("/")
+        and dataset.spec.format.lower() == "txt"
+    ):
         # It cleans the URL of the samples like a path, and the upload to `s3:/bucket` fails without a report.
         return _invalid(
             "outputDir",

@@ -83,7 +83,7 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
     origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(conditions)}
     stores = {"store": inputs.store, "modelStore": inputs.store}
     added: dict[tuple[str, str], dict[str, Any]] = {
-        (TRAIN, WAITING): {**before, **origin, **stores, "start": 0, "failures": 0},
+        (TRAIN, WAITING): {**before, **origin, **stores, "start": 1, "failures": 0},  # Sedna's was the first
         (TRAIN, READY): {"samples": used},
         (TRAIN, STARTING): {"samples": used},
         (DEPLOY, READY): {"store": inputs.store},
@@ -131,6 +131,8 @@ def _resume(conditions: list[Condition], pod: Object | None, now: str) -> list[C
     due = _RESULT_DUE.get((stage, type))
     if due is not None and not models_of(newest(conditions, due, COMPLETED), "output"):
         return put(conditions, due, RUNNING, now)  # the pod has succeeded, but its report is still on the way
+    if (stage, type) == (DEPLOY, READY):  # the model may have been copied into the local controller's container
+        return put(conditions[:-1], DEPLOY, WAITING, now)
     if (stage, type) == (DEPLOY, STARTING):
         return put(conditions, DEPLOY, RUNNING, now)
     if type == READY and pod is not None and _reads_input(pod, conditions[-1]):

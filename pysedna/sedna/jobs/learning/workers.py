@@ -55,13 +55,14 @@ def deployed_store(job: Job[Any]) -> Store:
 
 
 def _recorded_store(job: Job[Any], condition: stages.Condition | None, field: str) -> Store:
-    """The store that a condition names. While the job has the same directory, its current Secret applies."""
+    """The store that a condition names. While it is within the job's `outputDir`, the current Secret applies."""
     current = current_store(job)
     try:
         recorded = msgspec.convert(data_of(condition).get(field), Store)
     except msgspec.ValidationError:  # there is no such result yet
         return current
-    return current if current.contains(recorded.output_dir + "/") else recorded
+    is_inside = current.contains(recorded.output_dir + "/")
+    return Store(recorded.output_dir, current.credential_name) if is_inside else recorded
 
 
 def stage_inputs(job: Job[Any], stage: str) -> StageInputs:
