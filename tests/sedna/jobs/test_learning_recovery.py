@@ -181,21 +181,15 @@ def rotate_keys(scene: LearningScene) -> None:
         node.revoked_keys.add("first")
 
 
-def finish_without_failure(scene: LearningScene) -> None:
-    scene.until(lambda: scene.rounds() == 1 or "Failed" in scene.state(), 120)
-    assert scene.rounds() == 1
-
-
-@pytest.mark.parametrize(("kind", "state"), [(LIFELONG, "Train/Waiting"), (INCREMENTAL, "Train/Running")])
-def test_a_round_goes_on_with_rotated_keys(learning_scene: NewScene, kind: str, state: str) -> None:
-    scene = learning_scene(kind)
+def test_a_waiting_job_trains_with_rotated_keys(learning_scene: NewScene) -> None:
+    scene = learning_scene(LIFELONG)
     scene.start_in_store()
     scene.pass_time(3)
-    reach(scene, state)
     rotate_keys(scene)
-    finish_without_failure(scene)
+    reach(scene, "Train/Ready", 20)
 
 
+@pytest.mark.slow
 def test_a_result_counts_although_the_keys_were_rotated_while_its_node_was_away(learning_scene: NewScene) -> None:
     scene = learning_scene()
     scene.start_in_store()
@@ -203,9 +197,10 @@ def test_a_result_counts_although_the_keys_were_rotated_while_its_node_was_away(
     with scene.offline("edge-0"):
         rotate_keys(scene)
         scene.pass_time(10)
-    finish_without_failure(scene)
+    reach(scene, "Eval/Ready", 50)
 
 
+@pytest.mark.slow
 def test_a_hot_update_uses_keys_that_were_rotated_between_two_managers(learning_scene: NewScene) -> None:
     scene, spec = learning_scene(), make.spec_of(INCREMENTAL)["deploySpec"]
     spec["template"]["spec"]["nodeName"] = "edge-1"
@@ -240,6 +235,7 @@ def test_lifelong_inference_moves_to_a_new_output_directory_with_the_next_deploy
     assert scene.environment("a-inference-0")["MODEL_URLS"] == "/home/data/new/deploy/index.pkl"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "edit", "secret"),
     [

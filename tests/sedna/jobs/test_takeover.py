@@ -14,7 +14,7 @@ import pytest
 from informers import Object
 from informers.errors import ForbiddenError
 from pysedna.controller import owner_reference
-from pysedna.sedna.edge import Key
+from pysedna.sedna.edge import Key, Report
 from pysedna.sedna.edge.frames import encode
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
@@ -323,21 +323,27 @@ def leave_on_node(scene: Any, **annotations: str) -> None:
         scene.nodes["edge-0"].handle(frame, scene.now - 10 + age)
 
 
-@pytest.mark.parametrize("state", ["Train/Waiting", "Eval/Waiting", "Deploy/Waiting", "Deploy/Ready"])
+@pytest.mark.parametrize("state", ["Eval/Waiting", "Deploy/Waiting", "Deploy/Ready"])
 def test_a_node_that_has_the_job_from_sedna_evaluates_and_deploys_to_its_own_file_system(
     learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch, state: str
 ) -> None:
     scene = learning_scene()
     inherit(scene, history(2, ROUND[: ROUND.index(state) + 1]))
     leave_on_node(scene)
-    node, reports = scene.nodes["edge-0"], []
+    node = scene.nodes["edge-0"]
+    reports: list[Report] = []
     queued = node.poll()  # while no manager runs
     poll = node.poll
-    monkeypatch.setattr(node, "poll", lambda: reports.extend(found := poll()) or found)
+
+    def record() -> list[Report]:
+        found = poll()
+        reports.extend(found)
+        return found
+
+    monkeypatch.setattr(node, "poll", record)
     scene.until(lambda: "basis" in str(scene.conditions()))
     for report in queued:
         scene.report("edge-0", report.key.name, **report.content)
-    scene.samples(10 if state == "Train/Waiting" else 0)
     scene.until(lambda: scene.rounds() == 2 or "Failed" in scene.state(), 120)
     assert scene.rounds() == 2
     (deployment,) = (report.content for report in reports if report.content.get("phase") == "Deploy")

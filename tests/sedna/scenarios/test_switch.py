@@ -13,7 +13,7 @@ import pytest
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.stages import data_of, newest
 from tests.sedna.scenarios.edge_site import DATA, LearningJob, Site
-from tests.sedna.scenarios.edge_site.learning import template
+from tests.sedna.scenarios.edge_site.learning import template, trigger
 
 pytestmark = pytest.mark.slow
 
@@ -113,7 +113,9 @@ def test_the_round_in_progress_is_evaluated_on_its_samples_and_replaces_the_mode
     """The local controller has taken its step, but Sedna's manager has not stored what followed."""
     site = real_site
     site.start_go_manager()
-    job = LearningJob(site)
+    deploy = {"template": template(), "model": {"name": "deployed"}, "hardExampleMining": {"name": "IBT"}}
+    # Under Sedna's manager, only a metric with an index triggers a deployment.
+    job = LearningJob(site, deploySpec={**deploy, "trigger": trigger("precision_delta[0]", 0.1)})
     job.train()
     job.reach("Eval/Running")
     if state != "Eval/Waiting":
