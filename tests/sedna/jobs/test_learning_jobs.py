@@ -325,17 +325,18 @@ def test_what_a_local_controller_cannot_handle_is_refused(
 
 
 @pytest.mark.parametrize(
-    ("kind", "format", "refused"), [(KINDS[0], "txt", True), (KINDS[1], "TXT", True), (KINDS[1], "csv", False)]
+    ("kind", "format", "hangs"), [(KINDS[0], "txt", True), (KINDS[1], "TXT", True), (KINDS[1], "csv", False)]
 )
 def test_a_txt_dataset_of_the_node_cannot_have_its_output_in_a_store(
-    learning_scene: NewScene, kind: str, format: str, refused: bool
+    learning_scene: NewScene, kind: str, format: str, hangs: bool
 ) -> None:
     scene = learning_scene(kind)
     scene.set_key("first")
     running(scene, outputDir="s3://store/output", credentialName="keys")
     scene.cluster.patch(world.DATASET, "samples", {"spec": {"format": format}})
-    scene.until(lambda: scene.reason() == "InvalidSpec" or scene.state() == "Train/Running", 30)
-    assert ("move the Dataset to the S3 store" in str(scene.conditions())) is refused
+    scene.pass_time(12)
+    assert (scene.state() == "Train/Waiting") is hangs
+    assert ("move the Dataset to the S3 store" in str(scene.conditions())) is hangs
 
 
 def test_a_job_with_credentials_says_if_its_node_cannot_get_it(learning_scene: NewScene) -> None:

@@ -59,17 +59,6 @@ def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedRefere
     """The local controller reads the Dataset with the Dataset's keys. It writes with the job's keys, also to Models."""
     if obstacle := check_location(dataset.spec.url, dataset.spec.credential_name):
         return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {obstacle}")
-    if (
-        spec.output_dir.startswith("s3://")
-        and dataset.spec.url.startswith("/")
-        and dataset.spec.format.lower() == "txt"
-    ):
-        # It cleans the URL of the samples like a path, and the upload to `s3:/bucket` fails without a report.
-        return _invalid(
-            "outputDir",
-            f"a local controller cannot upload the samples of Dataset {spec.dataset.name}, a txt file of its node, to "
-            f"{redact_url(spec.output_dir)}; use a directory of the node, or move the Dataset to the S3 store",
-        )
     targets = {"outputDir": spec.output_dir}
     if isinstance(spec, IncrementalLearningJobSpec):
         for field, reference in (
@@ -86,6 +75,26 @@ def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedRefere
         if url.startswith("/") and PurePosixPath(url).is_relative_to(dataset.spec.url):
             return _invalid(field, f"{url} must not be at or below {dataset.spec.url}, the file of the Dataset")
     return None
+
+
+def check_upload(job: Job[Any], found: ResolvedReferences) -> Problem | None:
+    """Why a waiting job will not train: Sedna's local controller cleans the URL of these samples like a path.
+
+    The upload to `s3:/bucket` then fails without a report. The node still gets the job, because a local controller
+    without this fault can run it.
+    """
+    spec: LearningSpec = job.spec
+    dataset = found.datasets.get(spec.dataset.name)
+    if not isinstance(dataset, Dataset) or state(job.conditions) != (stages.TRAIN, stages.WAITING):
+        return None
+    is_local_text = dataset.spec.url.startswith("/") and dataset.spec.format.lower() == "txt"
+    if not is_local_text or not spec.output_dir.startswith("s3://"):
+        return None
+    return _invalid(
+        "outputDir",
+        f"Sedna's local controller cannot upload the samples of Dataset {spec.dataset.name}, a txt file of its node, "
+        f"to {redact_url(spec.output_dir)}; use a directory of the node, or move the Dataset to the S3 store",
+    )
 
 
 def check_results(job: Job[Any], found: ResolvedReferences) -> str:

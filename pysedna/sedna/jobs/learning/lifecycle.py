@@ -38,7 +38,7 @@ from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exi
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import Workload, manifests
 from pysedna.sedna.jobs.learning import history
-from pysedna.sedna.jobs.learning.checks import check_references, check_results
+from pysedna.sedna.jobs.learning.checks import check_references, check_results, check_upload
 from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds_left, step
 from pysedna.sedna.jobs.learning.trigger import is_met, training_samples
 from pysedna.sedna.jobs.learning.workers import INFERENCE, current_store
@@ -87,7 +87,8 @@ class LearnsInRounds(Lifecycle):
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         """The next step of the job, or what it waits for."""
-        job, found, problem, now = snapshot.job, snapshot.references, snapshot.problem, snapshot.now
+        job, found, now = snapshot.job, snapshot.references, snapshot.now
+        problem = snapshot.problem or check_upload(job, found)
         inputs = _step_inputs(snapshot)
         conditions = job.conditions
         events: list[StatusEvent] = []
