@@ -21,6 +21,7 @@ from pysedna.controller import Context, Controller, Manager, Result, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
 from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge import EdgeObject, EdgeSink, Key, edge_dataset, stages
+from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
 from pysedna.sedna.edge.learning import edge_learning_job
 from pysedna.sedna.edge.objects import edge_model
@@ -32,7 +33,7 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references, resolve
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.learning.checks import check_references, check_results
-from pysedna.sedna.jobs.learning.lifecycle import NOT_SENT, round_inputs, with_problem
+from pysedna.sedna.jobs.learning.lifecycle import round_inputs, with_problem
 from pysedna.sedna.jobs.learning.rounds import is_based_on
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, update_status

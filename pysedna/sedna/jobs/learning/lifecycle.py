@@ -17,6 +17,7 @@ from informers.kinds import POD
 from informers.objects.timestamps import unix_time
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model, ModelStatus
 from pysedna.sedna.edge import stages
+from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.model_metrics import status_metrics
 from pysedna.sedna.edge.stages import Condition, data_of, models_of, newest, state, with_data
 from pysedna.sedna.jobs.children import labels
@@ -48,7 +49,6 @@ from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
 
-NOT_SENT = "NotSentToNode"
 """The reason of a condition if a node cannot get the job. `LearningClaims` sets and removes it."""
 
 
