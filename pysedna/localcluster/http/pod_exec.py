@@ -141,6 +141,9 @@ async def _serve(
         receiving.cancel()
         if process.returncode is None:
             process.terminate()
+        while process.returncode is None:  # a server that stops must not close its loop before that
+            with suppress(asyncio.CancelledError):
+                await process.wait()
 
 
 async def _send(socket: web.WebSocketResponse, channel: int, descriptor: int) -> None:
