@@ -130,12 +130,14 @@ class EdgeServer:
         if request.method == "GET":
             return await self._admit(request)
         if request.method == "POST" and WORKER_REPORT_PATH.fullmatch(request.path):
-            return self._take_worker_report(body)
+            return self._take_worker_report(request.content_type, body)
         return web.Response(status=405, text="expected a WebSocket or a worker's report\n", headers={"Allow": "GET"})
 
-    def _take_worker_report(self, body: bytes) -> web.Response:
+    def _take_worker_report(self, content_type: str, body: bytes) -> web.Response:
         if not isinstance(self._identity, AnyClient):  # workers have no credentials
             return web.Response(status=403, text="workers report to the local controller of their node\n")
+        if content_type != "application/json":  # as a local controller does, so that a worker runs with either
+            return web.Response(status=415, text=f"Content-Type: expected application/json, got {content_type}\n")
         if self._frame_rate.delay(None, time.monotonic()):
             return web.Response(status=429, text="too many reports\n")
         self._frame_rate.spend(None, time.monotonic(), 1 + len(body) / WRITE_BYTES)

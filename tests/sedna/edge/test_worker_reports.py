@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 from urllib.error import HTTPError
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 import pytest
 
@@ -57,9 +57,10 @@ def test_a_report_without_an_owner_is_refused(sent: bytes, complaint: str) -> No
         worker_report(sent)
 
 
-def post(url: str, content: bytes) -> int:
+def post(url: str, content: bytes, content_type: str = "application/json") -> int:
+    request = Request(f"{url}/sedna/workers/edgeworker-helmets/info", content, {"Content-Type": content_type})
     try:
-        with urlopen(f"{url}/sedna/workers/edgeworker-helmets/info", content) as response:
+        with urlopen(request) as response:
             return int(response.status)
     except HTTPError as error:
         with error:
@@ -68,7 +69,7 @@ def post(url: str, content: bytes) -> int:
 
 def test_a_server_for_every_client_takes_reports_of_workers(start_edge: StartEdge) -> None:
     edge = start_edge()
-    assert [post(edge.url, body()), post(edge.url, b"{")] == [200, 400]
+    assert [post(edge.url, body()), post(edge.url, b"{"), post(edge.url, body(), "text/plain")] == [200, 400, 415]
     assert edge.reports(1) == [Report(Key("jointinferenceservice", "ns", "helmets"), COUNTERS)]
     edge.full.set()
     assert post(edge.url, body()) == 503
