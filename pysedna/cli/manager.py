@@ -83,6 +83,12 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     help="URL at which workers of lifelong learning reach the knowledge base.",
 )
 @click.option(
+    "--storage-initializer-image",
+    metavar="IMAGE",
+    show_default="Sedna's",
+    help="Image of the init container that downloads models and data for workers.",
+)
+@click.option(
     "--allowed-host-path",
     "host_paths",
     metavar="PATH",
@@ -106,6 +112,7 @@ def command(
     local_controller_server: str | None,
     local_controller_root: str | None,
     knowledge_base_server: str | None,
+    storage_initializer_image: str | None,
     host_paths: "HostPaths",
     reserved_accounts: tuple[str, ...],
     **values: Any,
@@ -127,6 +134,7 @@ def command(
         "local_controller_server": local_controller_server or None,
         "local_controller_root": local_controller_root,
         "knowledge_base_server": knowledge_base_server or None,
+        "storage_initializer_image": storage_initializer_image or None,
     }
     if edge_layer.edge_account:  # a worker with this account could pose as its node
         reserved_accounts += (edge_layer.edge_account,)

@@ -18,7 +18,14 @@ from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.storage import Source, Storage, credential, needs_credential, storage
+from pysedna.sedna.jobs.children.storage import (
+    INITIALIZER_IMAGE,
+    Source,
+    Storage,
+    credential,
+    needs_credential,
+    storage,
+)
 from pysedna.sedna.jobs.children.worker import Input
 
 Annotations = Mapping[str, str]
@@ -26,7 +33,7 @@ Annotations = Mapping[str, str]
 
 @dataclass(frozen=True, slots=True)
 class ResolvedReferences:
-    """What the inputs of a job can use: the referenced objects that exist, by name, and the allowed host paths.
+    """What the inputs of a job can use: the referenced objects that exist, by name, and the manager's options.
 
     Of a Secret, only the annotations are known.
     """
@@ -35,6 +42,7 @@ class ResolvedReferences:
     datasets: Mapping[str, Dataset | Problem] = field(default_factory=dict)
     secrets: Mapping[str, Annotations] = field(default_factory=dict)
     host_paths: HostPaths = DEFAULT_HOST_PATHS
+    initializer_image: str = INITIALIZER_IMAGE
 
 
 def references(inputs: Iterable[Input]) -> list[tuple[GroupVersionKind, str]]:
@@ -48,7 +56,10 @@ def references(inputs: Iterable[Input]) -> list[tuple[GroupVersionKind, str]]:
 
 
 def resolve(
-    inputs: Iterable[Input], look_up: Callable[[GroupVersionKind, str], Object | None], host_paths: HostPaths
+    inputs: Iterable[Input],
+    look_up: Callable[[GroupVersionKind, str], Object | None],
+    host_paths: HostPaths,
+    initializer_image: str = INITIALIZER_IMAGE,
 ) -> ResolvedReferences:
     """Look up the objects that the inputs name, and the Secrets that those Models and Datasets name."""
     models: dict[str, Model | Problem] = {}
@@ -66,7 +77,7 @@ def resolve(
         if not isinstance(found, Problem) and found.spec.credential_name:
             secrets[found.spec.credential_name] = None
     present = {name: obj.annotations for name in secrets if (obj := look_up(SECRET, name)) is not None}
-    return ResolvedReferences(models, datasets, present, host_paths)
+    return ResolvedReferences(models, datasets, present, host_paths, initializer_image)
 
 
 def read_model(obj: Object) -> Model | Problem:
@@ -90,7 +101,7 @@ def storage_of(inputs: Sequence[Input], found: ResolvedReferences) -> Storage | 
     sources = [_source(input_, found) for input_ in inputs]
     wrong = [source for source in sources if isinstance(source, Problem)]
     usable = [source for source in sources if not isinstance(source, Problem)]
-    return problems.combine(wrong) or storage(usable, found.host_paths)
+    return problems.combine(wrong) or storage(usable, found.host_paths, found.initializer_image)
 
 
 def check_exist(inputs: Iterable[Input], found: ResolvedReferences) -> Problem | None:

@@ -118,8 +118,10 @@ def needs_credential(url: str, *, indirect: bool = False) -> bool:
     return indirect or url.lower().startswith("s3://")
 
 
-def storage(sources: Sequence[Source], host_paths: HostPaths = DEFAULT_HOST_PATHS) -> Storage | Problem:
-    """What a pod needs for these sources, or what is wrong with one of them."""
+def storage(
+    sources: Sequence[Source], host_paths: HostPaths = DEFAULT_HOST_PATHS, image: str = INITIALIZER_IMAGE
+) -> Storage | Problem:
+    """What a pod needs for these sources, or what is wrong with one of them. `image`: of the init container."""
     places: list[tuple[Source, _Location]] = []
     for source in sources:
         place = _locate(source, host_paths)
@@ -132,11 +134,11 @@ def storage(sources: Sequence[Source], host_paths: HostPaths = DEFAULT_HOST_PATH
     before = _credentials(source for source, place in places if place.fetch is not None)
     if isinstance(before, Problem):
         return before
-    return _assemble(places, inside, before)
+    return _assemble(places, inside, before, image)
 
 
 def _assemble(
-    places: Sequence[tuple[Source, _Location]], inside: Sequence[Variable], before: Sequence[Variable]
+    places: Sequence[tuple[Source, _Location]], inside: Sequence[Variable], before: Sequence[Variable], image: str
 ) -> Storage:
     own = {place.host_path: place for source, place in places if place.host_path and not source.indirect}
     initial = {place.host_path: place for source, place in places if place.host_path and source.indirect}
@@ -153,16 +155,16 @@ def _assemble(
     if fetches:
         volumes.insert(0, {"name": DOWNLOAD_VOLUME, "emptyDir": {}})
         mounts.insert(0, {"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS, "readOnly": True})
-        init_containers.append(_initializer(fetches, before, [_host_mount(place) for place in initial.values()]))
+        init_containers.append(_initializer(image, fetches, before, [_host_mount(place) for place in initial.values()]))
     return Storage(volumes, mounts, [*environment, *inside], init_containers)
 
 
 def _initializer(
-    fetches: Sequence[tuple[str, str]], keys: Sequence[Variable], mounts: Sequence[dict[str, Any]]
+    image: str, fetches: Sequence[tuple[str, str]], keys: Sequence[Variable], mounts: Sequence[dict[str, Any]]
 ) -> dict[str, Any]:
     return {
         "name": INITIALIZER,
-        "image": INITIALIZER_IMAGE,
+        "image": image,
         "imagePullPolicy": "IfNotPresent",
         "args": [literal(part) for fetch in fetches for part in fetch],
         "env": [*keys, *variables({"INDIRECT_URL_MARK": INDIRECT_MARK})],

@@ -165,6 +165,7 @@ class JobReconciler(Generic[S]):
             inputs_of(workers),
             lambda kind, name: context.lister(kind).get(ObjectKey(job.namespace, name)),
             options.host_paths,
+            options.storage_initializer_image,
         )
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         invalid = forbidden or self._kind.check(job) or check(job, workloads)
