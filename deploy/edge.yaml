@@ -1,15 +1,19 @@
 # What `pysedna manager --edge` needs besides deploy/rbac.yaml (docs/sedna/deploying.md describes it).
-# Apply with: kubectl apply -f deploy/edge.yaml
 #
-# Local controllers connect to this Service. It has no selector: the leading manager adds its own address to it.
+# Local controllers connect to this Service. The leading manager moves the label in the selector to its own pod.
 apiVersion: v1
 kind: Service
 metadata:
   name: sedna-edge
   namespace: pysedna-system
 spec:
+  selector:
+    app: pysedna-manager
+    sedna.io/serves-edge: "true"
+  publishNotReadyAddresses: true # the leader also serves the nodes while one of its controllers is not ready
   ports:
-    - port: 9000
+    - name: tcp-0 # EdgeMesh reads the protocol from the name
+      port: 9000
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -45,14 +49,18 @@ metadata:
   name: pysedna-manager-edge
   namespace: pysedna-system
 rules:
-  # What each node has, in one ConfigMap per node.
+  # What each node has, in one ConfigMap per node, and the certificate of --edge-secret.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [list, create, patch]
-  # For --edge-service.
-  - apiGroups: [discovery.k8s.io]
-    resources: [endpointslices]
-    verbs: [get, create, update]
+  # For --edge-pod.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list, patch]
+  # For --edge-secret.
+  - apiGroups: [""]
+    resources: [secrets]
+    verbs: [get, create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -33,11 +33,17 @@ _OPTIONS = (
         help="Address on which the leader serves the local controllers of edge nodes.",
     ),
     click.option(
-        "--edge-service",
+        "--edge-pod",
         metavar="NAME",
-        help="Service without a selector, in the namespace of the Lease, that shall lead to the leader.",
+        help="Pod of this replica, in the namespace of the Lease. The leader's gets sedna.io/serves-edge=true.",
     ),
-    click.option("--edge-certificate", type=_FILE, help="PEM file with the certificate for connections with TLS."),
+    click.option(
+        "--edge-secret",
+        metavar="NAME",
+        help="Secret with the certificate for connections with TLS, in the namespace of the Lease. It is created if it "
+        "is missing, and a ConfigMap of the same name gets the certificate.",
+    ),
+    click.option("--edge-certificate", type=_FILE, help="PEM file with the certificate, instead of --edge-secret."),
     click.option("--edge-key", type=_FILE, help="PEM file with its key."),
     click.option(
         "--edge-client-ca", type=_FILE, help="Accept nodes that have a certificate of this authority (PEM file)."
@@ -68,18 +74,19 @@ class EdgeOptions:
     """The values of the options. Raises UsageError if they do not fit together."""
 
     edge: str
-    edge_service: str | None
+    edge_pod: str | None
     edge_certificate: str | None
     edge_key: str | None
     edge_client_ca: str | None
     edge_account: str | None
     edge_tokens: str | None
     edge_any_client: bool
+    edge_secret: str | None = None
 
     def __post_init__(self) -> None:
         checks = (self.edge_client_ca, self.edge_account, self.edge_tokens, self.edge_any_client)
         if not self.edge:
-            if any((*checks, self.edge_service, self.edge_certificate, self.edge_key)):
+            if any((*checks, self.edge_pod, self.edge_secret, self.edge_certificate, self.edge_key)):
                 raise click.UsageError("the options --edge-... need --edge HOST:PORT")
             return
         if sum(map(bool, checks)) != 1:
@@ -87,6 +94,8 @@ class EdgeOptions:
             raise click.UsageError(f"--edge needs exactly one way to check who connects: {choice}")
         if bool(self.edge_certificate) != bool(self.edge_key):
             raise click.UsageError("--edge-certificate and --edge-key need each other")
+        if self.edge_certificate and self.edge_secret:
+            raise click.UsageError("use either --edge-certificate or --edge-secret")
         if self.edge_client_ca and not self.edge_certificate:
             raise click.UsageError("--edge-client-ca needs --edge-certificate and --edge-key")
         from informers.extras import needs_extra
@@ -112,7 +121,8 @@ class EdgeOptions:
             identity=identity,
             tls=identity.context if isinstance(identity, ClientCertificates) else self._tls(),
             namespace=namespace,
-            service=self.edge_service,
+            pod=self.edge_pod,
+            secret=self.edge_secret,
             host_paths=host_paths,
         )
         return layer.claims
@@ -131,6 +141,8 @@ class EdgeOptions:
         return AnyClient()
 
     def _tls(self) -> ssl.SSLContext | None:
+        if self.edge_secret:
+            return None  # the leader loads it
         if not self.edge_certificate:
             _log.warning("edge nodes connect without encryption: Datasets with credentials are not sent to them")
             return None

@@ -24,6 +24,10 @@ from pysedna.testing import FakeClient
         (["--edge", "0.0.0.0:9000", "--edge-any-client", "--edge-account", "a:b"], "exactly one way"),
         (["--edge", "0.0.0.0:9000", "--edge-any-client", "--edge-key", "FILE"], "need each other"),
         (["--edge", "0.0.0.0:9000", "--edge-client-ca", "FILE"], "needs --edge-certificate"),
+        (
+            ["--edge=:0", "--edge-any-client", "--edge-secret=s", "--edge-key", "FILE", "--edge-certificate", "FILE"],
+            "either --edge-certificate or --edge-secret",
+        ),
         (["--edge", "9000"], "expected an address"),
     ],
 )
@@ -38,7 +42,7 @@ def test_options_that_do_not_fit_together_are_refused(options: list[str], messag
 def options(tokens: Path) -> EdgeOptions:
     return EdgeOptions(
         edge="127.0.0.1:0",
-        edge_service=None,
+        edge_pod=None,
         edge_certificate=None,
         edge_key=None,
         edge_client_ca=None,

@@ -1,21 +1,21 @@
 """`EdgeLayer`: connects the local controllers on edge nodes to the controllers of a manager.
 
-Only the leader serves the edge, but a selector would find all replicas. So the leader points the Service at itself.
+Only the leader serves the edge, so the Service selects a label that the leader moves to its own pod. With a selector,
+Kubernetes writes both EndpointSlices and the Endpoints that EdgeMesh reads.
 """
 
 from __future__ import annotations
 
 import logging
-import socket
 import threading
 from contextlib import suppress
-from typing import Any
-from urllib.parse import urlsplit
+from dataclasses import dataclass
 
-from informers import Client, ForbiddenError, InformersError, KindNotFoundError, ObjectKey
+from informers import Client, ForbiddenError, InformersError, KindNotFoundError, NotFoundError, ObjectKey
 from informers.kinds import POD, SECRET
-from pysedna.controller import Manager, create_or_update
+from pysedna.controller import Manager
 from pysedna.sedna.api.common import API_VERSION
+from pysedna.sedna.edge.certificate import SharedCertificate
 from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.datasets import add_dataset_controller
 from pysedna.sedna.edge.disconnections import DisconnectionWriter
@@ -44,7 +44,8 @@ KINDS = (
 RETRY = 2.0
 FIRST_CLAIMS = 10.0  # seconds for which the first manager of a cluster waits for the claims of learning jobs
 _POLL = 0.1
-_ENDPOINT_SLICE = ("discovery.k8s.io/v1", "EndpointSlice")
+LEADER_LABEL = "sedna.io/serves-edge"
+RELABEL = 10.0  # seconds between checks that only the leader has the label
 
 
 class EdgeLayer:
@@ -52,8 +53,9 @@ class EdgeLayer:
 
     It adds the controllers that send Datasets and that write reports. Job controllers state in `claims` which objects
     each node should have. `identity` checks who connects. Credentials are sent only with `tls`, and never to
-    `AnyClient`. The ledger is kept in `namespace`. `service`: the name of a Service there, without a selector, that
-    shall lead to the leader. Datasets outside of `host_paths` are not sent.
+    `AnyClient`. The ledger is kept in `namespace`. `pod`: the name of the manager's pod there, which gets
+    `LEADER_LABEL`. `secret`: the name of a `SharedCertificate` there, which replaces `tls`. Datasets outside of
+    `host_paths` are not sent.
     """
 
     name = "edge"
@@ -66,24 +68,29 @@ class EdgeLayer:
         identity: Identity,
         tls: Tls | None = None,
         namespace: str = "default",
-        service: str | None = None,
+        pod: str | None = None,
+        secret: str | None = None,
         host_paths: HostPaths = DEFAULT_HOST_PATHS,
     ) -> None:
+        self._certificate = SharedCertificate(manager, ObjectKey(namespace, secret)) if secret else None
+        tls = self._certificate.context if self._certificate else tls
         self.claims = Claims(secure=tls is not None and not isinstance(identity, AnyClient))
         self._client = manager.client
         self._controllers = manager.controllers
         self._namespaces = manager.namespaces
         self._ledger = Ledger(manager.client, namespace)
-        self._service = ObjectKey(namespace, service) if service else None
         reports = ReportWriter(manager)
-        host, self._port = parse_address(address)
+        host, port = parse_address(address)
         self._server = EdgeServer(
-            host, self._port, self.claims, identity=identity, accept=reports.accept, save=self._ledger.save, tls=tls
+            host, port, self.claims, identity=identity, accept=reports.accept, save=self._ledger.save, tls=tls
         )
         EdgeMetrics(manager.registry, self.claims.status, reports.__len__)
         add_dataset_controller(manager, self.claims, host_paths)
         manager.add(DisconnectionWriter(manager, self.claims, KINDS), needs_caches=False)
         manager.add(self, needs_caches=False)
+        if pod:
+            manager.add(_LeaderLabel(manager.client, ObjectKey(namespace, pod)), needs_caches=False)
+            manager.permit(POD, "list", "patch", namespace=namespace)
         self._permit(manager, namespace)
 
     def _permit(self, manager: Manager, namespace: str) -> None:
@@ -93,8 +100,6 @@ class EdgeLayer:
         manager.permit(POD, "list")  # to check that a report comes from the node of a worker
         manager.permit(SECRET, "get")
         manager.permit(("v1", "ConfigMap"), "list", "create", "patch", namespace=namespace)
-        if self._service is not None:
-            manager.permit(_ENDPOINT_SLICE, "get", "create", "update", namespace=namespace)
 
     def port(self, timeout: float | None = None) -> int:
         """Return the port, and block until nodes can connect to it. Raises TimeoutError."""
@@ -108,8 +113,8 @@ class EdgeLayer:
                 # The ledger first: an object that is created later has a controller that will claim.
                 ledger = self._ledger.load()
                 existing = self._existing(ledger)
-                if self._service is not None:
-                    point_service(self._client, self._service, own_address(self._client.server), self._port)
+                if self._certificate is not None:
+                    self._certificate.load()
             except (InformersError, OSError) as error:
                 _log.warning("cannot take over the edge nodes, retrying in %g s: %s", RETRY, error)
                 stop.wait(RETRY)
@@ -161,34 +166,33 @@ class EdgeLayer:
         return existing
 
 
-def point_service(client: Client, service: ObjectKey, address: str, port: int) -> None:
-    """Let `service`, which must have no selector, lead to an IP address. Raises the errors of the client."""
-    metadata = {
-        "name": f"{service.name}-leader",
-        "namespace": service.namespace,
-        "labels": {"kubernetes.io/service-name": service.name, "endpointslice.kubernetes.io/managed-by": "pysedna"},
-    }
-    desired = {
-        "apiVersion": "discovery.k8s.io/v1",
-        "kind": "EndpointSlice",
-        "metadata": metadata,
-        "addressType": "IPv6" if ":" in address else "IPv4",
-    }
+@dataclass(frozen=True, slots=True)
+class _LeaderLabel:
+    """Keeps the label on the leader's pod. It checks repeatedly, because a former leader's request may arrive late."""
 
-    def mutate(slice_: dict[str, Any]) -> None:
-        slice_["endpoints"] = [{"addresses": [address], "conditions": {"ready": True}}]
-        slice_["ports"] = [{"name": "", "port": port, "protocol": "TCP"}]
+    client: Client
+    pod: ObjectKey
 
-    create_or_update(client.resource(_ENDPOINT_SLICE), desired, mutate)
+    def run(self, stop: threading.Event) -> None:
+        pause = 0.0
+        while not stop.wait(pause):
+            try:
+                point_service(self.client, self.pod)
+                pause = RELABEL
+            except InformersError as error:
+                _log.warning("cannot move the label %s to pod %s, retrying: %s", LEADER_LABEL, self.pod, error)
+                pause = RETRY
 
 
-def own_address(server: str) -> str:
-    """Return the IP address from which this process reaches `server`, a URL. In a pod, this is the pod's address.
+def point_service(client: Client, pod: ObjectKey) -> None:
+    """Give `LEADER_LABEL` to `pod`, and take it from all others in its namespace. Raises the errors of the client.
 
-    Raises OSError.
+    A leader that was killed or cut off cannot remove its own label.
     """
-    url = urlsplit(server)
-    family, kind, _, _, address = socket.getaddrinfo(url.hostname, url.port or 443, type=socket.SOCK_DGRAM)[0]
-    with socket.socket(family, kind) as probe:
-        probe.connect(address)  # sends nothing, but chooses a route
-        return str(probe.getsockname()[0])
+    pods = client.resource(POD)
+    labelled = {found.key for found in pods.iterate(namespace=pod.namespace, label_selector=f"{LEADER_LABEL}=true")}
+    if pod not in labelled:
+        pods.patch(pod, {"metadata": {"labels": {LEADER_LABEL: "true"}}})
+    for former in labelled - {pod}:
+        with suppress(NotFoundError):
+            pods.patch(former, {"metadata": {"labels": {LEADER_LABEL: None}}})

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import ssl
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -14,9 +15,9 @@ from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from pysedna.controller import Controller, Manager
 from pysedna.controller.reconcile.metrics import exposition
-from pysedna.sedna.edge import Key, disconnections, edge_object
+from pysedna.sedna.edge import Key, disconnections, edge_object, layer
 from pysedna.sedna.edge.identity import AnyClient, Identity
-from pysedna.sedna.edge.layer import EdgeLayer, own_address, point_service
+from pysedna.sedna.edge.layer import LEADER_LABEL, EdgeLayer, point_service
 from pysedna.sedna.edge.ledger import LABEL, Ledger
 from pysedna.sedna.edge.server import EdgeServer, Tls
 from pysedna.sedna.testing.local_controller import LocalController
@@ -25,9 +26,10 @@ from tests.sedna.edge.test_identity import Authority
 from tests.sedna.jobs import make
 from tests.sedna.jobs.world import DEFINITIONS
 from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 API = "sedna.io/v1alpha1"
-CREATED_BY_THE_TEST = {("create", "Secret"), ("create", "Dataset")}
+CREATED_BY_THE_TEST = {("create", "Secret"), ("create", "Dataset"), ("create", "Pod")}
 DEPLOY = Path(__file__).parents[3] / "deploy"
 
 
@@ -235,14 +237,41 @@ def test_metrics_tell_which_nodes_are_behind(start_site: Callable[..., Site]) ->
     assert b'pysedna_edge_outstanding_objects{node="edge-9"} 1.0' in text
 
 
-def test_a_service_leads_to_the_leader(start_site: Callable[..., Site]) -> None:
-    client = start_site().client
-    for address in (own_address("http://127.0.0.1:1"), "10.0.0.2"):  # the second replica has taken over
-        point_service(client, ObjectKey("default", "sedna-edge"), address, 9000)
-    (found,) = client.stored("discovery.k8s.io/v1", "EndpointSlice")
-    assert found.labels["kubernetes.io/service-name"] == "sedna-edge"
-    assert found.to_dict()["endpoints"] == [{"addresses": ["10.0.0.2"], "conditions": {"ready": True}}]
-    assert found.to_dict()["ports"] == [{"name": "", "port": 9000, "protocol": "TCP"}]
+def replica(client: FakeClient, name: str, labels: dict[str, str] | None = None) -> ObjectKey:
+    metadata = {"name": name, "namespace": "default", "labels": labels or {}}
+    spec = {"containers": [{"name": "manager", "image": "pysedna"}]}
+    return client.resource("v1", "Pod").create({"metadata": metadata, "spec": spec}).key
+
+
+def test_the_service_selects_only_the_leader_although_others_have_kept_or_regained_the_label(monkeypatch: Any) -> None:
+    monkeypatch.setattr(layer, "RELABEL", 0.01)
+    client = FakeClient(kinds=DEFINITIONS)
+    selector = yaml.load_all((DEPLOY / "edge.yaml").read_text())[0]["spec"]["selector"]
+    killed = replica(client, "killed", selector)
+    replica(client, "leader", {name: value for name, value in selector.items() if name != LEADER_LABEL})
+
+    def selected() -> list[str]:
+        return [pod.name for pod in client.stored("v1", "Pod") if selector.items() <= pod.labels.items()]
+
+    manager = Manager(client, name="edge-test", http=None)
+    EdgeLayer(manager, "127.0.0.1:0", identity=AnyClient(), pod="leader")
+    with RunningManager(manager):
+        eventually(lambda: selected() == ["leader"])
+        point_service(client, killed)  # the requests of a former leader arrive late
+        eventually(lambda: selected() == ["leader"])
+
+
+def test_a_node_that_trusts_the_published_certificate_connects() -> None:
+    client = FakeClient(kinds=DEFINITIONS)
+    manager = Manager(client, name="edge-test", http=None)
+    edge = EdgeLayer(manager, "127.0.0.1:0", identity=AnyClient(), secret="tls")
+    with RunningManager(manager):
+        url = f"https://127.0.0.1:{edge.port(60)}"
+        trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        trust.check_hostname = False
+        trust.load_verify_locations(cadata=client.resource("v1", "ConfigMap").get("default/tls")["data"]["tls.crt"])
+        with LocalController(url, "edge-0", tls=trust) as node:
+            assert node.connected
 
 
 def allowed(file: str) -> set[tuple[str, str]]:
@@ -259,15 +288,16 @@ def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: Ca
     with LocalController(site.url, "edge-0", samples={"/more.txt": 1}) as node:
         assert site.status("Dataset", "more")["numberOfSamples"] == 1
         node.wait_for_objects(data)
-    for address in ("10.0.0.1", "10.0.0.2"):
-        point_service(site.client, ObjectKey("default", "sedna-edge"), address, 9000)
+    point_service(site.client, replica(site.client, "leader"))
     ours = [action for action in site.client.actions if (action.verb, action.kind) not in CREATED_BY_THE_TEST]
     used = {
         (action.verb, f"{action.kind.lower()}s{'/' if action.subresource else ''}{action.subresource}")
         for action in ours
     }
     assert used - allowed("edge.yaml") - allowed("rbac.yaml") == set(), "requests that are not allowed"
-    assert allowed("edge.yaml") - used == {("create", "tokenreviews")}, "permissions that nothing needs"
+    assert allowed("edge.yaml") - used == {("create", "tokenreviews"), ("create", "secrets")}, (
+        "permissions that nothing needs"
+    )
 
 
 def test_a_node_is_listed_as_disconnected_until_it_connects_to_any_leader(

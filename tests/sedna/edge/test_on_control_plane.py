@@ -6,10 +6,8 @@ import json
 
 import pytest
 
-from informers import ObjectKey
 from pysedna.sedna.edge import Key, Refused
 from pysedna.sedna.edge.identity import Credentials, ServiceAccountTokens
-from pysedna.sedna.edge.layer import point_service
 from pysedna.sedna.edge.ledger import Ledger
 from pysedna.testing import Cluster
 
@@ -41,12 +39,8 @@ def test_a_token_opens_the_node_of_its_pod_only(cluster: Cluster, namespace: str
         identity.check(Credentials.of(f"{node} {token}x", None))
 
 
-def test_the_ledger_and_the_service_follow_the_leader(cluster: Cluster, namespace: str) -> None:
+def test_the_next_leader_reads_the_ledger(cluster: Cluster, namespace: str) -> None:
     client, key = cluster.client, Key("dataset", "default", "d")
     for record in ({key: "1"}, {key: "2"}):
         Ledger(client, namespace).save("edge-0", record)
         assert Ledger(client, namespace).load() == {"edge-0": record}
-    for address in ("10.0.0.1", "10.0.0.2"):
-        point_service(client, ObjectKey(namespace, "sedna-edge"), address, 9000)
-    (found,) = client.resource("discovery.k8s.io/v1", "EndpointSlice").list(namespace=namespace).items
-    assert found.to_dict()["endpoints"][0]["addresses"] == ["10.0.0.2"]

@@ -1,0 +1,77 @@
+"""`SharedCertificate`: the TLS certificate of the edge port, which all replicas use and all nodes trust.
+
+The first leader creates it in a Secret. The nodes must not get the key, so they mount a ConfigMap with the certificate.
+"""
+
+from __future__ import annotations
+
+import base64
+import ssl
+import tempfile
+from datetime import UTC, datetime
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
+from informers import ObjectKey
+from informers.errors import NotFoundError
+from informers.kinds import SECRET
+from pysedna.controller import Manager
+
+CERTIFICATE, KEY = "tls.crt", "tls.key"
+
+
+class SharedCertificate:
+    """The Secret and the ConfigMap named `key`. `context` is for the server, after `load`."""
+
+    def __init__(self, manager: Manager, key: ObjectKey) -> None:
+        self._secrets, self._maps = manager.client.resource(SECRET), manager.client.resource("v1", "ConfigMap")
+        self._key, self.context = key, ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        manager.permit(SECRET, "get", "create", namespace=key.namespace)
+        manager.permit(("v1", "ConfigMap"), "create", "patch", namespace=key.namespace)
+
+    def load(self) -> None:
+        """Load the Secret into the context, and publish its certificate. A missing Secret is created.
+
+        Raises the errors of the client, and OSError if the Secret has no certificate with its key.
+        """
+        metadata = {"name": self._key.name, "namespace": self._key.namespace}
+        try:
+            secret = self._secrets.get(self._key)
+        except NotFoundError:
+            data = {name: base64.b64encode(pem).decode() for name, pem in _self_signed().items()}
+            secret = self._secrets.create({"metadata": metadata, "type": "kubernetes.io/tls", "data": data})
+        chain, key = (base64.b64decode(secret.get("data", {}).get(name, "")) for name in (CERTIFICATE, KEY))
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(chain + b"\n" + key)
+            try:
+                self.context.load_cert_chain(file.name, password="")
+            except ssl.SSLError as error:
+                expected = f"a certificate in {CERTIFICATE} and its private key in {KEY}"
+                raise OSError(f"Secret {self._key}: expected {expected}: {error}") from error
+        # Without its issuers: tunnels check no names, so they would accept every certificate of the same issuer.
+        public = {CERTIFICATE: x509.load_pem_x509_certificate(chain).public_bytes(Encoding.PEM).decode()}
+        try:
+            self._maps.patch(self._key, {"data": public})
+        except NotFoundError:
+            self._maps.create({"metadata": metadata, "data": public})
+
+
+def _self_signed() -> dict[str, bytes]:
+    """Return a new certificate and its key. It never expires (RFC 5280, 4.1.2.5), and tolerates wrong clocks."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "pysedna-manager")])
+    certificate = x509.CertificateBuilder(
+        issuer_name=name,
+        subject_name=name,
+        public_key=key.public_key(),
+        serial_number=x509.random_serial_number(),
+        not_valid_before=datetime(1970, 1, 1, tzinfo=UTC),
+        not_valid_after=datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC),
+    ).sign(key, hashes.SHA256())
+    return {
+        CERTIFICATE: certificate.public_bytes(Encoding.PEM),
+        KEY: key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()),
+    }
