@@ -21,6 +21,7 @@ from pysedna.cli import (
     run,
     simulate,
     status,
+    tunnel,
     validate,
     webhook,
 )
@@ -49,6 +50,7 @@ for _command in (
     run.command,
     simulate.command,
     status.command,
+    tunnel.command,
     validate.command,
     webhook.command,
 ):
