@@ -1,5 +1,6 @@
-# The Sedna kinds, and the manager with a standby. Apply with: kubectl apply -k deploy
-# docs/sedna/deploying.md shows how to change the image, the namespace and the options of the manager.
+# All of Sedna: its kinds, the manager with a standby, the local controllers and the knowledge base.
+# Apply with: kubectl apply -k deploy
+# docs/sedna/deploying.md shows how to change the images, the namespace and the options of the manager.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -7,3 +8,13 @@ resources:
   - rbac.yaml
   - manager.yaml
   - network-policy.yaml
+  - edge.yaml
+  - local-controller.yaml
+  - knowledge-base.yaml
+images:
+  - {name: pysedna, newTag: 0.1.0}
+  - {name: kubeedge/sedna-lc, newTag: v0.7.0}
+  - {name: kubeedge/sedna-kb, newTag: v0.7.0}
+  - {name: kubeedge/sedna-storage-initializer, newTag: v0.3.0}
+configurations:
+  - image-fields.yaml

@@ -33,9 +33,24 @@ spec:
               app: pysedna-manager
       containers:
         - name: manager
-          image: pysedna:0.1.0
-          args: [manager, "--http=:8080", "--reserved-account=$(NAMESPACE):$(ACCOUNT)"]
+          image: pysedna
+          args:
+            - manager
+            - --http=:8080
+            - --reserved-account=$(NAMESPACE):$(ACCOUNT)
+            - --edge=:9000
+            - --edge-pod=$(POD)
+            - --edge-secret=pysedna-edge-tls
+            - --edge-account=$(NAMESPACE):sedna-lc
+            - --knowledge-base-server=http://sedna-kb.$(NAMESPACE):9020
+            - --storage-initializer-image=$(STORAGE_INITIALIZER_IMAGE)
           env:
+            - name: STORAGE_INITIALIZER_IMAGE
+              value: kubeedge/sedna-storage-initializer
+            - name: POD
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.name
             - name: NAMESPACE
               valueFrom:
                 fieldRef:
@@ -68,3 +83,10 @@ spec:
               drop: [ALL]
             seccompProfile:
               type: RuntimeDefault
+          volumeMounts:
+            - name: tmp # Python loads a TLS key only from a file
+              mountPath: /tmp
+      volumes:
+        - name: tmp
+          emptyDir:
+            medium: Memory

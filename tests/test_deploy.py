@@ -21,6 +21,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from informers import Client, yaml
 from informers.metrics import RequestMetrics
+from pysedna.cli import cli
 from pysedna.cli.edge_options import EdgeOptions
 from pysedna.cli.manager import load_controllers
 from pysedna.controller import LeaderElection, Manager
@@ -64,24 +65,70 @@ def test_the_permissions_are_those_that_the_manager_declares() -> None:
 def test_the_roles_for_edge_nodes_have_what_the_edge_layer_declares_in_addition() -> None:
     manager = rbac_manifest.sedna_manager()
     before = set(manager.permissions())
-    options = EdgeOptions("127.0.0.1:0", "sedna-edge", None, None, None, "sedna:lc", None, edge_any_client=False)
+    options = EdgeOptions(
+        "127.0.0.1:0", "pod", None, None, None, "sedna:lc", None, edge_any_client=False, edge_secret="tls"
+    )
     options.add_to(manager, rbac_manifest.NAMESPACE, HostPaths(("/",)))
     roles = [role for role in yaml.load_all((DEPLOY / "edge.yaml").read_text()) if "rules" in role]
     stored = {role["metadata"].get("namespace", ""): role["rules"] for role in roles}
+    # Cluster-wide permissions include these, but the ClusterRoles may be bound in some namespaces only.
+    pods, secrets = stored[rbac_manifest.NAMESPACE].pop(1), stored[rbac_manifest.NAMESPACE][1]
+    assert pods == {"apiGroups": [""], "resources": ["pods"], "verbs": ["list", "patch"]}
+    secrets["verbs"].remove("get")
     assert stored == policy_rules(set(manager.permissions()) - before)
 
 
-def test_the_kustomization_in_the_guide_sets_image_namespace_and_options(tmp_path: Path) -> None:
-    guide = (DEPLOY.parent / "docs/sedna/deploying.md").read_text()
-    (tmp_path / "kustomization.yaml").write_text(guide.split("```yaml\n")[1].split("```")[0])
-    shutil.copytree(DEPLOY, tmp_path / "pysedna/deploy")
-    manager = next(obj for obj in render(tmp_path) if obj["kind"] == "Deployment")
-    container = manager["spec"]["template"]["spec"]["containers"][0]
-    assert (manager["metadata"]["namespace"], container["image"], container["args"][-1]) == (
-        "sedna",
-        "registry.example.com/pysedna:0.1.0",
-        "--log-format=json",
-    )
+def documented(page: str, text: str) -> dict[str, Any]:
+    """The first YAML block of a page in docs/sedna that contains `text`."""
+    blocks = re.findall(r"```yaml\n(.*?)```", (DEPLOY.parent / "docs/sedna" / page).read_text(), re.DOTALL)
+    return dict(yaml.load(next(block for block in blocks if text in block)))
+
+
+def customized(folder: Path, kustomization: dict[str, Any]) -> dict[str, Any]:
+    """The objects by kind and name, and the containers by name, of a kustomization on top of deploy/."""
+    shutil.copytree(DEPLOY, folder / "pysedna/deploy")
+    (folder / "pysedna/deploy/crds.yaml").write_text("")  # they take most of the time
+    (folder / "kustomization.yaml").write_text(json.dumps({"resources": ["pysedna/deploy"], **kustomization}))
+    objects = {f"{obj['kind']}/{obj['metadata']['name']}": obj for obj in render(folder)}
+    pods = [obj["spec"]["template"]["spec"] for obj in objects.values() if "template" in obj.get("spec", {})]
+    return objects | {container["name"]: container for pod in pods for container in pod["containers"]}
+
+
+def options_of(container: dict[str, Any]) -> dict[str, Any]:
+    """The options as the command reads them, in the namespace "sedna"."""
+    values = {variable["name"]: variable.get("value", "sedna") for variable in container["env"]}
+    command, *words = (re.sub(r"\$\((\w+)\)", lambda name: values[name[1]], word) for word in container["args"])
+    return cli.commands[command].make_context(command, words).params
+
+
+def test_the_kustomization_in_the_guide_sets_images_namespace_and_options(tmp_path: Path) -> None:
+    kustomization = documented("deploying.md", "resources:")
+    for name in ("lc", "kb", "storage-initializer"):
+        kustomization["images"].append({"name": f"kubeedge/sedna-{name}", "newName": name, "newTag": "1"})
+    found = customized(tmp_path, kustomization)
+    options = options_of(found["manager"])
+    assert found["manager"]["image"] == found["tunnel"]["image"] == "registry.example.com/pysedna:0.1.0"
+    assert (found["lc"]["image"], found["kb"]["image"]) == ("lc:1", "kb:1")
+    assert (options["storage_initializer_image"], options["log_format"]) == ("storage-initializer:1", "json")
+
+    assert found["DaemonSet/sedna-lc"]["metadata"]["namespace"] == "sedna"
+    pod = found["DaemonSet/sedna-lc"]["spec"]["template"]["spec"]
+    assert options["edge_account"] == f"sedna:{pod['serviceAccountName']}"
+    assert options["edge_secret"] == pod["volumes"][0]["configMap"]["name"]
+    assert options["knowledge_base_server"] == f"http://{found['Service/sedna-kb']['metadata']['name']}.sedna:9020"
+    assert not pod.get("hostNetwork"), "workers could use the tunnel"
+
+
+def test_the_patches_for_a_cluster_without_edgemesh_lead_the_tunnel_to_a_node_port(tmp_path: Path) -> None:
+    found = customized(tmp_path, documented("kubeedge.md", "NodePort"))
+    (port,) = found["Service/sedna-edge"]["spec"]["ports"]
+    assert found["tunnel"]["env"] == [{"name": "MANAGER", "value": f"cloud.example.com:{port['nodePort']}"}]
+
+
+def test_the_patches_for_an_existing_installation_leave_only_the_manager(tmp_path: Path) -> None:
+    found = customized(tmp_path, documented("deploying.md", "$patch: delete"))
+    assert [name for name in found if "/" not in name] == ["manager"]
+    assert options_of(found["manager"])["edge_any_client"]
 
 
 def test_the_manager_can_be_moved_to_another_namespace(tmp_path: Path) -> None:
@@ -118,7 +165,8 @@ def test_the_agent_and_the_webhook_get_the_same_ceilings_and_only_the_map_needs_
 
 
 def test_the_network_policy_and_the_monitor_select_the_manager_and_its_port() -> None:
-    objects = {obj["kind"]: obj for obj in [*render(DEPLOY), *render(DEPLOY / "monitoring")]}
+    rendered = [*render(DEPLOY), *render(DEPLOY / "monitoring")]
+    objects = {obj["kind"]: obj for obj in rendered if obj["metadata"]["name"] == "pysedna-manager"}
     pod = objects["Deployment"]["spec"]["template"]
     (port,) = pod["spec"]["containers"][0]["ports"]
     policy, monitor = objects["NetworkPolicy"]["spec"], objects["PodMonitor"]["spec"]
@@ -151,7 +199,7 @@ def exported() -> Iterator[set[str]]:
         leases.create({"metadata": {"name": "pysedna-manager", "namespace": "default"}})
         election = LeaderElection("default/pysedna-manager")
         manager = Manager(client, name="pysedna-manager", registry=registry, leader_election=election)
-        layer = EdgeLayer(manager, "127.0.0.1:0", identity=AnyClient(), tls=None, namespace="default", service=None)
+        layer = EdgeLayer(manager, "127.0.0.1:0", identity=AnyClient(), tls=None, namespace="default")
         for setup in load_controllers("all"):
             setup(manager, sink=layer.claims)
         leads = threading.Event()
