@@ -112,6 +112,8 @@ def _digest_of_sources() -> str:
         for path in sorted([ROOT / source, *(ROOT / source).rglob("*")]):
             if path.is_file() and "__pycache__" not in path.parts:
                 digest.update(bytes(path.relative_to(ROOT)) + b"\0" + path.read_bytes())
+    if program := os.environ.get("SEDNA_LC"):
+        digest.update(Path(program).read_bytes())
     return digest.hexdigest()
 
 
@@ -137,10 +139,11 @@ def _write_disk(folder: Path, programs: Path) -> None:
     _buildah(*_BUILD, "--tag=pysedna:0.1.0", f"--file={ROOT / 'deploy/Dockerfile'}", ROOT)
     _build_image("worker:1", ROOT / "examples/federated_learning", "FROM numpy:1", "COPY . /example")
     _build_image("hog:1", GUEST, "FROM python:3.13-slim", "COPY hog.pl /", 'CMD ["perl", "/hog.pl"]')
+    _build_local_controller()
     with tempfile.TemporaryDirectory() as projects:
         _run("pysedna", "new", "demo", cwd=projects)
         _buildah(*_BUILD, "--tag=demo:1", f"--build-context=pysedna={ROOT}", Path(projects, "demo"))
-    for image in ("pause:1", "pysedna:0.1.0", "worker:1", "hog:1", "demo:1"):
+    for image in ("pause:1", "pysedna:0.1.0", "worker:1", "hog:1", "demo:1", "lc:1", "python:3.13-slim"):
         archive = node / f"mnt/{image.partition(':')[0]}.tar"
         archive.unlink(missing_ok=True)
         _buildah("push", image, f"docker-archive:{archive}:{image}")
@@ -151,6 +154,16 @@ def _write_disk(folder: Path, programs: Path) -> None:
     _run(
         "mke2fs", "-t", "ext4", "-O", "^has_journal", "-E", "lazy_itable_init=0", "-d", node, folder / "disk.img", "8G"
     )
+
+
+def _build_local_controller() -> None:
+    """Build the image of the program that SEDNA_LC names, or else of the simulated local controller."""
+    if program := os.environ.get("SEDNA_LC"):
+        path = Path(program).resolve()
+        _build_image("lc:1", path.parent, "FROM python:3.13-slim", f"COPY {path.name} /lc", 'CMD ["/lc"]')
+    else:
+        start = 'ENTRYPOINT ["catatonit", "--", "python", "/local_controller.py"]'
+        _build_image("lc:1", GUEST, "FROM pysedna:0.1.0", "COPY local_controller.py /", "USER 0", start)
 
 
 def _build_image(tag: str, context: Path, *dockerfile: str) -> None:

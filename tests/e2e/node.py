@@ -154,7 +154,7 @@ def _control_plane(folder: Path) -> ControlPlane:
         "egressSelections": [{"name": "cluster", "connection": connection}],
     }
     (folder / "egress.json").write_text(json.dumps(egress))
-    controllers = ("daemonset", "endpointslice", "root-ca-certificate-publisher")
+    controllers = ("daemonset", "endpoints", "endpointslice", "root-ca-certificate-publisher")
     return ControlPlane(
         folder=folder,
         settings=replace(Settings.from_environment(), use_existing_cluster=False, start_timeout=TIMEOUT),

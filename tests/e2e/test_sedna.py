@@ -1,4 +1,4 @@
-"""The manager, installed as docs/sedna/deploying.md says, runs jobs in containers."""
+"""Sedna, installed as docs/sedna/deploying.md says, runs jobs in containers."""
 
 import json
 import shlex
@@ -15,30 +15,30 @@ from tests.e2e.hogs import RESERVED, Hogs, pod_spec
 from tests.e2e.node import Node, documented, until
 
 EXAMPLE = ROOT / "examples/federated_learning"
-EDGE_OPTIONS = ("--edge=0.0.0.0:9000", "--edge-service=sedna-edge", "--edge-account=sedna:lc")
+IMAGES = [
+    {"name": "kubeedge/sedna-lc", "newName": "lc", "newTag": "1"},
+    {"name": "kubeedge/sedna-kb", "newName": "pause", "newTag": "1"},
+]
 
 
 @pytest.fixture(scope="module", autouse=True)
 def manager(node: Node) -> Iterator[None]:
-    """The guide's kustomization.yaml, for the local image and with the options for edge nodes."""
+    """The guide's kustomization.yaml, for the images of the guest."""
     shutil.copytree(ROOT / "deploy", node.folder / "site/pysedna/deploy")
     kustomization = yaml.safe_load(documented("sedna/deploying.md", "resources:"))
-    del kustomization["images"]
-    kustomization["resources"].append("pysedna/deploy/edge.yaml")
-    (patch,) = kustomization["patches"]
-    (add,) = yaml.safe_load(patch["patch"])
-    patch["patch"] = json.dumps([add, *(add | {"value": option} for option in EDGE_OPTIONS)])
+    kustomization["images"] = IMAGES
     (node.folder / "site/kustomization.yaml").write_text(json.dumps(kustomization))
     node.host("cd site; kubectl apply -k .")
     node.wait_for_rollout("--namespace sedna deployment/pysedna-manager")
+    node.wait_for_rollout("--namespace sedna daemonset/sedna-lc")
     yield
-    node.host("kubectl delete --namespace sedna deployment/pysedna-manager --cascade=foreground")
+    node.host("kubectl delete --namespace sedna deployments,daemonsets --all --cascade=foreground")
 
 
 @pytest.fixture(autouse=True)
 def delete_jobs(node: Node) -> Iterator[None]:
     yield
-    node.host("kubectl delete federatedlearningjobs --all --cascade=foreground")
+    node.host("kubectl delete federatedlearningjobs,incrementallearningjobs --all --cascade=foreground")
 
 
 def example_on_one_node() -> list[dict[str, Any]]:
@@ -79,6 +79,24 @@ def job_status(node: Node, name: str) -> dict[str, Any]:
     return json.loads(node.host(f"kubectl get federatedlearningjob/{name} --output json")).get("status", {})
 
 
+def test_the_incremental_example_deploys_a_better_model_through_the_local_controller(node: Node) -> None:
+    node.guest(documented("sedna/kubeedge.md", "samples.txt"))
+    node.wait("node/cloud --for condition=MemoryPressure=False")  # the workers are BestEffort
+    node.host(f"kubectl kustomize '{ROOT}/examples/incremental_learning' | sed s/edge-1/cloud/ | kubectl apply -f -")
+    until(lambda: "limit 70:" in node.host("kubectl logs overheating-inference-0 || true"), "the new model is in use")
+    assert node.guest("cat /data/overheating/deployed.txt").strip() == "70.00"
+    node.wait("model/deployed-limit --for 'jsonpath={.status.metrics[0].key}=accuracy'")
+
+
+def test_only_the_node_itself_reaches_the_local_controller_and_only_that_reaches_the_tunnel(node: Node) -> None:
+    (pod,) = node.pods("sedna", "app=sedna-lc")
+    addresses = ("127.0.0.1/9100", "10.0.2.15/9100", "127.0.0.1/9000", f"{pod['status']['podIP']}/9000")
+    until(lambda: node.guest(f"(: </dev/tcp/{addresses[0]}) && echo open || true"), "the local controller listens")
+    assert (
+        node.guest(f"for to in {' '.join(addresses)}; do ! (: </dev/tcp/$to) || echo $to; done") == "127.0.0.1/9100\n"
+    )
+
+
 def test_the_federated_example_trains_in_containers(node: Node) -> None:
     node.host(shlex.join([sys.executable, "-B", str(EXAMPLE / "prepare.py"), "data"]))
     node.host("tar -C data -c nodes | ssh -F ssh_config cloud tar -C / -xm")
@@ -117,11 +135,21 @@ def test_an_evicted_trainer_fails_its_job_although_it_exits_with_0(node: Node, h
 def test_after_an_upgrade_a_new_pod_leads_and_serves_the_edge_nodes(node: Node) -> None:
     node.host("kubectl rollout restart --namespace sedna deployment/pysedna-manager")
     node.wait_for_rollout("--namespace sedna deployment/pysedna-manager")
-    pods = [pod for pod in node.pods("sedna") if "deletionTimestamp" not in pod["metadata"]]
+    pods = [pod for pod in node.pods("sedna", "app=pysedna-manager") if "deletionTimestamp" not in pod["metadata"]]
     names = tuple(pod["metadata"]["name"] for pod in pods)
     leases = node.client.resource("coordination.k8s.io/v1", "Lease")
     until(lambda: leases.get("sedna/pysedna-manager")["spec"].get("holderIdentity", "").startswith(names), "one leads")
-    node.guest(
-        "curl --max-time 5 --retry 20 --retry-delay 2 --retry-all-errors sedna-edge.sedna.svc.cluster.local:9000"
+    logs = "kubectl logs --namespace sedna --selector sedna.io/serves-edge --prefix --tail -1 || true"
+    connected = until(
+        lambda: [
+            line
+            for line in node.host(logs).splitlines()
+            if "node cloud has connected" in line and line.removeprefix("[pod/").startswith(names)
+        ],
+        "the local controller has connected to the new leader",
     )
+    (subset,) = node.client.resource("v1", "Endpoints").get("sedna/sedna-edge")["subsets"]
+    (address,) = subset["addresses"]
+    assert address["nodeName"] == "cloud"  # EdgeMesh opens its tunnel to this node
+    assert address["targetRef"]["name"] in connected[0]
     assert [pod["status"]["containerStatuses"][0]["restartCount"] for pod in pods] == [0, 0]

@@ -46,7 +46,8 @@ END
 
 put /etc/cni/net.d/10-pods.conflist <<'END'
 {"cniVersion": "1.0.0", "name": "pods", "plugins": [{"type": "bridge", "isDefaultGateway": true, "ipMasq": true,
-  "hairpinMode": true, "ipam": {"type": "host-local", "subnet": "10.244.0.0/24"}}]}
+  "hairpinMode": true, "ipam": {"type": "host-local", "subnet": "10.244.0.0/24"}},
+  {"type": "portmap", "capabilities": {"portMappings": true}}]}
 END
 
 mkdir -p /etc/kubelet.d
