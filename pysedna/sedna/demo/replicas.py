@@ -5,6 +5,7 @@ crashes.
 """
 
 import sys
+import threading
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -16,10 +17,13 @@ LEASE = "pysedna-manager"
 # Short, so that another replica takes over within seconds; the ratios are those of the defaults.
 LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD = 5.0, 3.5, 0.7
 STOP_SECONDS = 5.0
+RESTART_SECONDS = 1.0
 
 
 class Replicas:
     """Two or more `pysedna manager` processes that share a Lease. Call `start` only once.
+
+    One that exits is started again, as in a Deployment: on a busy machine the leader may lose the Lease.
 
     `edge`: the address on which the leader serves edge nodes and takes the reports of workers. It is the same for all
     replicas, as that of a Service.
@@ -44,6 +48,9 @@ class Replicas:
         self._servers = {
             f"manager-{name}": Server(f"manager-{name}", directory=directory, temporary=False) for name in names
         }
+        self._killed: set[str] = set()
+        self._stopping = threading.Event()
+        self._restarter = threading.Thread(target=self._restart_exited, name="demo-replicas", daemon=True)
 
     def start(self) -> None:
         """Start all replicas, without waiting until they are ready."""
@@ -51,15 +58,17 @@ class Replicas:
         self._leases.create({"metadata": {"namespace": self._key.namespace, "name": self._key.name}})
         for name, server in self._servers.items():
             server.start(self._command(name))
+        self._restarter.start()
 
-    def restart_exited(self) -> None:
-        """Start exited replicas again, as a Deployment does. On a busy machine the leader may lose the Lease."""
-        for name, server in self._servers.items():
-            if not server.running:
-                server.start(self._command(name))
+    def revive(self) -> None:
+        """Let the replicas that were killed start again."""
+        self._killed.clear()
 
     def stop(self) -> None:
         """Stop the replicas one after the other, and kill those that do not exit within a few seconds."""
+        self._stopping.set()
+        if self._restarter.is_alive():
+            self._restarter.join()
         for server in self._servers.values():
             server.stop(STOP_SECONDS)
 
@@ -85,12 +94,19 @@ class Replicas:
             raise StepFailed(f"the holder of the Lease, {identity!r}, is not a running replica of this demo")
         if not any(other.running for name, other in self._servers.items() if name != identity):
             raise StepFailed(f"{identity} is the only running replica")
+        self._killed.add(identity)
         server.kill()
 
     @property
     def names(self) -> Sequence[str]:
         """The identities of the replicas."""
         return list(self._servers)
+
+    def _restart_exited(self) -> None:
+        while not self._stopping.wait(RESTART_SECONDS):
+            for name, server in self._servers.items():
+                if not server.running and name not in self._killed:  # in this order: `kill` notes the name first
+                    server.start(self._command(name))
 
     def _command(self, name: str) -> list[str]:
         options = {

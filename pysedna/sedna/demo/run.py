@@ -135,7 +135,7 @@ def _interruptibly(play: Callable[[], T], give_up: Callable[[], None]) -> T:
 def _play(story: Story, replicas: Replicas, steps: Sequence[Step], view: View) -> list[Outcome]:
     outcomes: list[Outcome] = []
     for number, step in enumerate(steps, start=1):
-        replicas.restart_exited()
+        replicas.revive()
         view.begin_step(number, step.title)
         began = story.recorder.seconds()
         try:

@@ -1,18 +1,64 @@
-"""The managers of the demo run on the cluster that the demo uses."""
+"""The managers of the demo run on the cluster that the demo uses, and come back when they exit."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from pysedna.sedna.demo.replicas import Replicas
+from pysedna.sedna.demo import replicas
 from pysedna.testing import FakeClient
-from pysedna.testing.control_plane.process import Server
+from tests.support.waiting import eventually
 
 
-def test_the_managers_use_the_context_of_the_demo(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    commands: list[list[str]] = []
-    monkeypatch.setattr(Server, "start", lambda server, command: commands.append(command))
-    Replicas(FakeClient(), tmp_path / "kubeconfig", "demo", tmp_path, edge="127.0.0.1:1", context="other").start()
+class Server:
+    """Stands in for a process."""
+
+    def __init__(self) -> None:
+        self.running = False
+        self.commands: list[list[str]] = []
+
+    def start(self, command: list[str]) -> None:
+        self.running = True
+        self.commands.append(command)
+
+    def kill(self) -> None:
+        self.running = False
+
+    def stop(self, timeout: float) -> None:
+        self.running = False
+
+
+@pytest.fixture
+def servers() -> dict[str, Server]:
+    return {"manager-a": Server(), "manager-b": Server()}
+
+
+@pytest.fixture
+def managers(
+    servers: dict[str, Server], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> Iterator[replicas.Replicas]:
+    monkeypatch.setattr(replicas, "Server", lambda name, **options: servers[name])
+    monkeypatch.setattr(replicas, "RESTART_SECONDS", 0.001)
+    managers = replicas.Replicas(FakeClient(), tmp_path, "demo", tmp_path, edge="127.0.0.1:1", context="other")
+    managers.start()
+    yield managers
+    managers.stop()
+
+
+@pytest.mark.usefixtures("managers")
+def test_the_managers_use_the_context_of_the_demo(servers: dict[str, Server]) -> None:
+    commands = [command for server in servers.values() for command in server.commands]
     assert [command[command.index("--context") + 1] for command in commands] == ["other", "other"]
+
+
+def test_a_manager_that_exits_is_restarted_and_a_killed_one_only_on_request(
+    managers: replicas.Replicas, servers: dict[str, Server]
+) -> None:
+    managers.kill("manager-a")
+    servers["manager-b"].running = False
+    eventually(lambda: servers["manager-b"].running)
+    assert not servers["manager-a"].running
+    managers.revive()
+    eventually(lambda: servers["manager-a"].running)
