@@ -12,7 +12,7 @@ It reads much of a job only once, so a change takes effect only if the job is de
 | --- | --- |
 | the triggers, `outputDir`, and the URL, format and devices of each Model | the round starts over: a new `identity` |
 | the round, and the number of used samples | the same, or too little memory for what the job `needs` |
-| the address and the keys of the store | other `keys` |
+| the address and the keys of the store | other `keys`, before its next step |
 | the Dataset, as a pointer | the deletion of its `dataset` |
 
 After a new connection, nothing is known of what it has read, so it gets the job again before its next step.

@@ -372,7 +372,8 @@ class EdgeNode:
         wanted, told = self._wanted.get(key), self._told.get(key)
         if wanted is None or told is None or told.deleted:
             return False
-        return told.identity != wanted.identity or told.memory < wanted.needs or told.keys not in (None, wanted.keys)
+        memory = told.memory if told.keys in (None, wanted.keys) else Memory.UNKNOWN
+        return told.identity != wanted.identity or memory < wanted.needs
 
     def _lose_samples(self, dataset: Key) -> None:
         """The jobs of a deleted Dataset do not notice when it comes back."""

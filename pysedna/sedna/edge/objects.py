@@ -71,7 +71,8 @@ class EdgeObject:
     deletes an object, it cleans up what the last content names.
 
     `keys` identifies credentials that the local controller reads only once. If they change, the object is deleted and
-    sent again. Unlike with a new `identity`, its reports still count, and nothing about the keys is in the ledger.
+    sent again, but only when it `needs` memory: between the two frames, the results of its workers would be dropped.
+    Unlike with a new `identity`, its reports still count, and nothing about the keys is in the ledger.
 
     `dataset`: the local controller keeps a pointer to this object, which gets no more samples once it is deleted.
 

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from pysedna.sedna.edge import Key
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.learning_scene import URL, LearningScene, NewScene
 
@@ -187,6 +188,18 @@ def test_a_waiting_job_trains_with_rotated_keys(learning_scene: NewScene) -> Non
     scene.pass_time(3)
     rotate_keys(scene)
     reach(scene, "Train/Ready", 20)
+
+
+def test_a_node_keeps_the_job_while_its_worker_runs_although_the_keys_are_rotated(learning_scene: NewScene) -> None:
+    """A local controller drops a worker's result if it does not have the job at that moment."""
+    scene = learning_scene()
+    scene.start_in_store()
+    reach(scene, "Train/Running")
+    rotate_keys(scene)
+    while scene.state() == "Train/Running":
+        assert Key(INCREMENTAL.lower(), "ns", "a") in scene.nodes["edge-0"].objects
+        scene.step()
+    reach(scene, "Eval/Ready", 50)
 
 
 @pytest.mark.slow
