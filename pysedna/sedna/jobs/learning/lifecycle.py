@@ -49,8 +49,6 @@ from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
 
-"""The reason of a condition if a node cannot get the job. `LearningClaims` sets and removes it."""
-
 
 class LearnsInRounds(Lifecycle):
     """One pod for inference, and one for the current stage. Each is replaced on its own."""
