@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from informers.objects.timestamps import rfc3339, unix_time
+from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.status.causes import causes, lost_node
 from pysedna.sedna.status.overdue import overdue
@@ -104,15 +105,20 @@ def _behind(controller: ControllerLoad, now: float) -> Finding:
 
 
 def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
-    """Datasets without samples. Their other problems are named by the jobs that cannot start."""
+    """Datasets that have no samples or are not sent. Their other problems are named by the jobs that cannot start."""
     unfinished = {job.id for job in snapshot.jobs if job.state not in ENDED}
     for dataset in snapshot.datasets:
         if dataset.ready.reason == NO_SAMPLES:
             title = f"Dataset {dataset.name} in {dataset.namespace} has no samples"
             advice = "Put the samples there, or correct url and nodeName of the Dataset."
-            command = ("kubectl", "describe", "dataset", dataset.name, "-n", dataset.namespace)
-            jobs = tuple(job for job in dataset.jobs if job in unfinished)
-            yield Finding(title, title, dataset.ready.message, advice, command, dataset.ready.since, jobs=jobs)
+        elif dataset.ready.reason == NOT_SENT:
+            title = f"Node {dataset.node} does not get all Datasets in {dataset.namespace}"
+            advice = "Their samples are not counted. The manager sends them when the ledger can record them."
+        else:
+            continue
+        command = ("kubectl", "describe", "dataset", dataset.name, "-n", dataset.namespace)
+        jobs = tuple(job for job in dataset.jobs if job in unfinished)
+        yield Finding(title, title, dataset.ready.message, advice, command, dataset.ready.since, jobs=jobs)
 
 
 def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:

@@ -18,6 +18,7 @@ from informers.objects.timestamps import rfc3339, unix_time
 from informers.redaction import redact
 from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.edge import stages
+from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.disconnections import disconnected_nodes
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.pod_state import (
@@ -105,8 +106,6 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
     else:
         conditions = [_condition(condition) for condition in stored]
         state, since = _state(status, conditions, created)
-    spec = obj.get("spec") or {}
-    datasets = [(part.get("dataset") or {}).get("name") for part in (spec, *(spec.get("trainingWorkers") or ()))]
     return Job(
         kind=obj.kind,
         namespace=obj.namespace,
@@ -117,12 +116,20 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
         conditions=tuple(conditions),
         workers=workers,
         disconnected=disconnected_nodes(obj),
-        datasets=tuple(filter(None, datasets)),
+        datasets=_dataset_names(obj.get("spec") or {}),
         round=round,
         edited=edit_time(obj) if has_new_spec(obj) else "",
         deleted=str(obj.deletion_timestamp or ""),
         finalizers=tuple(obj.finalizers) if obj.deletion_timestamp else (),
     )
+
+
+def _dataset_names(spec: Mapping[str, Any]) -> tuple[str, ...]:
+    """The Datasets that a spec names. In a custom kind of job, these fields may have any type."""
+    workers = spec.get("trainingWorkers")
+    parts = (spec, *(workers if isinstance(workers, Sequence) else ()))
+    references = (part.get("dataset") for part in parts if isinstance(part, Mapping))
+    return tuple(str(each["name"]) for each in references if isinstance(each, Mapping) and each.get("name"))
 
 
 def has_new_spec(job: Object) -> bool:
@@ -157,7 +164,7 @@ def stopping_pods(pods: Iterable[Object], kinds: Iterable[str]) -> tuple[Stoppin
 
 
 def datasets_of(datasets: Iterable[Object], jobs: Iterable[Job]) -> tuple[Dataset, ...]:
-    """The Datasets that have no samples, whose local controller is away, or whose samples trigger a training."""
+    """The Datasets that have no samples, that do not reach their local controller, or that trigger a training."""
     users: dict[tuple[str, str], dict[str, Job]] = {}
     for job in jobs:
         for name in job.datasets:
@@ -166,7 +173,7 @@ def datasets_of(datasets: Iterable[Object], jobs: Iterable[Job]) -> tuple[Datase
     for obj in datasets:
         ready, away = _condition(_find(obj, "Ready") or {}), disconnected_nodes(obj)
         used_by, status = users.get((obj.namespace, obj.name), {}), obj.get("status") or {}
-        if away or ready.reason == NO_SAMPLES or any(job.round for job in used_by.values()):
+        if away or ready.reason in (NO_SAMPLES, NOT_SENT) or any(job.round for job in used_by.values()):
             node = (obj.get("spec") or {}).get("nodeName") or ""
             count = status.get("numberOfSamples"), status.get("updateTime") or ""
             rows.append(Dataset(obj.namespace, obj.name, ready, tuple(sorted(used_by)), away, node, *count))

@@ -104,3 +104,13 @@ def test_it_names_a_dead_local_controller_and_a_dataset_without_samples(monkeypa
     assert "The local controller of edge-1 is not connected (40 s)" in output
     assert "Dataset data in ns has no samples" in output
     assert output.count("Affects IncrementalLearningJob ns/idle") == 2
+
+
+def test_datasets_that_their_node_does_not_get_are_one_finding(monkeypatch: pytest.MonkeyPatch) -> None:
+    withheld = condition("Ready", "False", reason="NotSentToNode", message="ns has used up its share")
+    datasets = [{**job(name, withheld, kind="Dataset").to_dict(), "spec": {"nodeName": "edge-1"}} for name in "ab"]
+    for dataset in datasets:
+        del dataset["metadata"]["uid"]
+    output = run(FakeClient(*datasets, kinds=crds()), monkeypatch).output
+    assert output.count("Node edge-1 does not get all Datasets in ns") == 1
+    assert "ns has used up its share" in output

@@ -280,3 +280,9 @@ def test_the_status_that_the_manager_writes_tells_a_hanging_job_from_a_healthy_o
         scene.samples(100)
         scene.pass_time(60)
     assert titles() == ["The training of a does not start"]
+
+
+@pytest.mark.parametrize("spec", [{"dataset": "images"}, {"trainingWorkers": 3}, {"trainingWorkers": ["a"]}])
+def test_a_custom_kind_may_use_the_names_of_sednas_fields_for_other_types(spec: dict[str, Any]) -> None:
+    custom = Object.from_dict({**job(kind="BatchInferenceJob").to_dict(), "spec": spec})
+    assert job_of(custom, [], {}, NOW).datasets == ()
