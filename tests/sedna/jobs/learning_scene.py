@@ -246,7 +246,9 @@ class LearningScene:
             if type == "train":
                 models[0] |= self.trained
             content = {"phase": type, "status": "completed", "output": {"models": models}}
-            self.report(pod["spec"]["nodeName"], job, **content)
+            node = pod["spec"]["nodeName"]
+            if Key(self.kind[1].lower(), "ns", job) in self.nodes[node].objects:  # otherwise Sedna's drops the result
+                self.report(node, job, **content)
         ended = {"terminated": {"exitCode": 0, "finishedAt": rfc3339(1e9 + self.now)}}
         status = {"phase": "Succeeded", "containerStatuses": [{"name": "worker", "state": ended}]}
         self.cluster.patch(world.POD, name, {"status": status}, subresource="status")
