@@ -169,7 +169,7 @@ def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) ->
         advice = "Read the log of the inference worker, which has not reported that it has loaded the new model."
     elif round.type in stages.AT_WORK and worker is not None:
         if worker.state == "starting" or (worker.state not in ENDED and round.type == stages.RUNNING):
-            return  # it is at work, or its pod has a time limit of its own
+            return  # it is at work, or its pod has a separate time limit
         since, message = max(since, worker.since), f"{message} Pod {worker.pod} is {worker.state}."
         if worker.state == "succeeded":
             node, message = worker.node, f"Pod {worker.pod} has succeeded, but no result has been reported."
@@ -186,7 +186,7 @@ def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wa
         return Wait(job_finding(job, title, message, advice, since=since, node=dataset.node), limit)
 
     if dataset.ready.reason == NO_SAMPLES:
-        return  # the Dataset has a finding of its own
+        return  # that is reported for the Dataset
     if dataset.samples is None:
         advice = f"Check that the manager serves edge nodes (--edge). {_local_log(dataset.node)}"
         yield wait(f"The samples of {name} have not been counted.", advice, max(since, dataset.ready.since), STEP)
