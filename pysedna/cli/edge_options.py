@@ -101,7 +101,10 @@ class EdgeOptions:
         from informers.extras import needs_extra
 
         with needs_extra("edge", "--edge"):  # before the manager waits for its cluster
-            import pysedna.sedna.edge.layer  # noqa: F401
+            import pysedna.sedna.edge.layer
+        if self.edge_secret:
+            with needs_extra("edge", "--edge-secret"):
+                import pysedna.sedna.edge.certificate  # noqa: F401
 
     def add_to(self, manager: Manager, namespace: str, host_paths: HostPaths) -> EdgeSink | None:
         """Add the message layer to a manager, and return the sink for its controllers. `namespace`: of the Lease."""

@@ -15,7 +15,6 @@ from informers import Client, ForbiddenError, InformersError, KindNotFoundError,
 from informers.kinds import POD, SECRET
 from pysedna.controller import Manager
 from pysedna.sedna.api.common import API_VERSION
-from pysedna.sedna.edge.certificate import SharedCertificate
 from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.datasets import add_dataset_controller
 from pysedna.sedna.edge.disconnections import DisconnectionWriter
@@ -72,8 +71,12 @@ class EdgeLayer:
         secret: str | None = None,
         host_paths: HostPaths = DEFAULT_HOST_PATHS,
     ) -> None:
-        self._certificate = SharedCertificate(manager, ObjectKey(namespace, secret)) if secret else None
-        tls = self._certificate.context if self._certificate else tls
+        self._certificate = None
+        if secret:
+            from pysedna.sedna.edge.certificate import SharedCertificate  # only this needs cryptography
+
+            self._certificate = SharedCertificate(manager, ObjectKey(namespace, secret))
+            tls = self._certificate.context
         self.claims = Claims(secure=tls is not None and not isinstance(identity, AnyClient))
         self._client = manager.client
         self._controllers = manager.controllers
