@@ -17,4 +17,4 @@ images:
   - {name: kubeedge/sedna-kb, newTag: v0.7.0}
   - {name: kubeedge/sedna-storage-initializer, newTag: v0.3.0}
 configurations:
-  - image-fields.yaml
+  - kustomize/image-fields.yaml
