@@ -57,15 +57,22 @@ def test_a_cache_with_silent_watches_gets_what_it_missed_and_follows_again(clust
         informer.wait_for(maps.create(config_map("later", namespace)), TIMEOUT)
 
 
-def test_an_unchanged_cache_is_not_listed_again_although_the_version_of_the_server_has_moved(cluster, namespace):
-    network = Network(cluster.client)
-    cluster.client.resource(CONFIG_MAP).create(config_map("a", namespace))
-    with SharedInformerFactory(network.client, namespace=namespace, label_selector="app=a") as factory:
+def test_an_unchanged_cache_is_not_listed_again_although_the_version_of_the_server_has_moved():
+    client = FakeClient(config_map("a"))  # a busy server may fail a request, and then a list is right
+    network = Network(client)
+    with SharedInformerFactory(network.client, label_selector="app=a") as factory:
         informer = watching(factory, network)
-        cluster.client.resource("v1", "Secret").create({"metadata": {"name": "other", "namespace": namespace}})
+        client.resource("v1", "Secret").create({"metadata": {"name": "other", "namespace": "default"}})
         informer.catch_up()
         informer.wait_for_sync(TIMEOUT)
         assert informer.status().sources[0].snapshots == 1
+
+
+def test_a_list_of_the_metadata_has_the_versions_of_a_full_list(cluster, namespace):
+    maps = cluster.client.resource(CONFIG_MAP)
+    stored = maps.create(config_map("a", namespace))
+    found, _ = maps.list_watch(namespace=namespace, label_selector="app=a").versions(timeout=TIMEOUT)
+    assert found == versions([stored])
 
 
 @pytest.mark.parametrize("change", ["changed", "deleted"])
