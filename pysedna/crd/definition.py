@@ -41,6 +41,7 @@ def crd(
     wide_columns: Mapping[str, str] | None = None,
     scale: tuple[str, str] | tuple[str, str, str] | None = None,
     namespaced: bool = True,
+    max_name_length: int | None = None,
 ) -> dict[str, Any]:
     """Return the CustomResourceDefinition of the kind that `type_` describes.
 
@@ -75,12 +76,18 @@ def crd(
     :param scale: enables `kubectl scale`: the paths of the desired and the observed replicas, such as
         ``(".spec.replicas", ".status.replicas")``, and for autoscalers that of a label selector as a string
     :param namespaced: False makes the kind cluster-scoped
+    :param max_name_length: refuse longer names. Use 63 if the name becomes a label, and less if it gets a suffix
     :raises TypeError: the API server cannot validate a field, such as a union; the message names the field
     :raises ValueError: `api_version` or a name is invalid, a path does not lead to a suitable field, or one of
         `versions` is repeated or has another group, kind or scope
     """
     described = json_schema(type_)
     schema = _root_schema(described, type_.__name__, namespaced)
+    if max_name_length is not None:
+        if not 1 <= max_name_length <= 253:
+            raise ValueError(f"max_name_length must be between 1 and 253, not {max_name_length}")
+        name_schema = {"type": "string", "maxLength": max_name_length}
+        schema["properties"]["metadata"] = {"type": "object", "properties": {"name": name_schema}}
     _check_empty_status(type_)
     fields = described["properties"]
     api_version = api_version or fields.get("apiVersion", {}).get("default") or getattr(type_, "api_version", "")
@@ -94,7 +101,8 @@ def crd(
     for name in (kind.lower(), f"{kind.lower()}list", plural, *short_names, *categories):
         if not re.fullmatch(_LABEL, name):
             raise ValueError(f"{kind}: expected a name of at most 63 lower-case letters, digits and '-', got {name!r}")
-    shared: Json = {"columns": columns, "wide_columns": wide_columns, "scale": scale, "namespaced": namespaced}
+    shared: Json = {"columns": columns, "wide_columns": wide_columns, "scale": scale}
+    shared |= {"namespaced": namespaced, "max_name_length": max_name_length}
     if columns is None and "conditions" in schema["properties"]["status"].get("properties", {}):
         columns = {"Ready": f"{_READY}.status", "Reason": f"{_READY}.reason"}
     shown = [_column(title, path, schema) for title, path in (columns or {}).items()]

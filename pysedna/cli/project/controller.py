@@ -26,7 +26,7 @@ class BackupPlan(CustomResource):
     status: Status
 
 
-CRD = crd(BackupPlan)
+CRD = crd(BackupPlan, max_name_length=63)  # the name becomes the value of a label
 
 # Runs in the pod. /backups is the plan's directory in the claim `backups`.
 SCRIPT = """
