@@ -14,6 +14,7 @@ from pysedna.testing.control_plane.install import install_webhooks
 from pysedna.testing.control_plane.settings import Settings
 from pysedna.testing.control_plane.users import User
 from pysedna.testing.convergence.check import assert_converges
+from pysedna.testing.convergence.coverage import ConvergenceWarning, Coverage
 from pysedna.testing.errors import (
     BinariesMissingError,
     ControlPlaneError,
@@ -48,6 +49,8 @@ __all__ = [
     "Cluster",
     "ControlPlane",
     "ControlPlaneError",
+    "ConvergenceWarning",
+    "Coverage",
     "ExternalClusterError",
     "FakeClient",
     "FakeRecorder",

@@ -1,5 +1,9 @@
 """`assert_converges`: plays a scenario under faults, and compares the outcomes.
 
-`scenario` has the data, `states` compares, `process` steps the production runtime, `simulation` plays one run, and
-`check` chooses and judges the runs. The idea is that of Sieve (Sun et al., OSDI 2022).
+The idea is that of Sieve (Sun et al., OSDI 2022). From the top:
+
+- `check` is the entry; `explorer` writes scenarios with the values from `edits`; `search` chooses the runs.
+- `judge` compares a run with one without faults, by the `states` and the `survey` after each step.
+- `simulation` plays one run of a `process` in a `world`, with `workloads` and `outside` systems.
+- `scenario` and `coverage` have the data.
 """

@@ -1,206 +1,240 @@
-"""`assert_converges`: chooses the runs, judges them, and tells the story of the first that fails."""
+"""`assert_converges`: checks its arguments, and chooses the scenarios."""
 
 from __future__ import annotations
 
 import inspect
-import logging
 import math
+import warnings
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
 from datetime import timedelta
 from fnmatch import fnmatchcase
-from itertools import groupby
 from typing import TYPE_CHECKING, Any
 
 from informers.extras import needs_extra
-from pysedna.testing.convergence import states
-from pysedna.testing.convergence.scenario import FAULTS, Fault, Run, Scenario
+from informers.objects.models import kind_of, to_json
+from pysedna.testing.convergence import outside
+from pysedna.testing.convergence.coverage import ConvergenceWarning, Coverage
+from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, Step
 
 if TYPE_CHECKING:
     from informers.objects.models import Kind
     from pysedna.controller import Manager
-    from pysedna.testing.fake_client import FakeClient
+    from pysedna.testing.convergence.search import Reference, Search
 
-_CONTEXT = 8  # lines of a story around a fault, and at both ends of a step
-_COMBINED_FAULTS = 4
-_RANDOM_RUNS = 12  # without faults, so that even a choice between two values is seen to vary
+_CHECKS = ("edit", "rollback", "slip", "stale-config", "unreached")
 
 
 def assert_converges(
     setup: Callable[[Manager], object],
-    steps: Sequence[Callable[[FakeClient], object] | timedelta],
+    scenario: object,
     *,
     objects: Sequence[object] = (),
     kinds: Sequence[Kind | Mapping[str, Any]] = (),
-    invariant: Callable[[FakeClient], object] | None = None,
+    others: Sequence[Step] = (),
+    workloads: bool = True,
+    invariant: Step | None = None,
     external: Callable[[], object] | None = None,
     reset: Callable[[], object] | None = None,
+    services: Sequence[object] = (),
     ignore: Sequence[str] = (),
     skip: Collection[str] = (),
     quiet: float = 3600.0,
+    budget: float = 20_000,
     combinations: int = 0,
     replay: str | None = None,
     rbac: bool = True,
-) -> int:
-    """Check that controllers reach the same state despite crashes, failed writes and stale caches.
+) -> Coverage:
+    """Check that controllers reach the same state despite edits, crashes, failed writes and stale caches.
 
-    Plays the steps without faults, and then once for each fault at each point. After each step the controllers must
-    come to rest in the same state, and leave nothing behind after a deletion. Returns the number of runs with faults.
+    Creates, edits and deletes an example object without faults, and then once for each fault at each point. After each
+    step the controllers must come to rest in the same state, and destroy nothing on the way. Prints and returns what
+    was covered, and warns (`ConvergenceWarning`) of children that never appeared or never became ready.
     Needs the extra ``localcluster``. While it runs, `time.time` and `datetime.now` are simulated in the whole process.
 
     >>> def setup(manager):
     ...     def reconcile(app, context):
-    ...         context.apply_children([{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}])
+    ...         context.apply_children([{"apiVersion": "v1", "kind": "ConfigMap", "data": app["spec"]}])
     ...     manager.reconciler(("example.com/v1", "App"), reconcile, owns=[("v1", "ConfigMap")])
-    >>> def create(client):
-    ...     client.resource("example.com/v1", "App").create({"metadata": {"name": "a", "namespace": "default"}})
-    >>> runs = assert_converges(setup, steps=[create])
+    >>> app = {"apiVersion": "example.com/v1", "kind": "App", "metadata": {"name": "a"}, "spec": {"color": "red"}}
+    >>> assert_converges(setup, app).fields  # doctest: +ELLIPSIS
+    assert_converges passed ...
+    ['spec.color']
 
     :param setup: adds the controllers to a manager; called again after each crash. Other runnables are not started
-    :param steps: functions that change the cluster through the client they get; a `timedelta` moves the clock ahead
+    :param scenario: a valid object, as a dict or a model. Or a list of steps: functions that change the cluster
+        through the client they get, and `timedelta` values that move the clock ahead
     :param objects: what the cluster contains at the start, as for `FakeClient`
-    :param kinds: custom kinds as for `FakeClient`, besides those that the controllers watch
+    :param kinds: custom kinds as for `FakeClient`, besides those that the controllers watch, and the `CRD` or `CRDS`
+        of the module that defines `setup`
+    :param others: functions that play other controllers. They get a client, and are called until they change nothing
+    :param workloads: run Deployments, StatefulSets, DaemonSets, Jobs and Pods; False if the steps write their status
     :param invariant: called with a client after each write of a controller; fails by raising, or by returning a
         false value other than None
     :param external: returns the state of an outside system as plain data, which is checked like the cluster's
     :param reset: called before each run, to put the outside system back into its initial state
+    :param services: objects, classes or modules through which the controllers reach outside systems. Calls of their
+        public functions fail like writes, with ConnectionError before the call and TimeoutError after it
     :param ignore: kinds and fields that may differ or remain, such as "App.status.restarts"; ``*`` matches anything
-    :param skip: faults to leave out: crash, overtake, lost-response, refused, conflict, down, lag, recreate,
-        delete-child, edit-child, old-leader; or patterns for the faults in reports, such as ``"delete-child:*:Pod/*"``
+    :param skip: faults and checks to leave out, as a report names them, such as ``"delete-child:*:Pod/*"`` or
+        ``"edit:spec.version"``
     :param quiet: simulated seconds without a change that count as rest; later timers are not waited for
+    :param budget: writes and reconciles after which no run is begun; a thousand take about a second. It is not in
+        seconds, so that every machine plays the same runs
     :param combinations: how many further runs Hypothesis plays with several faults each; it must be installed
-    :param replay: the faults from a report. Only that run is checked; it is played first, and with logging
+    :param replay: the run from a report. Only that one is checked, and only that one logs
     :param rbac: check the requests of all runs against `pysedna.controller.Manager.permissions`
     :raises AssertionError: a check failed; the message tells how
-    :raises ValueError: there is no step or controller, a fault is unknown, `quiet` is below 1 or infinite, or the
-        outside system is not reset
+    :raises ValueError: there is no step or controller, an argument is out of range or names nothing, or the outside
+        system is not reset
     """
     __tracebackhide__ = True
     with needs_extra("localcluster", "assert_converges"):
-        from pysedna.testing.convergence.simulation import idle_manager, play, with_watched_kinds
-    _validate(steps, ignore, skip, quiet)
-    scenario = with_watched_kinds(Scenario(setup, steps, objects, kinds, invariant, external, reset, ignore, quiet))
-    replayed = None if replay is None else play(scenario, [Fault.parse(text) for text in replay.split()])
-    with _without_logging():
-        reference = play(scenario)
-        if failure := _judge(reference, reference):
-            raise failure
-        for seed in range(_RANDOM_RUNS if reference.used_random else 1):
-            if failure := _generalize(reference, play(scenario, shifted=True, seed=seed + 1)):
-                raise failure
-        if replayed is not None:
-            if failure := _judge(replayed, reference):
-                raise failure
-            if unused := [str(fault) for fault in replayed.faults if fault not in replayed.possible]:
-                raise ValueError(f"replay: the run never gets to {', '.join(unused)}")
-            return 1
-        faults = [
-            fault
-            for name in FAULTS
-            for fault in sorted(dict.fromkeys(reference.possible), key=lambda fault: fault.extended)
-            if fault.name == name and not any(text == name or fnmatchcase(str(fault), text) for text in skip)
-        ]
-        runs = 0
-
-        def attempt(chosen: Sequence[Fault]) -> AssertionError | None:
-            nonlocal runs
-            runs += 1
-            return _judge(play(scenario, chosen), reference)
-
-        for fault in faults:
-            if failure := attempt([fault]):
-                raise failure
-        if combinations and faults and (failure := _combine(attempt, faults, combinations)):
-            raise failure
+        from pysedna.testing.convergence.search import Search
+        from pysedna.testing.convergence.simulation import idle_manager, with_watched_kinds
+    steps = scenario if isinstance(scenario, list | tuple) else None
+    _validate(steps, others, services, ignore, skip, quiet, budget)
+    definitions = [*_definitions_beside(setup), *kinds]
+    shared = with_watched_kinds(
+        Scenario(
+            setup,
+            steps or (),
+            objects,
+            definitions,
+            others,
+            workloads,
+            invariant,
+            external,
+            reset,
+            services,
+            ignore,
+            quiet,
+        )
+    )
+    manager, example = idle_manager(shared), None if steps else scenario
+    if replay is not None:
+        words = replay.split()
+        name = words.pop(0) if words and example is not None else ""
+        faults = [*map(Fault.parse, words)]
+        search = Search(skip, math.inf, (name, faults))
+        _replay(search, _references(search, shared, manager, example, only=name), faults, replay)
+        return search.coverage
+    search = Search(skip, budget, None)
+    references = [*_references(search, shared, manager, example)]
+    search.inject_faults(references, repeats=example is None)
+    if combinations:
+        search.combine_faults(references, combinations)
     if rbac:
-        scenario.accesses.assert_permitted(idle_manager(scenario))
-    return runs
+        shared.accesses.assert_permitted(manager)
+    for text in (
+        *search.warnings.values(),
+        *(() if search.skips("unreached") else _unreached(search, manager, shared)),
+    ):
+        warnings.warn(text, ConvergenceWarning, stacklevel=2)
+    print(search.coverage)
+    return search.coverage
 
 
-def _validate(steps: Sequence[object], ignore: Sequence[str], skip: Collection[str], quiet: float) -> None:
-    if not steps:
-        raise ValueError("steps must have at least one function")
-    if any(map(inspect.iscoroutinefunction, steps)):
-        raise ValueError("steps must be plain functions, not async ones")
-    for step in steps:
+def _definitions_beside(setup: object) -> list[Mapping[str, Any]]:
+    """Return the definitions that `pysedna run` would install."""
+    names = getattr(setup, "__globals__", {})
+    found = [names.get("CRD"), *(names["CRDS"] if isinstance(names.get("CRDS"), list | tuple) else ())]
+    return [each for each in found if isinstance(each, Mapping) and each.get("kind") == "CustomResourceDefinition"]
+
+
+def _references(
+    search: Search, scenario: Scenario, manager: Manager, example: object, only: str | None = None
+) -> Iterator[Reference]:
+    """Play and judge the runs without faults, and yield those into which faults are to be injected."""
+    from pysedna.testing.convergence.explorer import Explorer
+
+    if example is None:
+        search.calibrate(reference := search.accept(search.play(scenario)))
+        yield reference
+        return
+    explorer = Explorer(search, scenario, *_example_and_schema(example, manager))
+    for story in explorer.stories():
+        if only in (None, story.scenario.name) and (reference := explorer.check(story)) and story.is_ordinary:
+            yield reference
+        if search.has_replayed:
+            return
+
+
+def _example_and_schema(example: object, manager: Manager) -> tuple[dict[str, Any], dict[str, Any]]:
+    from pysedna.testing.fake_client import FakeClient, backend_of
+
+    obj = {} if callable(example) or isinstance(example, str) else to_json(example)
+    if not (obj.get("apiVersion") and obj.get("kind") and (obj.get("metadata") or {}).get("name")):
+        raise ValueError(
+            f"scenario must be an object with apiVersion, kind and a name, or a list of steps, not {example!r}"
+        )
+    assert isinstance(manager.client, FakeClient)
+    kind = backend_of(manager.client).kind(obj["apiVersion"], obj["kind"])
+    metadata = {name: obj["metadata"][name] for name in ("name", "labels", "annotations") if obj["metadata"].get(name)}
+    if kind.resource.namespaced:
+        metadata["namespace"] = obj["metadata"].get("namespace") or "default"
+    content = {name: value for name, value in obj.items() if name != "status"}
+    return content | {"metadata": metadata}, kind.custom.openapi if kind.custom else {}
+
+
+def _replay(search: Search, references: Iterator[Reference], faults: Sequence[Fault], text: str) -> None:
+    for reference in references:
+        if faults:
+            run = search.play(reference.run.scenario, faults)
+            if failure := search.judge(run, reference):
+                raise failure
+            if unused := [str(fault) for fault in faults if fault not in run.possible]:
+                raise ValueError(f"replay: the run never gets to {', '.join(unused)}")
+    if not search.has_replayed:
+        raise ValueError(f"replay: expected a run from a report, such as 'life crash:1:2', not {text!r}")
+
+
+def _unreached(search: Search, manager: Manager, scenario: Scenario) -> Iterator[str]:
+    from pysedna.testing.convergence.states import is_ignored
+
+    runs = [reference.run for reference in search.references]
+    chapters = [chapter for run in runs for chapter in run.chapters]
+    seen = {obj["kind"] for chapter in chapters for obj in chapter.versions}
+    owned = [owns for controller in manager.controllers() for owns in getattr(controller.reconciler, "owns", ())]
+    kinds = {kind_of(owns.kind)[1] for owns in owned if not owns.optional} - seen
+    found = [f"no {kind} was ever created" for kind in sorted(kinds) if not is_ignored(kind, scenario.ignore)]
+    ready = {name for chapter in chapters for name in chapter.ready}
+    ordinary = [chapter for run in runs if not run.scenario.tolerated for chapter in run.chapters]
+    unready = {name: reason for chapter in ordinary for name, reason in chapter.unready.items() if name not in ready}
+    found += [f"{name} never became ready ({reason})" for name, reason in unready.items() if scenario.workloads]
+    if found:
+        advice = 'Add what is missing to the example, to objects or to others, or pass skip=["unreached"].'
+        yield f"a part of the controller may not have run: {'; '.join(found)}. {advice}"
+
+
+def _validate(
+    steps: Sequence[object] | None,
+    others: Sequence[object],
+    services: Sequence[object],
+    ignore: Sequence[str],
+    skip: Collection[str],
+    quiet: float,
+    budget: float,
+) -> None:
+    if steps is not None and not steps:
+        raise ValueError("scenario must be an object, or have at least one function")
+    if not isinstance(others, Sequence) or not all(map(callable, others)):
+        raise ValueError(f"others must be a list of functions, not {others!r}")
+    if any(map(inspect.iscoroutinefunction, (*(steps or ()), *others))):
+        raise ValueError("steps and others must be plain functions, not async ones")
+    for step in steps or ():
         if not (step > timedelta(0) if isinstance(step, timedelta) else callable(step)):
             raise ValueError(f"a step must be a function or a positive timedelta, not {step!r}")
+    if not isinstance(services, Sequence) or not all(map(outside.methods, services)):
+        raise ValueError(
+            f"services must be a list of objects, classes or modules with public functions, not {services!r}"
+        )
+    if not budget > 0:
+        raise ValueError(f"budget must be a positive number of writes and reconciles, not {budget}")
     if not 1 <= quiet < math.inf:
         raise ValueError(f"quiet must be at least 1 second and finite, not {quiet}")
     for argument, patterns in (("ignore", ignore), ("skip", skip)):
         if isinstance(patterns, str):  # a star among its characters would match everything
             raise ValueError(f"{argument} must be a list of strings, not {patterns!r}")
     for text in skip:
-        if not any(fnmatchcase(name, text.partition(":")[0]) for name in FAULTS):
-            raise ValueError(f"skip: unknown fault {text!r}: expected {', '.join(FAULTS)}")
-
-
-@contextmanager
-def _without_logging() -> Iterator[None]:
-    """Keep the errors of hundreds of runs from burying the report."""
-    level = logging.root.manager.disable
-    logging.disable()
-    try:
-        yield
-    finally:
-        logging.disable(level)
-
-
-def _generalize(reference: Run, second: Run) -> AssertionError | None:
-    """Put wildcards into the states of `reference`. Return a failure if the runs differ in more than values."""
-    if reference.external != second.external:
-        raise ValueError("the outside system keeps its state from one run to the next: pass a function as reset")
-    for chapter, other in zip(reference.chapters, second.chapters, strict=False):
-        if chapter.state is not None and other.state is not None:
-            chapter.state = states.generalize(chapter.state, other.state)
-    if failure := _judge(second, reference):
-        failure.add_note("Two runs without faults differ. Is there state outside of setup, such as a global variable?")
-    return failure
-
-
-def _combine(
-    attempt: Callable[[Sequence[Fault]], AssertionError | None], faults: Sequence[Fault], examples: int
-) -> AssertionError | None:
-    """Return the failure of a minimal combination of faults, if Hypothesis finds one."""
-    from hypothesis import find, settings, strategies
-    from hypothesis.errors import NoSuchExample
-
-    lists = strategies.lists(strategies.sampled_from(faults), min_size=2, max_size=_COMBINED_FAULTS)
-    options = settings(max_examples=examples, deadline=None, database=None, derandomize=True)
-    try:
-        return attempt(find(lists, lambda chosen: attempt(chosen) is not None, settings=options))
-    except NoSuchExample:
-        return None
-
-
-def _judge(run: Run, reference: Run) -> AssertionError | None:
-    for step, (chapter, expected) in enumerate(zip(run.chapters, reference.chapters, strict=False)):
-        if step and run.chapters[step - 1].state is None and chapter.inputs != expected.inputs:
-            return None  # the step depends on work that the fault has put off, so this is another scenario
-        if chapter.state and expected.state and (lines := states.difference(expected.state, chapter.state)):
-            return _report(run, step, "\n".join(["the state differs (- without faults, + in this run):", *lines]))
-    if run.violation is None:
-        return None
-    failure = _report(run, len(run.chapters) - 1, str(run.violation))
-    failure.__cause__ = run.violation.__cause__
-    return failure
-
-
-def _report(run: Run, step: int, problem: str) -> AssertionError:
-    causes = " and ".join(f"{fault.describe()} (step {fault.step})" for fault in run.faults)
-    lines = [f"no convergence if {causes}" if causes else "no convergence, even without faults", ""]
-    first = min((fault.step for fault in run.faults), default=step)
-    for number, chapter in enumerate(run.chapters[: step + 1]):
-        story = chapter.inputs if number < first else chapter.lines
-        if number or story:
-            lines += [chapter.title, *(f"  {line}" for line in _abridge(story))]
-    replay = " ".join(map(str, run.faults))
-    lines += ["", f"Now {problem}", "", f'To debug this run, pass replay="{replay}" and set a breakpoint.']
-    return AssertionError("\n".join(lines))
-
-
-def _abridge(lines: Sequence[str]) -> Iterator[str]:
-    marks = [0, len(lines) - 1, *(number for number, line in enumerate(lines) if "FAULT: " in line)]
-    for near, group in groupby(range(len(lines)), lambda number: any(abs(number - mark) <= _CONTEXT for mark in marks)):
-        part = [lines[number] for number in group]
-        yield from part if near or len(part) == 1 else [f"... {len(part)} more lines"]
+        if not any(fnmatchcase(name, text.partition(":")[0]) for name in (*FAULTS, *_CHECKS)):
+            raise ValueError(f"skip: unknown fault {text!r}: expected {', '.join((*FAULTS, *_CHECKS))}")

@@ -87,6 +87,7 @@ class Process:
         self.connection = connection
         self.errors: dict[tuple[str, ObjectKey], Exception] = {}
         """By controller and key, what the last reconcile has raised."""
+        self._delivered: object = None
         client = Client(cast(Backend, connection), compress=False)
         self._manager = Manager(scenario.accesses.observe(client), name=name, http=None, clock=clock)
         scenario.setup(self._manager)
@@ -104,7 +105,9 @@ class Process:
 
     def take(self) -> tuple[Controller, ObjectKey] | None:
         """Deliver all events, and return a key that is ready. The controllers take turns."""
-        self._deliver()
+        if self._delivered != (available := (self.connection.store.version, {**self.connection.lag})):
+            self._delivered = available
+            self._deliver()
         for controller in self.controllers:
             if len(controller.queue):
                 self.controllers.remove(controller)

@@ -12,6 +12,7 @@ from pysedna.testing.permissions import AccessLog
 
 if TYPE_CHECKING:
     from informers.objects.models import Kind
+    from informers.objects.views import Json
     from pysedna.controller import Manager
     from pysedna.testing.convergence.states import State
     from pysedna.testing.fake_client import FakeClient
@@ -22,13 +23,17 @@ FAULTS = {
     "refused": "the server refuses write {}",
     "lost-response": "write {} is applied, but its response is lost and its event is late",
     "conflict": "somebody else changes the object just before write {}",
+    "other-writer": "somebody else adds a condition just before write {}",
     "down": "the controller is down",
     "lag": "the cache of {} lags",
+    "overlap": "the next step comes before move {} of the cluster",
     "recreate": "{} is deleted and created again",
     "delete-child": "somebody deletes {}",
     "edit-child": "somebody edits {}",
     "old-leader": "the leader stalls while it sends write {}, and another replica takes over",
+    "restore": "all objects are restored from a backup, without uids, owner references and status",
 }
+Step = Callable[["FakeClient"], object]
 
 
 class Fault(NamedTuple):
@@ -55,49 +60,82 @@ class Fault(NamedTuple):
 
     def describe(self) -> str:
         """Return the fault in words."""
-        return FAULTS[self.name].format(self.target) + " until after the next step" * self.extended
+        lasts = self.extended and self.name != "overlap"
+        return FAULTS[self.name].format(self.target) + " until after the next step" * lasts
 
 
 @dataclass(frozen=True)
 class Scenario:
-    """The arguments of `assert_converges` that all runs share."""
+    """Steps, and the arguments of `assert_converges` that all runs share."""
 
     setup: Callable[[Manager], object]
-    steps: Sequence[Callable[[FakeClient], object] | timedelta]
+    steps: Sequence[Step | timedelta]
     objects: Sequence[object]
     kinds: Sequence[Kind | Mapping[str, Any]]
-    invariant: Callable[[FakeClient], object] | None
+    others: Sequence[Step]
+    workloads: bool
+    invariant: Step | None
     external: Callable[[], object] | None
     reset: Callable[[], object] | None
+    services: Sequence[object]
     ignore: Sequence[str]
     quiet: float
+    name: str = ""
+    """Only a generated scenario has one. Its runs end when they have come to rest after their faults."""
+    tolerated: tuple[type[Exception], ...] = ()
+    """Further errors with which a controller may refuse a spec."""
     accesses: AccessLog = field(default_factory=AccessLog)
     """What the controllers have requested in any run."""
 
 
 @dataclass
 class Chapter:
-    """The record of one step. Step 0 is the start of the controller."""
+    """The record of one step. Step 0 is the start of the controller. Objects are named by their titles."""
 
     title: str
     lines: list[str] = field(default_factory=list)
     inputs: list[str] = field(default_factory=list)
     """The changes that the step itself made."""
+    trace: set[str] = field(default_factory=set)
+    """The writes of the controllers, and what the cluster has created and deleted."""
+    versions: list[Json] = field(default_factory=list)
+    deleted: list[str] = field(default_factory=list)
+    """By a controller."""
+    is_restored: bool = False
+
     state: State | None = None
-    """None if the controller did not get to rest before the next step."""
+    """None if the controller did not get to rest before the next step. Otherwise the following fields are set too."""
+    errors: list[Exception] = field(default_factory=list)
+    kept: set[str] = field(default_factory=set)
+    """What is meant to stay when it is no longer needed."""
+    written_once: set[str] = field(default_factory=set)
+    ready: set[str] = field(default_factory=set)
+    unready: dict[str, str] = field(default_factory=dict)
+    """With the reason."""
+    stale: set[tuple[str, str]] = field(default_factory=set)
+    """Pods, each with a ConfigMap or Secret that has changed since it started."""
+    blocking: dict[str, bool] = field(default_factory=dict)
+    """The pods that block a StatefulSet, and whether they are unschedulable."""
 
 
 @dataclass
 class Run:
     """The record of one run. A `violation` has ended it in its last chapter."""
 
+    scenario: Scenario
     faults: Sequence[Fault]
     external: State
     """The outside system before the run."""
     chapters: list[Chapter] = field(default_factory=list)
-    possible: list[Fault] = field(default_factory=list)
+    possible: dict[Fault, str] = field(default_factory=dict)
+    """With the place of each, in words that are the same in other steps and scenarios."""
     violation: Violation | None = None
+    slips: dict[str, str] = field(default_factory=dict)
+    """By the line of code, errors that look like mistakes of programming."""
+    has_failed_step: bool = False
     used_random: bool = False
+    cost: int = 0
+    """Changes and reconciles."""
 
 
 class Violation(BaseException):

@@ -5,23 +5,21 @@ from __future__ import annotations
 import json
 import random
 from collections import Counter
-from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 
 import time_machine
 
-from informers import ApiError, NotFoundError, Object, ObjectKey, RequestTimeout, ServiceUnavailableError
+from informers import ApiError, NotFoundError, ObjectKey, RequestTimeout, ServiceUnavailableError
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
 from informers.rest.request import Request
-from pysedna.controller import Controller, CustomResource, Manager, Owns, TemporaryError, TerminalError, crd
-from pysedna.controller.children.retention import Retention, Stored
-from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller import Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
 from pysedna.controller.reconcile.request_pool import Task, one_by_one
-from pysedna.testing.convergence import states
+from pysedna.testing.convergence import outside, states, survey
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
 from pysedna.testing.convergence.scenario import Chapter, Fault, Run, Scenario, Violation
 from pysedna.testing.convergence.world import Record, SimulatedClock, World
@@ -34,6 +32,9 @@ _LAG_RECONCILES = 5  # of one key; a loop that ends when the cache catches up is
 _TICK = 0.001  # the duration of a reconcile
 _RECONCILES_PER_KEY = 200  # in one step; more than this is a loop
 _RECONCILES = 5000
+_MOVE_SECONDS = 1.0
+_MOVES = 500  # of the cluster in one step
+_START_COST = 10  # of a process, in reconciles
 
 
 def idle_manager(scenario: Scenario) -> Manager:
@@ -57,14 +58,27 @@ def with_watched_kinds(scenario: Scenario) -> Scenario:
     return replace(scenario, kinds=[*map(crd, classes), *pairs, *scenario.kinds])
 
 
-def play(scenario: Scenario, faults: Sequence[Fault] = (), *, shifted: bool = False, seed: int = 0) -> Run:
-    """Play the steps. If `shifted`, all times, uids, resource versions and generated names are different."""
+def play(
+    scenario: Scenario, faults: Sequence[Fault] = (), *, shifted: bool = False, used: bool = False, seed: int = 0
+) -> Run:
+    """Play the steps.
+
+    :param shifted: all times, uids, resource versions and generated names are different
+    :param used: the outside system has served the same steps before, and the deletion of their objects
+    """
     with time_machine.travel(_EPOCH + _SHIFT * shifted, tick=False) as traveller, ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
         random.seed(seed)
         if scenario.reset is not None:
             scenario.reset()
+        if used:
+            _Simulation(scenario, (), SimulatedClock(traveller.shift), shifted).play(then_delete=True)
+            traveller.move_to(_EPOCH)
         return _Simulation(scenario, faults, SimulatedClock(traveller.shift), shifted).play()
+
+
+class _Overtaken(Exception):
+    """The next step comes before the cluster is at rest."""
 
 
 class _Simulation:
@@ -72,33 +86,46 @@ class _Simulation:
         self._scenario = scenario
         self._clock = clock
         self._pause = 2.0 if shifted else 1.0  # before each step
-        self._world = World(scenario, clock)
+        external = states.snapshot([], scenario.external and scenario.external(), scenario.ignore)
+        self._run = Run(scenario, faults, external, [Chapter("Start")])
+        self._world = World(scenario, clock, self._run.chapters)
         self._store = self._world.server.store
         if shifted:
             self._world.shift_counters()
-        external = states.snapshot([], scenario.external and scenario.external(), scenario.ignore)
-        self._run = Run(faults, external, [Chapter("Start")])
-        self._step = self._writes = 0
+        self._step = self._writes = self._moves = 0
+        self._place = ""  # the last write or move
         self._alone = False  # whether the process dies after its next write, see `_run_wave`
         self._controller: Controller | None = None  # the one that is reconciling
         self._heading = ""  # of that reconcile, until there is something to tell about it
         self._late: list[tuple[int, Controller | None, Request]] = []  # with the step after which they arrive
-        self._down = False
+        self._audited: list[Record] = []  # the objects that have got the condition of another writer
+        self._down = self._may_overlap = self._is_calling = False
         self._process = self._start()
 
-    def play(self) -> Run:
+    def play(self, *, then_delete: bool = False) -> Run:
         random_state = random.getstate()
         try:
-            self._finish_step()
-            while self._step < len(self._scenario.steps):
-                self._step += 1
-                self._play_step()
+            with outside.intercepted(self._scenario.services, self._call):
+                self._finish_step()
+                while self._step < len(self._scenario.steps) and not self._has_seen_enough():
+                    self._step += 1
+                    self._play_step()
+                for record in self._primaries() if then_delete else ():
+                    with suppress(ApiError):
+                        self._world.client.resource(record.kind).delete(record.key)
+                    self._settle()
         except Violation as violation:
             self._run.violation = violation
         finally:
             self._process.close()
         self._run.used_random = random.getstate() != random_state
+        self._run.cost += sum(len(chapter.versions) for chapter in self._run.chapters)
         return self._run
+
+    def _has_seen_enough(self) -> bool:
+        run, chapter = self._run, self._run.chapters[-1]
+        is_over = bool(run.faults) and all(fault.step <= self._step for fault in run.faults) and not self._late
+        return chapter.is_restored or (is_over and chapter.state is not None and bool(self._scenario.name))
 
     def _tell(self, line: str) -> None:
         lines = self._run.chapters[-1].lines
@@ -107,11 +134,11 @@ class _Simulation:
             self._heading = ""
         lines.append(f"  {line}" if self._controller else line)
 
-    def _inject(self, name: str, target: object = "", *, extended: bool = False) -> bool:
+    def _inject(self, name: str, target: object = "", *, extended: bool = False, place: str = "") -> bool:
         """Note that a fault is possible now, and return whether it happens in this run."""
         fault = Fault(name, self._step, str(target), extended)
-        self._run.possible.append(fault)
-        happens = fault in self._run.faults and self._run.possible.count(fault) == 1
+        happens = fault in self._run.faults and fault not in self._run.possible
+        self._run.possible.setdefault(fault, place or (self._place if isinstance(target, int) else fault.target))
         if happens:
             self._tell(f"FAULT: {fault.describe()}")
         return happens
@@ -123,7 +150,7 @@ class _Simulation:
         name = getattr(step.func if isinstance(step, partial) else step, "__name__", type(step).__name__)
         chapter = Chapter(f"Step {self._step} ({f'{step} later' if isinstance(step, timedelta) else name})")
         self._run.chapters.append(chapter)
-        self._writes, reactions = 0, world.reactions
+        self._writes, self._moves, self._place, reactions = 0, 0, "", world.reactions
         extended = self._disconnect()
         self._clock.advance(self._pause)
         try:
@@ -136,19 +163,21 @@ class _Simulation:
             raise
         except BaseException as error:  # that of pytest.fail is not an Exception
             chapter.inputs.append("fail")
+            self._run.has_failed_step = True
             raise Violation(f"the step raised {describe_exception(error)}") from error
         chapter.lines += chapter.inputs
+        chapter.trace.update(chapter.inputs)
         if not extended:
-            self._finish_step()
+            with suppress(_Overtaken):
+                self._finish_step()
         elif self._down:
-            self._collect_garbage()
+            self._go_on_alone()
         else:
             self._work(_LAG_SECONDS)
         # A step that responds to the controller cannot overtake it. One that it refuses keeps the earlier children.
         if world.reactions > reactions or (self._process.errors and not self._run.faults):
-            self._run.possible = [
-                fault for fault in self._run.possible if not (fault.extended and fault.step == self._step - 1)
-            ]
+            for fault in [fault for fault in self._run.possible if fault.extended and fault.step == self._step - 1]:
+                del self._run.possible[fault]
 
     def _disconnect(self) -> bool:
         """Inject the faults that hide a step from the controller. Return whether they hide the next one too."""
@@ -165,9 +194,13 @@ class _Simulation:
 
     def _finish_step(self) -> None:
         if self._down:
-            self._collect_garbage()
             self._restart()
-        self._settle()
+        self._may_overlap = 0 < self._step < len(self._scenario.steps)
+        try:
+            self._settle()
+        finally:
+            self._may_overlap = False
+        self._check_foreign_conditions()
         if not self._process.errors:  # a controller that refuses a spec cannot restore what the one before asked for
             self._disturb_objects()
         while self._late and self._late[0][0] <= self._step:
@@ -176,11 +209,12 @@ class _Simulation:
             with suppress(ApiError):
                 self._send(request, controller)
             self._settle()
-        objects, external = [record.obj for record in self._world.records.values()], self._scenario.external
-        state = states.snapshot(objects, external and external(), self._scenario.ignore)
+        chapter, external = self._run.chapters[-1], self._scenario.external
+        state = states.snapshot(self._world.objects(), external and external(), self._scenario.ignore)
         self._check_errors()
         self._check_leftovers(state)
-        self._run.chapters[-1].state = state
+        chapter.state, chapter.errors = state, [*self._process.errors.values()]
+        survey.complete(chapter, self._world, self._scenario.ignore)
 
     def _disturb_objects(self) -> None:
         world = self._world
@@ -201,14 +235,52 @@ class _Simulation:
                 if self._inject("delete-child", title):
                     resource.delete(record.key)
                     self._settle()
-                if _is_updated(record) and (patch := record.edit()) and self._inject("edit-child", title):
+                if survey.is_updated(record) and (patch := record.edit()) and self._inject("edit-child", title):
                     self._tell(f"patch {title} with {patch}")
                     resource.patch(record.key, patch, field_manager="kubectl-edit")
                     self._settle()
+        if self._step and self._primaries() and not world.reactions and self._inject("restore"):
+            self._run.chapters[-1].is_restored = True
+            world.restore()
+            self._restart(waits=False)
+            self._settle()
+
+    # The cluster
 
     def _collect_garbage(self) -> None:
         for record in self._world.collect_garbage():
             self._tell(f"the cluster cleans up {states.title(record.obj)}")
+
+    def _move(self) -> bool:
+        """Let the cluster and the other controllers take one step. Return whether anything has changed."""
+        world, chapter, version = self._world, self._run.chapters[-1], self._store.version
+        moves = world.next_moves()
+        if moves and self._may_overlap and self._inject("overlap", self._moves + 1, extended=True, place=self._place):
+            raise _Overtaken
+        known = len(chapter.versions)
+        for move in moves:
+            world.make(move)
+        for other in self._scenario.others:
+            try:
+                other(world.client)
+            except Exception as error:
+                raise Violation(f"one of the other controllers raised {describe_exception(error)}") from error
+        if version == self._store.version:
+            return False
+        self._moves += 1
+        self._place = f"the cluster changes {', '.join(dict.fromkeys(map(states.title, chapter.versions[known:])))}"
+        self._tell(self._place)
+        chapter.trace.update(f"{verb} {states.title(obj)}" for verb, obj, _ in moves if verb in ("create", "delete"))
+        if self._moves > _MOVES:
+            raise Violation(f"nothing comes to rest: {self._place} again and again")
+        self._clock.advance(_MOVE_SECONDS)
+        return True
+
+    def _go_on_alone(self) -> None:
+        self._may_overlap = False
+        self._collect_garbage()
+        while self._move():
+            self._collect_garbage()
 
     def _recreate(self, record: Record) -> None:
         world, uid = self._world, record.metadata["uid"]
@@ -223,7 +295,7 @@ class _Simulation:
         self._settle()
 
     def _has_user_dependents(self, owner: Record) -> bool:
-        records = [record for record in self._world.records.values() if record.creator is None]
+        records = [record for record in self._world.records.values() if record.manifest and not record.creator]
         references = [reference for record in records for reference in record.metadata.get("ownerReferences") or ()]
         return any(reference["uid"] == owner.metadata["uid"] for reference in references)
 
@@ -239,10 +311,13 @@ class _Simulation:
     # The controller
 
     def _start(self) -> Process:
+        self._run.cost += _START_COST
         return Process(self._scenario, Connection(self._world.server, self._write), self._clock, self._run_wave)
 
-    def _restart(self) -> None:
+    def _restart(self, *, waits: bool = True) -> None:
         self._process.close()
+        if waits:
+            self._go_on_alone()
         self._tell("the controller starts afresh")
         self._clock.advance(1.0)
         self._process, self._down = self._start(), False
@@ -268,6 +343,8 @@ class _Simulation:
                     raise Violation(f"the controller does not come to rest: {controller.name} keeps reconciling {key}")
                 self._reconcile(controller, key)
             self._collect_garbage()  # after a reconcile, which may thus see the children of a deleted owner
+            if not work and version == self._store.version:
+                self._move()
             now = self._clock.now()
             if version != self._store.version:
                 version, changed = self._store.version, now
@@ -280,11 +357,14 @@ class _Simulation:
 
     def _reconcile(self, controller: Controller, key: ObjectKey) -> None:
         self._controller, self._heading = controller, f"{controller.name} reconciles {key}"
+        self._run.cost += 1
         before = self._process.errors.get((controller.name, key))
         with suppress(Crash):
             error = self._process.reconcile(controller, key)
             if error is not None and repr(error) != repr(before):
-                self._tell(f"raises {describe_exception(error)}  ({user_line(controller, error)})")
+                self._tell(f"raises {describe_exception(error)}  ({(line := user_line(controller, error))})")
+                if isinstance(error, AttributeError | LookupError | NameError | TypeError):
+                    self._run.slips.setdefault(line, describe_exception(error))
         self._controller, self._heading = None, ""
         self._clock.advance(_TICK)
         if self._process.connection.fatal is not None:
@@ -293,7 +373,7 @@ class _Simulation:
     def _run_wave(self, tasks: Sequence[Task]) -> None:
         """Send writes that production sends side by side. Any one of them may be the only one to arrive."""
         for number, task in enumerate(tasks[1:], start=self._writes + 2):
-            if self._inject("overtake", number):
+            if self._inject("overtake", number, place=f"{number - self._writes} after {self._place}"):
                 self._alone = True
                 try:
                     task()
@@ -302,12 +382,47 @@ class _Simulation:
                 raise Crash
         one_by_one(tasks)
 
+    def _announce(self, controller: Controller, write: str) -> int:
+        """Note a write of the reconcile, and return its number."""
+        self._writes += 1
+        self._place = f"{write}  ({user_line(controller)})"
+        self._run.chapters[-1].trace.add(self._place)
+        self._tell(f"write {self._writes}: {self._place}")
+        return self._writes
+
+    @contextmanager
+    def _call(self, name: str) -> Iterator[None]:
+        """Surround a call to an outside system, which counts as a write."""
+        connection = self._process.connection
+        if self._controller is None or self._is_calling:
+            yield
+            return
+        if connection.fatal is not None:
+            raise connection.fatal
+        number = self._announce(self._controller, f"call {name}")
+        if self._inject("refused", number):
+            raise ConnectionError(f"{name} is unavailable")
+        with self._calling():
+            yield
+        if self._inject("crash", number):
+            connection.fatal = Crash()
+            raise connection.fatal
+        if self._inject("lost-response", number):
+            raise TimeoutError(f"{name} did not respond")
+
+    @contextmanager
+    def _calling(self) -> Iterator[None]:
+        before, self._is_calling = self._is_calling, True
+        try:
+            yield
+        finally:
+            self._is_calling = before
+
     def _write(self, request: Request) -> bytes:
         if self._controller is None:  # a write of `setup`
             return self._world.server.call(request, None)
-        self._writes += 1
-        number, version, kind = self._writes, self._store.version, request.info.kind
-        self._tell(f"write {number}: {_describe(request)}  ({user_line(self._controller)})")
+        version, kind = self._store.version, request.info.kind
+        number = self._announce(self._controller, _describe(request))
         if self._inject("refused", number):
             raise ServiceUnavailableError("the server is shutting down")
         if self._inject("old-leader", number):  # its further requests would not pass the check of the lease
@@ -315,6 +430,12 @@ class _Simulation:
             raise Crash
         if request.name and b'resourceVersion"' in (request.body or b"") and self._inject("conflict", number):
             self._world.touch((request.info.api_version, kind), ObjectKey(request.namespace, request.name))
+        if request.subresource == "status" and self._inject("other-writer", number):
+            key = ObjectKey(request.namespace, request.name)
+            records = [each for each in self._world.records.values() if (each.obj["kind"], each.key) == (kind, key)]
+            for record in records:
+                self._world.set_foreign_condition(record, present=True)
+            self._audited += [record for record in records if record.has_foreign_condition]
         response = self._send(request, self._controller)
         if self._inject("crash", number) or self._alone:
             raise Crash
@@ -339,16 +460,27 @@ class _Simulation:
 
     def _check_invariant(self) -> None:
         try:
-            holds = self._scenario.invariant and self._scenario.invariant(self._world.client)
+            with self._calling():  # its calls to outside systems are not those of the controller
+                holds = self._scenario.invariant and self._scenario.invariant(self._world.client)
             if holds is not None and not holds:
                 raise Violation("the invariant does not hold")
         except Exception as error:
             raise Violation(f"the invariant does not hold: {describe_exception(error)}") from error
 
+    def _check_foreign_conditions(self) -> None:
+        """The other writer takes its condition back, so that the state can be compared."""
+        while self._audited:
+            record = self._audited.pop()
+            if record.metadata["uid"] in self._world.records:
+                if not record.has_foreign_condition:
+                    raise Violation(f"the condition of the other writer is missing from {states.title(record.obj)}")
+                self._world.set_foreign_condition(record, present=False)
+                self._settle()
+
     def _check_errors(self) -> None:
         for (name, key), error in self._process.errors.items():
             waits = isinstance(error, NotFoundError) and self._step < len(self._scenario.steps)
-            if not waits and not isinstance(error, TemporaryError | TerminalError):
+            if not waits and not isinstance(error, (TemporaryError, TerminalError, *self._scenario.tolerated)):
                 text = f"{name} keeps failing for {key} with {describe_exception(error)}"
                 raise Violation(f"the controller does not come to rest: {text}") from error
 
@@ -365,7 +497,7 @@ class _Simulation:
                 held = record.manifest.get("metadata", {}).get("finalizers")
                 if finalizers and finalizers != held and self._step == len(self._scenario.steps):
                     left.append(f"+ {states.title(record.obj)} with the finalizers {', '.join(finalizers)}")
-            elif record.creator and record.creator.kind in gone and not record.owned and not _is_kept(record):
+            elif record.creator and record.creator.kind in gone and not record.owned and not survey.outlives(record):
                 left.append(f"+ {states.title(record.obj)}")
         if gone and not remaining:
             left += states.difference(self._run.external, state[:1])
@@ -378,20 +510,3 @@ def _describe(request: Request) -> str:
     if request.verb == "create" and not request.key:
         target += f"/{json.loads(request.body or b'{}').get('metadata', {}).get('generateName', '')}*"
     return f"{request.verb} {f'the {request.subresource} of ' if request.subresource else ''}{target}"
-
-
-def _declaration(child: Record) -> Owns | None:
-    reconciler = child.creator and child.creator.reconciler
-    owns = reconciler.owns if isinstance(reconciler, ObjectReconciler) else ()
-    return next((owned for owned in owns if kind_of(owned.kind) == child.kind), None)
-
-
-def _is_updated(child: Record) -> bool:
-    """Whether the controller means to keep the child as it was written."""
-    return (owns := _declaration(child)) is None or owns.update
-
-
-def _is_kept(child: Record) -> bool:
-    """Whether the child is meant to outlive its owner."""
-    owns = _declaration(child)
-    return owns is not None and Stored(Object.from_dict(child.obj), owns).retention is Retention.KEEP

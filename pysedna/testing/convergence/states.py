@@ -10,13 +10,19 @@ import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
+from functools import reduce
+from operator import getitem
 from typing import Any
 from unittest.mock import ANY
 
 from informers.objects.views import Json
+from pysedna.controller.operator.status import CHILDREN_LEFT
 
 State = list[tuple[str, Any]]
 """Titles and contents, in the order of creation. Objects with generated names share a title."""
+
+Place = tuple[str, tuple[str | int, ...]]
+"""The title of an object, and a path in it."""
 
 EXTERNAL = "external"
 _TIME = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?")
@@ -84,10 +90,11 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
 
 
 def _is_cleared(item: object, path: str) -> bool:
-    """Whether this is a condition that is False and says no more, like a Pending that only some runs go through."""
+    """Whether this is a condition that only tells of the history, like a Pending that is False and says no more."""
     if not path.endswith(".status.conditions") or not isinstance(item, Mapping):
         return False
-    return item.get("status") == "False" and not item.get("reason") and not item.get("message")
+    is_empty = item.get("status") == "False" and not item.get("reason") and not item.get("message")
+    return is_empty or item.get("type") == CHILDREN_LEFT
 
 
 def _order(item: object) -> str:
@@ -106,20 +113,24 @@ def generalize(first: State, second: State) -> State:
 
 
 class _RandomKeys(dict[str, Any]):
-    """Equals every dict of the same size."""
+    """Equals a dict with the same values under any keys."""
 
     __hash__ = None
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, dict) and len(other) == len(self)
+        if not isinstance(other, dict) or len(other) != len(self):
+            return False
+        return all(pattern in other.values() for pattern in self.values())
 
 
 def _common(first: Any, second: Any) -> Any:
     if first == second:
         return first
     if isinstance(first, dict) and isinstance(second, dict):
-        if first.keys() != second.keys():
-            return _RandomKeys(first)
+        if isinstance(first, _RandomKeys) or first.keys() != second.keys():
+            others = iter([value for key, value in second.items() if key not in first])
+            pairs = {key: (value, second[key] if key in second else next(others, ...)) for key, value in first.items()}
+            return _RandomKeys({key: _common(*pair) for key, pair in pairs.items()})
         return {key: _common(first[key], second[key]) for key in first}
     if isinstance(first, list) and isinstance(second, list):
         if len(first) != len(second):
@@ -128,6 +139,32 @@ def _common(first: Any, second: Any) -> Any:
             return [ANY] * len(first)
         return [*map(_common, first, second)]
     return ANY
+
+
+def places_that_differ(first: State, second: State) -> set[Place]:
+    """Return where objects that both states have, and whose titles are unique, have different values."""
+
+    def paths(mine: Any, theirs: Any, path: tuple[str | int, ...]) -> Iterator[tuple[str | int, ...]]:
+        if isinstance(mine, dict) and isinstance(theirs, dict):
+            for key in mine.keys() & theirs.keys():
+                yield from paths(mine[key], theirs[key], (*path, key))
+        elif isinstance(mine, list) and isinstance(theirs, list):
+            for index, pair in enumerate(zip(mine, theirs, strict=False)):
+                yield from paths(*pair, (*path, index))
+        elif mine != theirs:
+            yield path
+
+    others = dict(second)
+    named = [(name, content) for name, content in first if name in others and not name.endswith("*")]
+    return {(name, path) for name, content in named for path in paths(content, others[name], ())}
+
+
+def value_at(obj: Any, path: Sequence[str | int]) -> Any:
+    """Return the value at a path; None if there is none."""
+    try:
+        return reduce(getitem, path, obj)
+    except (LookupError, TypeError):
+        return None
 
 
 def difference(expected: State, actual: State) -> list[str]:

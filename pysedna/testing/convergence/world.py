@@ -1,16 +1,18 @@
-"""The cluster of one run: an API server, its garbage collector, the time, and a record of who made each object."""
+"""The cluster of one run: an API server, its controllers, the time, and a record of who made each object."""
 
 from __future__ import annotations
 
 import asyncio
 import json
 import threading
-from collections.abc import Callable, Iterator
+import time
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from informers import ApiError, ObjectKey
-from informers.kinds import JOB, NAMESPACE
+from informers.kinds import JOB, NAMESPACE, POD
+from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
 from pysedna.apiserver.builtin.kinds import BUILT_IN
 from pysedna.apiserver.garbage.collector import GarbageCollector
@@ -18,12 +20,15 @@ from pysedna.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.apiserver.store import Event
 from pysedna.controller import Controller
 from pysedna.controller.children.marks import OWNER_UID
-from pysedna.testing.convergence.scenario import Scenario
+from pysedna.testing.convergence import workloads
+from pysedna.testing.convergence.scenario import Chapter, Scenario
 from pysedna.testing.convergence.states import title
 from pysedna.testing.fake_client import FakeClient, backend_of
 from workqueue.testing import FakeClock
 
 _SERVER_FIELDS = ("uid", "resourceVersion", "generation", "creationTimestamp", "managedFields")
+_NOT_RESTORED = ("Namespace", "CustomResourceDefinition", "Event")
+_FOREIGN = {"type": "example.com/Audited", "status": "True", "reason": "Audited", "message": "by another controller"}
 
 
 class SimulatedClock(FakeClock):
@@ -79,6 +84,17 @@ class Record:
         """Namespace and name."""
         return ObjectKey(self.metadata.get("namespace", ""), self.metadata["name"])
 
+    @property
+    def conditions(self) -> list[Json]:
+        """Those of the status."""
+        conditions = self.obj.get("status", {}).get("conditions")
+        return [each for each in conditions if isinstance(each, dict)] if isinstance(conditions, list) else []
+
+    @property
+    def has_foreign_condition(self) -> bool:
+        """See `World.set_foreign_condition`."""
+        return any(each.get("type") == _FOREIGN["type"] for each in self.conditions)
+
     def edit(self) -> Json | None:
         """Return a patch of a field that the controller has set and that a real server lets others change."""
         section = "data" if self.kind == ("v1", "ConfigMap") else "spec"
@@ -93,7 +109,9 @@ class Record:
 class World:
     """Everything that survives a crash of the controller."""
 
-    def __init__(self, scenario: Scenario, clock: SimulatedClock) -> None:
+    def __init__(self, scenario: Scenario, clock: SimulatedClock, chapters: Sequence[Chapter]) -> None:
+        self._scenario, self._chapters = scenario, chapters
+        self._read_at_start: dict[str, dict[str, object]] = {}  # by the uid of a pod, see `_configuration`
         self.client = FakeClient(*scenario.objects, kinds=scenario.kinds, clock=clock)
         self.server = backend_of(self.client)
         self.records: dict[str, Record] = {}
@@ -105,6 +123,7 @@ class World:
         self.writer: tuple[Controller | None, bytes] = (None, b"")
         """The controller whose request is being served, and its body."""
         self._inputs: list[str] | None = None
+        self._collected_at: int | None = None
         graph = ObjectGraph(self.server.registry)
         self._collector = GarbageCollector(self.client, graph, clock)
         self.server.listeners += [graph.on_commit, self._on_commit]
@@ -128,10 +147,13 @@ class World:
         metadata = obj["metadata"]
         record = self.records.setdefault(metadata["uid"], Record({}, creator, False, {}, body))
         old, record.obj = record.obj, obj
+        self._chapters[-1].versions.append(obj)
+        deleted = event.type == "DELETED" or "deletionTimestamp" in metadata
+        if deleted and creator and "deletionTimestamp" not in old.get("metadata", ()):
+            self._chapters[-1].deleted.append(title(obj))
         record.repeatable &= record.kind != NAMESPACE
         record.owned |= bool(metadata.get("ownerReferences"))
         if self._inputs is not None:
-            deleted = event.type == "DELETED" or "deletionTimestamp" in metadata
             self._inputs.append(f"{'delete' if deleted else 'change' if old else 'create'} {title(obj)}")
             self.reactions += bool(record.creator or (old and old.get("status") != obj.get("status")))
             self.reactions += "orphan" in (metadata.get("finalizers") or ())  # it keeps what has been made so far
@@ -142,18 +164,15 @@ class World:
                     record.applier = entry["manager"]
         if event.type == "DELETED":
             del self.records[metadata["uid"]]
-            if record.creator is None:
+            if record.creator is None and record.manifest:
                 self.deleted_kinds.add(record.kind)
 
     def collect_garbage(self) -> list[Record]:
-        """Run the garbage collector, and finish the deletion of pods and namespaces. Return what is gone."""
-        version, before = None, dict(self.records)
-        while version != self.server.store.version:
-            version = self.server.store.version
+        """Run the garbage collector, and finish the deletion of namespaces. Return what is gone."""
+        before = dict(self.records)
+        while self._collected_at != self.server.store.version:
+            self._collected_at = self.server.store.version
             self._collector.step()
-            for record in [*self.records.values()]:
-                if record.metadata.get("deletionGracePeriodSeconds"):
-                    self.client.resource(record.kind).delete(record.key, grace_period=0)
             for record in [*self.records.values()]:
                 if record.kind == NAMESPACE and "deletionTimestamp" in record.metadata:
                     self._empty(record)
@@ -166,6 +185,78 @@ class World:
                 self.client.resource(record.kind).delete(record.key, propagation="Background")
         if not content and namespace.obj.get("spec", {}).get("finalizers"):
             self.client.resource(NAMESPACE).replace(namespace.obj | {"spec": {}}, subresource="finalize")
+
+    def objects(self) -> list[Json]:
+        """Return all objects, in the order of creation."""
+        return [record.obj for record in self.records.values()]
+
+    def next_moves(self) -> list[workloads.Move]:
+        """Return what the cluster is about to do."""
+        objects = self.objects()
+        moves = workloads.moves(objects, rfc3339(time.time())) if self._scenario.workloads else ()
+        return [*workloads.terminations(objects), *moves]
+
+    def make(self, move: workloads.Move) -> None:
+        """Send the request of a move. If the server refuses it, the workload stays as it is."""
+        verb, obj, fields = move
+        metadata, resource = obj["metadata"], self.client.resource(obj["apiVersion"], obj["kind"])
+        key = ObjectKey(metadata.get("namespace", ""), metadata.get("name", ""))
+        with suppress(ApiError):
+            if verb == "create":
+                resource.create(obj)
+            elif verb == "patch":
+                resource.patch(key, fields or {})
+            elif verb == "bind":
+                binding = {"apiVersion": "v1", "kind": "Binding", "target": {"name": workloads.NODE}}
+                resource.create(binding | {"metadata": key._asdict()}, subresource="binding")
+            elif verb == "report":
+                patch = dict.fromkeys(obj.get("status", ())) | (fields or {})
+                resource.patch(key, {"status": patch}, subresource="status")
+                if obj["kind"] == "Pod":
+                    self._read_at_start.setdefault(metadata["uid"], self._configuration(obj))
+            else:
+                resource.delete(key, grace_period=0 if verb == "remove" else None)
+
+    def _configuration(self, pod: Json) -> dict[str, object]:
+        """Return the content of the ConfigMaps and Secrets that a pod uses, by their titles."""
+        used = {f"{kind}/{pod['metadata']['namespace']}/{name}" for kind, name in workloads.sources(pod["spec"])}
+        return {title(obj): obj.get("data") for obj in self.objects() if used and title(obj) in used}
+
+    def stale_pods(self) -> Iterator[tuple[str, str]]:
+        """Yield the titles of running pods, each with that of a ConfigMap or Secret that has changed since."""
+        for uid, record in self.records.items():
+            if (read := self._read_at_start.get(uid)) and not workloads.has_finished(record.obj):
+                for name, content in self._configuration(record.obj).items():
+                    if read.get(name, content) != content:
+                        yield title(record.obj), name
+
+    def restore(self) -> None:
+        """Replace the objects by what a backup has of them. The pods of workloads are not in it."""
+        backup = [replace(record) for record in self.records.values() if record.obj["kind"] not in _NOT_RESTORED]
+        deleted_kinds = set(self.deleted_kinds)
+        for record in backup:
+            resource = self.client.resource(record.kind)
+            if record.metadata.get("finalizers"):
+                resource.patch(record.key, {"metadata": {"finalizers": None}})
+            if record.metadata["uid"] in self.records:
+                resource.delete(record.key, grace_period=0, propagation="Background")
+        self.deleted_kinds = deleted_kinds
+        for record in backup:
+            if "deletionTimestamp" not in record.metadata and (record.kind != POD or record.creator or record.manifest):
+                metadata = _without(record.metadata, "ownerReferences", *_SERVER_FIELDS)
+                manifest = _without(record.obj, "status") | {"metadata": metadata}
+                if record.kind == JOB:  # the server has derived its selector from its uid
+                    manifest["spec"] = json.loads(record.request).get("spec") or record.manifest["spec"]
+                uid = self.client.resource(record.kind).create(manifest).uid
+                self.records[uid] = replace(record, obj=self.records[uid].obj)
+
+    def set_foreign_condition(self, record: Record, *, present: bool) -> None:
+        """Add or remove the condition of another controller, if the schema has room for it."""
+        conditions = [each for each in record.conditions if each.get("type") != _FOREIGN["type"]]
+        conditions += [_FOREIGN | {"lastTransitionTime": rfc3339(time.time())}] * present
+        with suppress(ApiError):
+            patch = {"status": {"conditions": conditions or None}}
+            self.client.resource(record.kind).patch(record.key, patch, subresource="status", field_manager="other")
 
     def shift_counters(self) -> None:
         """Use up a uid, a generated name and some resource versions."""
@@ -181,7 +272,7 @@ class World:
 
     def create_again(self, record: Record) -> None:
         """Create a deleted object as the user had written it."""
-        metadata = {name: value for name, value in record.manifest["metadata"].items() if name not in _SERVER_FIELDS}
+        metadata = _without(record.manifest["metadata"], *_SERVER_FIELDS)
         resource, manifest = self.client.resource(record.kind), record.manifest | {"metadata": metadata}
         with self.as_user([]):
             if record.applier:  # or its next apply would conflict
@@ -195,10 +286,14 @@ class World:
             record
             for record in self.records.values()
             if record.creator and not record.manifest and "deletionTimestamp" not in record.metadata
-            if not (record.kind == JOB and record.obj.get("status", {}).get("succeeded"))  # it does not run again
+            if not workloads.has_finished(record.obj)  # it does not run again
             if record.metadata.get("ownerReferences")
             or record.metadata.get("annotations", {}).get(OWNER_UID) in self.records
         ]
+
+
+def _without(fields: Json, *names: str) -> Json:
+    return {name: value for name, value in fields.items() if name not in names}
 
 
 def _with_changes(base: Json, old: Json, new: Json) -> Json:

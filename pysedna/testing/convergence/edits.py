@@ -1,0 +1,168 @@
+"""The fields of an example object, and other values for each. Pure.
+
+The values are plain and close to those of the example: arbitrary ones mostly test how a controller refuses nonsense.
+Where there is no schema, the example stands in for it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+from informers.objects.views import Json
+from pysedna.apiserver.registry.schema import PRESERVE, StructuralSchema
+
+ABSENT: Any = ...
+TEXTS = ("alpha", "1", "1.0.0", "10s", "1Gi", "https://example.com", "0 0 * * *", "2026-01-01T00:00:00Z")
+_NOT_EDITED = ("apiVersion", "kind", "metadata", "status")
+_DEPTH = 3  # levels of fields that the example does not have
+_TRIES = 3
+_TYPES = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array", dict: "object"}
+
+Path = tuple[str | int, ...]
+
+
+class Field(NamedTuple):
+    """A place in an object. `missing` counts the levels of its path that the object lacks."""
+
+    path: Path
+    schema: Json
+    value: Any
+    optional: bool
+    missing: int
+
+    @property
+    def name(self) -> str:
+        """The path, such as "spec.ports.0.name"."""
+        return re.sub(r"\s", "_", ".".join(map(str, self.path)))
+
+    @property
+    def current(self) -> Any:
+        """The value or else the default; None if there is neither."""
+        return self.schema.get("default") if self.value is ABSENT else self.value
+
+
+def fields(obj: Json, schema: Json) -> Iterator[Field]:
+    """Yield the fields of the spec and its like: those that `obj` has or could have, and then the deeper ones."""
+    roots = [field for field in _parts(Field((), schema, obj, False, 0)) if field.path[0] not in _NOT_EDITED]
+    queues: list[deque[Field]] = [deque(roots), *(deque() for _ in range(_DEPTH))]
+    for queue in queues:
+        while queue:
+            field = queue.popleft()
+            parts = [*_parts(field)]
+            if len(field.path) > 1 or not parts:
+                yield field
+            for part in parts:
+                if part.missing <= _DEPTH:
+                    queues[part.missing].append(part)
+
+
+def _parts(field: Field) -> Iterator[Field]:
+    path, schema, value, _, missing = field
+    if isinstance(value, list) and value:
+        yield Field((*path, 0), schema.get("items", {}), value[0], False, missing)
+    elif "properties" in schema.get("items", ()):
+        yield from _parts(Field((*path, 0), schema["items"], ABSENT, False, max(missing, 1)))
+    known, present = schema.get("properties", {}), value if isinstance(value, dict) else {}
+    for name in known or (() if "additionalProperties" in schema else present):
+        optional = name in known and name not in schema.get("required", ())
+        yield Field(
+            (*path, name), known.get(name, {}), present.get(name, ABSENT), optional, missing + (name not in present)
+        )
+
+
+def changes(field: Field, texts: Sequence[str] = ()) -> list[list[Any]]:
+    """Return the ways to change a field. Each is a list of values, of which the first that is accepted will do.
+
+    :param texts: the only strings to use for new values
+    """
+    ways = _changes(field.schema, field.current, field.name, texts)
+    removal = [[ABSENT]] if field.optional and field.value not in (ABSENT, field.schema.get("default", ABSENT)) else []
+    return [way[:_TRIES] for way in ways if way] + removal
+
+
+def _changes(schema: Json, value: Any, name: str, texts: Sequence[str]) -> list[list[Any]]:
+    if "enum" in schema:
+        return [[each] for each in schema["enum"] if each not in (value, None)]
+    if value in (None, [], {}):
+        return [[each for each in _samples(schema, name, texts) if each != value]]
+    if isinstance(value, bool):
+        return [[not value]]
+    if isinstance(value, int | float):
+        lowest = schema.get("minimum", 1 if value > 0 else 0)  # 0 is often nonsense, unless the schema names it
+        nearby = dict.fromkeys([value + 1, value - 1, *([0] if lowest == 0 else [])])
+        return [_valid(schema, [each]) for each in nearby if each != value and each >= min(lowest, value)]
+    if isinstance(value, str):
+        return [_valid(schema, [each for each in texts or (_next_text(value), *TEXTS) if each != value])]
+    if isinstance(value, list):
+        items = schema.get("items") or {"type": _TYPES.get(type(value[0]))}
+        others = [*_siblings(value[-1]), *_samples(items, name, texts)]
+        return [[[*value, each] for each in others if each not in value], [value[:-1]]]
+    if isinstance(items := schema.get("additionalProperties"), dict):
+        key, *rest = value
+        added = [value | each for each in _samples(schema, name, texts, taken=[*value])]
+        changed = [[value | {key: each} for each in way] for way in _changes(items, value[key], name, texts)[:1]]
+        return [added, *changed, [{other: value[other] for other in rest}]]
+    return []
+
+
+def _next_text(text: str) -> str:
+    """Return "shop:2" for "shop:1", and "2Gi" for "1Gi"."""
+    raised, count = re.subn(r"\d+(?=\D*$)", lambda number: str(int(number[0]) + 1), text)
+    return raised if count else f"{text}2"
+
+
+def _siblings(item: Any) -> Iterator[Any]:
+    if isinstance(item, dict) and isinstance(item.get("name"), str):
+        yield item | {"name": _next_text(item["name"])}
+
+
+def _samples(schema: Json, name: str, texts: Sequence[str] = (), taken: Sequence[str] = ()) -> list[Any]:
+    """Return a few small values. `taken` are keys that a map has already."""
+    if "enum" in schema:
+        return [each for each in schema["enum"] if each is not None]
+    if "properties" in schema:
+        required = {key: _samples(schema["properties"].get(key, {}), key, texts) for key in schema.get("required", ())}
+        return [{key: values[0] for key, values in required.items()}] if all(required.values()) else []
+    if isinstance(items := {"type": "string"} if schema.get(PRESERVE) else schema.get("additionalProperties"), dict):
+        is_resource = name.endswith(("requests", "limits", "resources"))
+        keys = [key for key in (("memory", "cpu") if is_resource else ("team", "tier")) if key not in taken]
+        values = _samples(items, name, texts or (("1", "1Gi") if is_resource else ()))
+        return [{key: value} for key in keys[:1] for value in values]
+    match "string" if schema.get("x-kubernetes-int-or-string") else schema.get("type"):
+        case "array":
+            return [[item] for item in _samples(schema.get("items", {}), name, texts)]
+        case "boolean":
+            return [True, False]
+        case "integer" | "number":
+            return _valid(schema, [2, 1, *(schema[limit] for limit in ("minimum", "maximum") if limit in schema)])
+        case "string":
+            return _valid(schema, texts or TEXTS)
+    return []
+
+
+def _valid(schema: Json, values: Sequence[Any]) -> list[Any]:
+    check = StructuralSchema({"type": "object", "properties": {"value": schema}})
+    return [value for value in values if not check.problems({"value": value})]
+
+
+def put(obj: Any, schema: Json, path: Path, value: Any) -> Any:
+    """Return a copy of `obj` with `value` at `path`. Objects on the way are made with their required fields."""
+    if not path:
+        return value
+    key = path[0]
+    if isinstance(key, int):
+        first, *rest = obj if obj not in (ABSENT, None, []) else [ABSENT]
+        return [put(first, schema.get("items", {}), path[1:], value), *rest]
+    parent = obj if isinstance(obj, dict) else next(iter(_samples(schema, "")), {})
+    result = parent | {key: put(parent.get(key, ABSENT), schema.get("properties", {}).get(key, {}), path[1:], value)}
+    return {name: item for name, item in result.items() if item is not ABSENT}
+
+
+def texts_in(value: Any) -> set[str]:
+    """Return all strings among the values."""
+    if isinstance(value, dict | list):
+        return set().union(*map(texts_in, value.values() if isinstance(value, dict) else value))
+    return {value} if isinstance(value, str) else set()

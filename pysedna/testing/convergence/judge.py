@@ -1,0 +1,130 @@
+"""Compares a run with one without faults, and writes the report. Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from itertools import groupby, pairwise
+from typing import NamedTuple
+
+from pysedna.testing.convergence import states
+from pysedna.testing.convergence.scenario import Chapter, Run
+
+_CONTEXT = 8  # lines of a story around a fault, and at both ends of a step
+_DISTURBANCES = ("recreate", "delete-child", "edit-child")  # a controller may have to replace things after these
+
+
+class Problem(NamedTuple):
+    """What is wrong after a step. The text follows the word "Now"."""
+
+    step: int
+    text: str
+
+
+def problem_of(run: Run, reference: Run, random: Collection[states.Place] = ()) -> Problem | None:
+    """Return the first way in which `run` is worse than `reference`. `random` has the places of generated values."""
+    names = {fault.name for fault in run.faults}
+    has_other_history = any(fault.extended or fault.name == "recreate" for fault in run.faults)
+    for step, (chapter, expected) in enumerate(zip(run.chapters, reference.chapters, strict=False)):
+        if step and run.chapters[step - 1].state is None and chapter.inputs != expected.inputs:
+            return None  # the step depends on work that the fault has put off, so this is another scenario
+        if chapter.state is None or expected.state is None:
+            continue
+        if chapter.is_restored:
+            lines = _lost_in_restore(expected, chapter)
+        elif has_other_history:
+            lines = difference(expected, chapter, expected.kept | chapter.kept)
+        else:
+            lines = states.difference(expected.state, chapter.state)
+        if lines:
+            return Problem(step, "\n".join(["the state differs (- without faults, + in this run):", *lines]))
+        if run.faults and names.isdisjoint(_DISTURBANCES) and (damage := _damage(run, reference, step, random)):
+            return Problem(step, damage)
+    return None if run.violation is None else Problem(len(run.chapters) - 1, str(run.violation))
+
+
+def difference(expected: Chapter, actual: Chapter, optional: Collection[str]) -> list[str]:
+    """Return the diff of the states after two histories. Objects among `optional` count only if both have them."""
+    first, second = expected.state or [], actual.state or []
+    both = dict(first).keys() & dict(second).keys()
+    once = expected.written_once | actual.written_once
+
+    def comparable(state: states.State) -> states.State:
+        entries = [(name, content) for name, content in state if name in both or name not in optional]
+        return [(name, None if name in once else content) for name, content in entries]
+
+    return states.difference(comparable(first), comparable(second))
+
+
+def _lost_in_restore(expected: Chapter, actual: Chapter) -> list[str]:
+    """A restore changes uids, references and whatever follows from them, so only existence and readiness count."""
+    gone = sorted(dict(expected.state or ()).keys() - dict(actual.state or ()).keys() - expected.kept)
+    unready = [name for name in actual.unready if name in expected.ready]
+    return [f"- {name}" for name in gone] + [f"+ {name} is not ready: {actual.unready[name]}" for name in unready]
+
+
+def _damage(run: Run, reference: Run, step: int, random: Collection[states.Place]) -> str | None:
+    mine, theirs = run.chapters[: step + 1], reference.chapters[: step + 1]
+    present, usual = dict(theirs[-1].state or ()), _deletions(theirs)
+    for name in _deletions(mine) - usual:
+        may_repeat = name in usual and name.startswith(("Pod/", "Job/"))  # a rollout may replace them twice
+        if name in present and not may_repeat:
+            return f"{name} has been deleted, which the run without faults does not do. It is back, but not its data"
+    if mine[-1].is_restored and run.scenario.external is not None:
+        return None  # the values may be ids that follow from the uid
+    random = [(name, path) for name, path in random if name in present]
+    for name, path in _overwritten(mine, random) - _overwritten(theirs, random):
+        return f"the generated value {'.'.join(map(str, path))} of {name} has changed, which it does not without faults"
+    return None
+
+
+def _deletions(chapters: Sequence[Chapter]) -> Counter[str]:
+    return Counter(name for chapter in chapters for name in chapter.deleted)
+
+
+def _overwritten(chapters: Sequence[Chapter], places: Collection[states.Place]) -> Counter[states.Place]:
+    counts: Counter[states.Place] = Counter()
+    for name, path in places:
+        versions = [obj for chapter in chapters for obj in chapter.versions if states.title(obj) == name]
+        latest = [obj for obj in versions if obj["metadata"]["uid"] == versions[-1]["metadata"]["uid"]]
+        values = [value for obj in latest if (value := states.value_at(obj, path)) is not None]
+        counts[name, path] = sum(before != after for before, after in pairwise(values))
+    return counts
+
+
+def report(run: Run, problem: Problem, advice: str = "") -> AssertionError:
+    """Return the failure, which tells the story of `run`. By default, `advice` names what to skip."""
+    causes = " and ".join(f"{fault.describe()} (step {fault.step})" for fault in run.faults)
+    lines = [f"no convergence if {causes}" if causes else "no convergence, even without faults", ""]
+    first = min((fault.step for fault in run.faults), default=problem.step)
+    for number, chapter in enumerate(run.chapters[: problem.step + 1]):
+        story = chapter.inputs if number < first else chapter.lines
+        if number or story:
+            lines += [chapter.title, *(f"  {line}" for line in _abridge(story))]
+    replay = " ".join(filter(None, [run.scenario.name, *map(str, run.faults)]))
+    lines += ["", f"Now {problem.text}", "", f'To debug this run, pass replay="{replay}" and set a breakpoint.']
+    if advice := advice or _advice(run):
+        lines.append(advice)
+    failure = AssertionError("\n".join(lines))
+    failure.__cause__ = run.violation and run.violation.__cause__
+    return failure
+
+
+def _advice(run: Run) -> str:
+    if run.faults:
+        name, _, target, extended = run.faults[0]
+        pattern = (
+            f"{name}:*:{target}" if name in _DISTURBANCES else f"{name}:*+" if extended and name != "overlap" else name
+        )
+    elif run.scenario.name.startswith("edit:"):
+        pattern = run.scenario.name.rpartition(":")[0]
+    else:
+        return ""
+    return f'If the result is harmless, pass skip=["{pattern}"], or name the kind or field in ignore.'
+
+
+def _abridge(lines: Sequence[str]) -> Iterator[str]:
+    marks = [0, len(lines) - 1, *(number for number, line in enumerate(lines) if "FAULT: " in line)]
+    for near, group in groupby(range(len(lines)), lambda number: any(abs(number - mark) <= _CONTEXT for mark in marks)):
+        part = [lines[number] for number in group]
+        yield from part if near or len(part) == 1 else [f"... {len(part)} more lines"]

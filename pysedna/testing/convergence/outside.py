@@ -1,0 +1,43 @@
+"""Intercepts the calls of a controller to systems outside the cluster, so that they can fail."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from typing import Any
+from unittest import mock
+
+Around = Callable[[str], AbstractContextManager[None]]
+
+
+def methods(service: object) -> list[str]:
+    """Return the public methods of an object, or the functions that a module defines."""
+    names = [name for name in dir(service) if not name.startswith("_")]
+    found = [name for name in names if inspect.isfunction(inspect.getattr_static(service, name, None))]
+    if inspect.ismodule(service):
+        return [name for name in found if getattr(service, name).__module__ == service.__name__]
+    return found
+
+
+@contextmanager
+def intercepted(services: Sequence[object], around: Around) -> Iterator[None]:
+    """Run each call of a method of `services` within ``around(name)``."""
+    with ExitStack() as stack:
+        for service in services:
+            for name in methods(service):
+                stack.enter_context(mock.patch.object(service, name, _wrap(getattr(service, name), around)))
+        yield
+
+
+def _wrap(function: Callable[..., Any], around: Around) -> Callable[..., Any]:
+    def call(*args: Any, **kwargs: Any) -> Any:
+        with around(function.__qualname__):
+            return function(*args, **kwargs)
+
+    async def call_async(*args: Any, **kwargs: Any) -> Any:
+        with around(function.__qualname__):
+            return await function(*args, **kwargs)
+
+    return functools.wraps(function)(call_async if inspect.iscoroutinefunction(function) else call)

@@ -1,0 +1,184 @@
+"""`Search`: plays and judges the runs of one call, within its budget, and notes what they have covered."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
+from fnmatch import fnmatchcase
+from typing import Any
+
+from pysedna.testing.convergence import states
+from pysedna.testing.convergence.coverage import Coverage
+from pysedna.testing.convergence.judge import problem_of, report
+from pysedna.testing.convergence.scenario import FAULTS, Fault, Run, Scenario
+from pysedna.testing.convergence.simulation import play
+
+_COMBINED_FAULTS = 4
+_RANDOM_RUNS = 12  # without faults, so that even a choice between two values is seen to vary
+
+
+class Reference:
+    """A run without faults. Once it is calibrated, its states have wildcards for the values that vary by chance."""
+
+    def __init__(self, run: Run) -> None:
+        self.run = run
+        self.is_calibrated = False
+        self.random: set[states.Place] = set()
+        """Where the values are that are generated, and do not follow from a time or a uid."""
+
+
+class Search:
+    """All methods that judge raise AssertionError. `budget` is in the unit of `Run.cost`.
+
+    :param replayed: the name of the scenario and the faults of the one run that may log
+    """
+
+    def __init__(self, skip: Collection[str], budget: float, replayed: tuple[str, Sequence[Fault]] | None) -> None:
+        self.has_replayed = False
+        self._replayed = replayed
+        self.coverage = Coverage()
+        self.budget, self.spent = budget, 0
+        self.warnings: dict[str, str] = {}
+        """By subject."""
+        self.references: list[Reference] = []
+        self._skip = skip
+
+    def skips(self, name: str) -> bool:
+        """Whether `skip` has a pattern for a check, fault or edit, or for the start of its name."""
+        return any(fnmatchcase(name, text + rest) for text in self._skip for rest in ("", ":*", ".*"))
+
+    def play(self, scenario: Scenario, faults: Sequence[Fault] = (), **options: Any) -> Run:
+        """Play a run, and pay for it."""
+        is_replay = not options and self._replayed == (scenario.name, [*faults])
+        self.has_replayed |= is_replay
+        with nullcontext() if is_replay else _without_logging():
+            run = play(scenario, faults, **options)
+        self.coverage.runs += 1
+        self.spent += run.cost
+        for line, error in () if scenario.tolerated or self.skips("slip") else run.slips.items():
+            advice = 'A later attempt succeeded. If that is intended, pass skip=["slip"].'
+            self.warnings.setdefault(line, f"a reconcile raised {error} ({line}). {advice}")
+        return run
+
+    def accept(self, run: Run) -> Reference:
+        """Judge a run without faults by itself, and return it as a reference."""
+        if problem := problem_of(run, run):
+            raise report(run, problem)
+        self.references.append(reference := Reference(run))
+        return reference
+
+    def calibrate(self, reference: Reference) -> None:
+        """Find out by experiment what may differ between runs."""
+        if reference.is_calibrated:
+            return
+        reference.is_calibrated = True
+        run, scenario = reference.run, reference.run.scenario
+        original = [chapter.state or [] for chapter in run.chapters]
+        for seed in range(_RANDOM_RUNS if run.used_random else 1):
+            second = self.play(scenario, shifted=True, seed=seed + 1)
+            if second.external != run.external:
+                raise ValueError(
+                    "the outside system keeps its state from one run to the next: pass a function as reset"
+                )
+            _generalize(run, second)
+        if any(
+            states.places_that_differ(state, chapter.state or [])
+            for state, chapter in zip(original, second.chapters, strict=True)
+        ):
+            for state, chapter in zip(original, self.play(scenario, seed=1).chapters, strict=False):
+                reference.random |= states.places_that_differ(state, chapter.state or [])
+        if scenario.external is not None and (used := self.play(scenario, used=True)).external == run.external:
+            _generalize(run, used)
+
+    def judge(self, run: Run, reference: Reference) -> AssertionError | None:
+        """Return the failure of a run with faults, if it has one."""
+        self.calibrate(reference)
+        self.coverage.faults.update(fault.name for fault in run.faults[:1])
+        problem = problem_of(run, reference.run, reference.random)
+        return problem and report(run, problem)
+
+    def inject_faults(self, references: Sequence[Reference], *, repeats: bool) -> None:
+        """Play each fault by itself. `repeats` includes those that an earlier step with the same writes has had."""
+        plan = [(reference, fault) for rank, reference, fault in self._ranked(references) if repeats or rank < math.inf]
+        for number, (reference, fault) in enumerate(plan):
+            if self.spent >= self.budget:
+                self.coverage.faults_left_out = len(plan) - number
+                return
+            if failure := self.judge(self.play(reference.run.scenario, [fault]), reference):
+                raise failure
+
+    def _ranked(self, references: Sequence[Reference]) -> list[tuple[float, Reference, Fault]]:
+        """Each place gets a fault before any gets a second one among other writes. A mere repeat has no finite rank."""
+        contexts: defaultdict[object, set[object]] = defaultdict(set)
+        ranked = []
+        for reference in references:
+            traces = [frozenset(chapter.trace) for chapter in reference.run.chapters]
+            for fault in self._faults(reference):
+                place, is_late = reference.run.possible[fault], fault.name == "old-leader"
+                context = tuple(traces[fault.step : fault.step + 1 + (fault.extended or is_late)])
+                known = contexts[fault.name, fault.extended, place]
+                is_dangerous = is_late and place.startswith("delete ")
+                ranked.append((math.inf if context in known else 0 if is_dangerous else len(known), reference, fault))
+                known.add(context)
+        return sorted(ranked, key=lambda entry: entry[0])
+
+    def _faults(self, reference: Reference) -> list[Fault]:
+        run = reference.run
+        faults = [fault for fault in run.possible if not self.skips(str(fault)) and _has_effect(fault, run)]
+        return sorted(faults, key=lambda fault: ([*FAULTS].index(fault.name), fault.extended))
+
+    def combine_faults(self, references: Sequence[Reference], examples: int) -> None:
+        """Let Hypothesis look for a minimal combination of faults that fails."""
+        from hypothesis import find, settings, strategies
+        from hypothesis.errors import NoSuchExample
+
+        def attempt(choice: tuple[Reference, list[Fault]]) -> AssertionError | None:
+            reference, faults = choice
+            return self.judge(self.play(reference.run.scenario, faults), reference)
+
+        choices = [
+            strategies.tuples(
+                strategies.just(reference),
+                strategies.lists(strategies.sampled_from(faults), min_size=2, max_size=_COMBINED_FAULTS),
+            )
+            for reference in references
+            if (faults := self._faults(reference))
+        ]
+        options = settings(max_examples=examples, deadline=None, database=None, derandomize=True)
+        try:
+            failure = choices and attempt(
+                find(strategies.one_of(choices), lambda each: bool(attempt(each)), settings=options)
+            )
+        except NoSuchExample:
+            return
+        if failure:
+            raise failure
+
+
+def _has_effect(fault: Fault, run: Run) -> bool:
+    """A cache cannot lag if nothing of its kind changes."""
+    return fault.name != "lag" or any(obj["kind"] == fault.target for obj in run.chapters[fault.step].versions)
+
+
+def _generalize(reference: Run, second: Run) -> None:
+    """Put wildcards into the states of `reference`. Raises AssertionError if the runs differ in more than values."""
+    for chapter, other in zip(reference.chapters, second.chapters, strict=False):
+        if chapter.state is not None and other.state is not None:
+            chapter.state = states.generalize(chapter.state, other.state)
+    if problem := problem_of(second, reference):
+        advice = "Two runs without faults differ. Is there state outside of setup, such as a global variable?"
+        raise report(second, problem, advice)
+
+
+@contextmanager
+def _without_logging() -> Iterator[None]:
+    """Keep the errors of hundreds of runs from burying the report."""
+    level = logging.root.manager.disable
+    logging.disable()
+    try:
+        yield
+    finally:
+        logging.disable(level)

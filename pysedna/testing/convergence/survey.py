@@ -1,0 +1,62 @@
+"""What a cluster at rest says beyond its state: which objects are ready, and which are kept on purpose."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from informers import Object
+from informers.objects.models import kind_of
+from pysedna.controller import Owns, readiness
+from pysedna.controller.children.retention import Retention, Stored
+from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.testing.convergence import states, workloads
+from pysedna.testing.convergence.scenario import Chapter
+from pysedna.testing.convergence.world import Record, World
+
+
+def complete(chapter: Chapter, world: World, ignore: Sequence[str]) -> None:
+    """Fill in the fields of a chapter that follow its state."""
+    objects = world.objects()
+    volumes = [volume for obj in objects if obj["kind"] == "Pod" for volume in obj["spec"].get("volumes", ())]
+    mounted = {volume.get("persistentVolumeClaim", {}).get("claimName") for volume in volumes}
+    for record in world.records.values():
+        obj, title = record.obj, states.title(record.obj)
+        if states.is_ignored(obj["kind"], ignore):
+            continue
+        if obj["kind"] == "PersistentVolumeClaim":
+            is_kept = record.key.name not in mounted
+        else:
+            is_loose = not (record.creator or record.manifest or record.owned)  # made by another controller
+            is_kept = is_loose or workloads.has_finished(obj) or _retention(record) is not Retention.PRUNE
+        if is_kept:
+            chapter.kept.add(title)
+        if not is_updated(record):
+            chapter.written_once.add(title)
+        if record.creator or record.manifest:
+            if (state := readiness(obj)).ready:
+                chapter.ready.add(title)
+            elif obj.get("status", {}).get("observedGeneration", 0) >= 0 and state.state == "InProgress":
+                chapter.unready[title] = state.message  # -1 is the default for a status that nobody has written
+    chapter.stale = set(world.stale_pods())
+    chapter.blocking = {states.title(pod): workloads.is_unschedulable(pod) for pod in workloads.blocking_pods(objects)}
+
+
+def is_updated(child: Record) -> bool:
+    """Whether the controller means to keep the child as it was written."""
+    return (owns := _declaration(child)) is None or owns.update
+
+
+def outlives(child: Record) -> bool:
+    """Whether the child is meant to outlive its owner."""
+    return _retention(child) is Retention.KEEP
+
+
+def _retention(child: Record) -> Retention:
+    owns = _declaration(child)
+    return Retention.PRUNE if owns is None else Stored(Object.from_dict(child.obj), owns).retention
+
+
+def _declaration(child: Record) -> Owns | None:
+    reconciler = child.creator and child.creator.reconciler
+    owns = reconciler.owns if isinstance(reconciler, ObjectReconciler) else ()
+    return next((owned for owned in owns if kind_of(owned.kind) == child.kind), None)
