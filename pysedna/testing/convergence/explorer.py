@@ -16,7 +16,7 @@ from informers.errors import describe_exception
 from informers.objects.views import Json
 from pysedna.controller import TemporaryError, TerminalError
 from pysedna.testing.convergence import edits, states
-from pysedna.testing.convergence.judge import Problem, difference, report
+from pysedna.testing.convergence.judge import Problem, difference, report, stale_pod
 from pysedna.testing.convergence.scenario import Run, Scenario, Step
 from pysedna.testing.convergence.search import Reference, Search
 from pysedna.testing.convergence.workloads import BROKEN
@@ -99,12 +99,8 @@ class Explorer:
                 if lines := difference(created.run.chapters[1], chapter, chapter.kept):
                     text = "the state depends on the history (- if this spec is created at once, + in this run):"
                     raise report(run, Problem(step, "\n".join([text, *lines])))
-            if step > 1 and not search.skips("stale-config"):
-                for pod, source in sorted(chapter.stale - run.chapters[1].stale):
-                    text = (
-                        f"{pod} has started with an earlier content of {source}. A checksum in its template restarts it"
-                    )
-                    raise report(run, Problem(step, text), 'If it reloads the files, pass skip=["stale-config"].')
+            if stale := stale_pod(chapter, run.chapters[1]):
+                raise report(run, Problem(step, stale), 'If it reloads the files, pass skip=["stale-config"].')
         return reference
 
     def _edit(self, base: Json, field: edits.Field) -> Iterator[Story]:

@@ -12,6 +12,7 @@ from pysedna.testing.convergence.scenario import Chapter, Run
 
 _CONTEXT = 8  # lines of a story around a fault, and at both ends of a step
 _DISTURBANCES = ("recreate", "delete-child", "edit-child")  # a controller may have to replace things after these
+_SHORT_FAULTS = {"crash", "overtake", "refused", "lost-response", "conflict"}  # they touch no pod and hide no step
 
 
 class Problem(NamedTuple):
@@ -40,6 +41,8 @@ def problem_of(run: Run, reference: Run, random: Collection[states.Place] = ()) 
             return Problem(step, "\n".join(["the state differs (- without faults, + in this run):", *lines]))
         if run.faults and names.isdisjoint(_DISTURBANCES) and (damage := _damage(run, reference, step, random)):
             return Problem(step, damage)
+        if run.faults and names <= _SHORT_FAULTS and (stale := stale_pod(chapter, expected)):
+            return Problem(step, stale)
     return None if run.violation is None else Problem(len(run.chapters) - 1, str(run.violation))
 
 
@@ -54,6 +57,13 @@ def difference(expected: Chapter, actual: Chapter, optional: Collection[str]) ->
         return [(name, None if name in once else content) for name, content in entries]
 
     return states.difference(comparable(first), comparable(second))
+
+
+def stale_pod(chapter: Chapter, other: Chapter) -> str | None:
+    """Describe a pod that has an outdated configuration only in `chapter`."""
+    for pod, source in sorted(chapter.stale - other.stale):
+        return f"{pod} has started with an earlier content of {source}. A checksum in its template would restart it"
+    return None
 
 
 def _lost_in_restore(expected: Chapter, actual: Chapter) -> list[str]:

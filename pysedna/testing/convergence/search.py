@@ -58,6 +58,8 @@ class Search:
             run = play(scenario, faults, **options)
         self.coverage.runs += 1
         self.spent += run.cost
+        for chapter in run.chapters if self.skips("stale-config") else ():
+            chapter.stale.clear()
         for line, error in () if scenario.tolerated or self.skips("slip") else run.slips.items():
             advice = 'A later attempt succeeded. If that is intended, pass skip=["slip"].'
             self.warnings.setdefault(line, f"a reconcile raised {error} ({line}). {advice}")
