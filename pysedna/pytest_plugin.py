@@ -11,10 +11,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from pysedna.testing.control_plane.control_plane import ControlPlane
+from pysedna.testing.convergence.coverage import SUMMARY
 from pysedna.testing.errors import BinariesMissingError
 
 if TYPE_CHECKING:
     from pysedna.localcluster import LocalCluster
+
+_SUMMARIES = 5
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -25,6 +28,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         default="embedded",
         help="Control plane of the fixture local_cluster. Default: embedded.",
     )
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Show what `assert_converges` has covered, since pytest hides the output of tests that pass."""
+    passed = terminalreporter.stats.get("passed", ())
+    found = [(report.nodeid, text) for report in passed for text in SUMMARY.findall(report.capstdout)]
+    if len(found) > _SUMMARIES:
+        terminalreporter.write_line(f"assert_converges passed {len(found)} times; -rP shows what it covered")
+    else:
+        for test, text in found:
+            terminalreporter.write_line(f"\n{test}\n{text}")
 
 
 @pytest.fixture

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
+SUMMARY = re.compile(r"^assert_converges passed .*(?:\n  .*)*", re.MULTILINE)
+"""Finds a printed `Coverage`."""
 _NAMED = 8
 
 
