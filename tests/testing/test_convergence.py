@@ -24,6 +24,8 @@ from pysedna.testing.convergence.states import snapshot
 APP, CONFIG = ("example.com/v1", "App"), ("v1", "ConfigMap")
 Setup = Callable[[Manager], object]
 
+pytestmark = pytest.mark.filterwarnings("ignore:a part of the controller may not have run")  # see test_exploration
+
 
 def create(client: Client) -> None:
     client.resource(APP).create({"metadata": {"name": "a", "namespace": "default"}, "spec": {"size": 2}})
@@ -113,7 +115,7 @@ def remembers_name(manager: Manager) -> None:
 def test_a_correct_controller_passes_and_leaves_no_thread(
     function: Callable[..., Any], living_threads: Callable[[], list[str]]
 ) -> None:
-    assert assert_converges(operator(function), STEPS) > 40
+    assert assert_converges(operator(function), STEPS).faults.total() > 40
     assert living_threads() == []
 
 
@@ -242,7 +244,12 @@ def test_an_applied_object_is_created_again_by_the_same_field_manager() -> None:
         app = {"metadata": {"name": "a", "namespace": "default"}, "spec": {"size": size}}
         client.resource(APP).apply(app, field_manager="user")
 
-    assert assert_converges(operator(correct), [partial(apply, 2), partial(apply, 1)], skip=only("recreate")) == 2
+    assert (
+        assert_converges(
+            operator(correct), [partial(apply, 2), partial(apply, 1)], skip=only("recreate")
+        ).faults.total()
+        == 2
+    )
 
 
 def test_a_reconciler_does_not_spin_while_its_cache_lacks_the_latest_status() -> None:
@@ -254,7 +261,7 @@ def test_a_reconciler_does_not_spin_while_its_cache_lacks_the_latest_status() ->
 def test_an_optional_kind_is_absent_and_foreground_deletion_ends() -> None:
     setup = operator(correct, watches=[Watch(("example.com/v1", "Route"), lambda route: [], optional=True)])
     steps = [create, lambda client: client.resource(APP).delete("default/a", propagation="Foreground")]
-    assert assert_converges(setup, steps, skip=only("crash")) == 3
+    assert assert_converges(setup, steps, skip=only("crash")).faults.total() == 3
 
 
 def test_hypothesis_finds_and_shrinks_what_needs_two_faults() -> None:
@@ -271,17 +278,21 @@ def test_hypothesis_finds_and_shrinks_what_needs_two_faults() -> None:
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        ({"steps": []}, "at least one function"),
+        ({"scenario": []}, "at least one function"),
         ({"setup": lambda manager: None}, "at least one controller"),
         ({"skip": ["crush"]}, "unknown fault 'crush'"),
         ({"ignore": "App.*"}, "ignore must be a list"),
+        ({"scenario": {"spec": {}}}, "an object with apiVersion, kind and a name"),
+        ({"others": print}, "others must be a list"),
+        ({"services": [1.5]}, "with public functions"),
+        ({"budget": 0}, "budget must be a positive"),
         ({"quiet": 0}, "at least 1 second"),
         ({"replay": "crash"}, "expected a fault from a report"),
         ({"replay": "crash:1:99"}, "never gets to crash:1:99"),
     ],
 )
 def test_arguments_that_would_check_nothing_are_refused(options: Json, message: str) -> None:
-    arguments: Json = {"setup": operator(correct), "steps": STEPS, **options}
+    arguments: Json = {"setup": operator(correct), "scenario": STEPS, **options}
     with pytest.raises(ValueError, match=message):
         assert_converges(**arguments)
 

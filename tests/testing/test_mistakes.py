@@ -1,45 +1,69 @@
-"""`assert_converges` finds the mistakes that its page says it finds, and accepts their corrections."""
+"""`assert_converges` finds the mistakes that its page says it finds, and accepts their corrections.
+
+Whatever passes needs all its runs, so those tests are left to `make soak`.
+"""
 
 import re
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from pysedna.testing import FakeClient, assert_converges
+from pysedna.testing import assert_converges
 from tests.testing import mistakes
+from tests.testing.operator_bugs import BUGS, Bug
 
 pytestmark = pytest.mark.slow
 
 PAGE = (Path(__file__).parents[2] / "docs/howto/check-convergence.md").read_text()
-FOUND_BY = dict(re.findall(r"^\| `([A-Z]\w+)`.*\| `?([a-z -]+)`? \|$", PAGE, re.MULTILINE))
+MISSED = [bug for bug in BUGS if bug.source in PAGE]
+FOUND = [bug for bug in BUGS if bug not in MISSED]
+FAMILIES = (mistakes.Operator, mistakes.Replicas, mistakes.Bucket)
+OPERATORS = [operator for family in FAMILIES for operator in family.__subclasses__() if operator not in FAMILIES]
+TRAP = "ignore:.*blocks its StatefulSet:pysedna.testing.ConvergenceWarning"
 
 
-def check(operator: mistakes.Operator, **options: Any) -> str:
-    """Return the fault that makes the operator fail, in the words of the page."""
-    buckets, options = operator.buckets, {"rbac": False, **options}
-    try:
-        assert_converges(operator.setup, operator.steps, external=lambda: buckets, reset=buckets.clear, **options)
-    except AssertionError as failure:
-        return re.findall(r'replay="([a-z-]*)', str(failure))[0] or "no fault"
-    return "not found"
+def name_of(bug: Bug) -> str:
+    return bug.name
 
 
-def test_the_page_lists_all_mistakes() -> None:
-    assert len(FOUND_BY) == 20
+def check(operator: mistakes.Operator) -> None:
+    buckets = operator.buckets
+    assert_converges(
+        operator.setup, operator.steps, external=lambda: buckets, reset=buckets.clear, rbac=False, skip=["unreached"]
+    )
 
 
-@pytest.mark.parametrize(("name", "fault"), FOUND_BY.items())
-def test_a_mistake_is_found_as_published_and_its_correction_passes(name: str, fault: str) -> None:
-    operator = getattr(mistakes, name)
-    assert check(operator(buggy=True)) == fault
-    assert check(operator(buggy=False)) == "not found"
+def test_the_page_has_the_right_figure() -> None:
+    assert re.findall(r"finds \*\*(\d+) of (\d+)\*\*", PAGE) == [(str(len(FOUND)), str(len(BUGS)))]
 
 
-def test_an_invariant_finds_the_loss_of_a_volume_that_is_created_again() -> None:
-    def keeps_volume(client: FakeClient) -> bool:
-        in_use = any(not app.deletion_timestamp for app in client.stored(*mistakes.APP))
-        return not (in_use and client.writes[-1].verb == "delete")
+@pytest.mark.parametrize("bug", FOUND, ids=name_of)
+def test_a_bug_of_a_real_operator_is_found_from_its_example(bug: Bug) -> None:
+    with pytest.raises(AssertionError, match=r"^no convergence"):
+        assert_converges(bug.setup(True), bug.example)
 
-    assert check(mistakes.VolumeDeletedByName(buggy=True), invariant=keeps_volume) == "old-leader"
-    assert check(mistakes.VolumeDeletedByName(buggy=False), invariant=keeps_volume) == "not found"
+
+@pytest.mark.soak
+@pytest.mark.filterwarnings(TRAP, "ignore:a reconcile raised:pysedna.testing.ConvergenceWarning")
+@pytest.mark.parametrize("bug", MISSED, ids=name_of)
+def test_a_bug_that_the_page_names_as_missed_passes(bug: Bug) -> None:
+    assert_converges(bug.setup(True), bug.example)
+
+
+@pytest.mark.soak
+@pytest.mark.filterwarnings(TRAP)
+@pytest.mark.parametrize("bug", BUGS, ids=name_of)
+def test_the_correction_of_a_real_bug_passes(bug: Bug) -> None:
+    assert_converges(bug.setup(False), bug.example)
+
+
+@pytest.mark.parametrize("operator", OPERATORS)
+def test_a_mistake_is_found_with_handwritten_steps(operator: type[mistakes.Operator]) -> None:
+    with pytest.raises(AssertionError, match=r"^no convergence"):
+        check(operator(buggy=True))
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("operator", OPERATORS)
+def test_the_correction_of_a_mistake_passes(operator: type[mistakes.Operator]) -> None:
+    check(operator(buggy=False))

@@ -203,7 +203,7 @@ def test_assert_converges_finds_a_reconcile_that_relies_on_the_order_within_a_wa
         manager.reconciler(APP, reconcile, owns=[MAP], report_status=False)
 
     check = partial(assert_converges, setup, [App])
-    assert check(skip=FAULTS.keys() - {"crash"}) >= len(MAPS)
+    assert check(skip=FAULTS.keys() - {"crash"}).faults["crash"] >= len(MAPS)
     with pytest.raises(AssertionError, match="write 4 overtakes"):
         check(skip=FAULTS.keys() - {"overtake"})
 
