@@ -39,7 +39,7 @@ def cases() -> Iterator[Any]:
         blocks = [] if page in WITH_THEIR_OWN_TEST else list(python_blocks(document.read_text()))
         real = [block for block in blocks if "ControlPlane()" in block]
         if others := [block for block in blocks if block not in real]:
-            searches = any("assert_round_trips(" in block for block in others)
+            searches = any("assert_round_trips(" in block or "assert_converges(" in block for block in others)
             yield pytest.param(page, others, id=page, marks=[pytest.mark.slow] if searches else [])
         for number, block in enumerate(real, 1):
             yield pytest.param(page, [block], id=f"{page}-{number}", marks=pytest.mark.kube)
@@ -87,6 +87,7 @@ def load_tutorial(program: str, monkeypatch: pytest.MonkeyPatch) -> dict[str, An
     return tests
 
 
+@pytest.mark.slow
 def test_the_bug_that_the_tutorial_plants_is_reported_as_shown(monkeypatch: pytest.MonkeyPatch) -> None:
     page = (ROOT / "docs/start/tutorial.md").read_text()
     *_, bug, _, change = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
@@ -103,9 +104,9 @@ def test_only_an_old_leader_spoils_the_inventory_of_the_tutorial(monkeypatch: py
     tests = load_tutorial(tutorial()[1], monkeypatch)
     metadata = {"name": "backup-inventory", "namespace": "default"}
     inventory = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
-    steps = [tests["create_plan"], tests["change_plan"], tests["delete_plan"]]
-    with pytest.raises(AssertionError, match='replay="old-leader'):  # it is tried last
-        assert_converges(tests["setup"], steps, objects=[inventory])
+    with pytest.raises(AssertionError, match=re.escape('pass skip=["old-leader"]')):
+        assert_converges(tests["setup"], tests["PLAN"], objects=[inventory])
+    assert_converges(tests["setup"], tests["PLAN"], objects=[inventory], skip=["old-leader"], budget=1500)
 
 
 def definitions(program: str) -> dict[str, str]:

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from informers import Client, to_json
+from informers import to_json
 from lightkube.models.apps_v1 import Deployment
 from pysedna.controller import ObjectMeta, Status
 from pysedna.localcluster import LocalCluster
@@ -31,23 +31,9 @@ def test_the_manifests_are_up_to_date() -> None:
     assert result.returncode == 0, result.stderr
 
 
-# assert_converges plays these steps many times, each time with a crash, a failed write or another fault.
-
-
-def create_plan(client: Client) -> None:
-    client.resource(BackupPlan).create(PLAN)
-
-
-def change_plan(client: Client) -> None:
-    client.resource(BackupPlan).patch(PLAN.key, {"spec": {"hours": 12}})
-
-
-def delete_plan(client: Client) -> None:
-    client.resource(BackupPlan).delete(PLAN.key)
-
-
 def test_the_controller_survives_faults() -> None:
-    assert_converges(setup, steps=[create_plan, change_plan, delete_plan], kinds=[CRD])
+    """Creates, edits and deletes the plan many times, each time with a crash, a failed write or another fault."""
+    assert_converges(setup, PLAN)
 
 
 # A local cluster shows how the controller works with an API server, garbage collection and pods.
