@@ -148,8 +148,9 @@ def _references(
     from pysedna.testing.convergence.explorer import Explorer
 
     if example is None:
-        search.calibrate(reference := search.accept(search.play(scenario)))
-        yield reference
+        written = search.accept(search.play(scenario))
+        search.calibrate(written)
+        yield written
         return
     explorer = Explorer(search, scenario, *_example_and_schema(example, manager))
     for story in explorer.stories():

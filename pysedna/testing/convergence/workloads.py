@@ -108,7 +108,7 @@ def _pod(pod: Json, now: str) -> Iterator[Move]:
         if not spec.get("nodeName"):
             yield Move("bind", pod)
         crashes = restarts and is_broken(pod)
-        state = {"waiting": {"reason": "CrashLoopBackOff"}} if crashes else {"running": {"startedAt": now}}
+        state: Json = {"waiting": {"reason": "CrashLoopBackOff"}} if crashes else {"running": {"startedAt": now}}
         yield _pod_status(pod, "Running", state, ready=not is_broken(pod))
     elif not restarts:
         state = {"terminated": {"exitCode": int(is_broken(pod)), "finishedAt": now}}
