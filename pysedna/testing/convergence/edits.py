@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from informers.objects.views import Json
-from pysedna.apiserver.registry.schema import PRESERVE, StructuralSchema
+from pysedna.apiserver.registry.schema import INT_OR_STRING, PRESERVE, StructuralSchema
 
 ABSENT: Any = ...
 TEXTS = ("alpha", "1", "1.0.0", "10s", "1Gi", "https://example.com", "0 0 * * *", "2026-01-01T00:00:00Z")
@@ -66,7 +66,11 @@ def _parts(field: Field) -> Iterator[Field]:
     elif "properties" in schema.get("items", ()):
         yield from _parts(Field((*path, 0), schema["items"], ABSENT, False, max(missing, 1)))
     known, present = schema.get("properties", {}), value if isinstance(value, dict) else {}
-    for name in known or (() if "additionalProperties" in schema else present):
+    if isinstance(values := schema.get("additionalProperties"), dict):
+        for key in [*present][:1] if "properties" in values else ():
+            yield from _parts(Field((*path, key), values, present[key], False, missing))
+        return
+    for name in known | (present if schema.get(PRESERVE) or not known else {}):
         optional = name in known and name not in schema.get("required", ())
         yield Field(
             (*path, name), known.get(name, {}), present.get(name, ABSENT), optional, missing + (name not in present)
@@ -131,7 +135,9 @@ def _samples(schema: Json, name: str, texts: Sequence[str] = (), taken: Sequence
         keys = [key for key in (("memory", "cpu") if is_resource else ("team", "tier")) if key not in taken]
         values = _samples(items, name, texts or (("1", "1Gi") if is_resource else ()))
         return [{key: value} for key in keys[:1] for value in values]
-    match "string" if schema.get("x-kubernetes-int-or-string") else schema.get("type"):
+    if schema.get(INT_OR_STRING):  # a port, a percentage or a quantity
+        return _valid(schema, texts or ("1", 1, "1Gi", "50%"))
+    match schema.get("type"):
         case "array":
             return [[item] for item in _samples(schema.get("items", {}), name, texts)]
         case "boolean":
@@ -157,7 +163,8 @@ def put(obj: Any, schema: Json, path: Path, value: Any) -> Any:
         first, *rest = obj if obj not in (ABSENT, None, []) else [ABSENT]
         return [put(first, schema.get("items", {}), path[1:], value), *rest]
     parent = obj if isinstance(obj, dict) else next(iter(_samples(schema, "")), {})
-    result = parent | {key: put(parent.get(key, ABSENT), schema.get("properties", {}).get(key, {}), path[1:], value)}
+    inner = schema.get("properties", {}).get(key, schema.get("additionalProperties"))
+    result = parent | {key: put(parent.get(key, ABSENT), inner if isinstance(inner, dict) else {}, path[1:], value)}
     return {name: item for name, item in result.items() if item is not ABSENT}
 
 
