@@ -29,7 +29,7 @@ _TIME = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?
 _UID = re.compile(r"00000000-0000-4000-8000-[0-9a-f]{12}")
 _METADATA = ("name", "namespace", "labels", "annotations", "ownerReferences", "finalizers", "deletionTimestamp")
 _UNORDERED = ("conditions", "finalizers", "ownerReferences")
-_ALLOCATED = ("Service.spec.clusterIP*", "Service.spec.*[nN]odePort", "Event")
+_OF_THE_CLUSTER = ("Service.spec.clusterIP*", "Service.spec.*[nN]odePort", "StatefulSet.status.currentRe*", "Event")
 
 
 def title(obj: Json) -> str:
@@ -44,7 +44,7 @@ def _name(obj: Json) -> str:
 
 def is_ignored(path: str, ignore: Sequence[str]) -> bool:
     """Whether a kind, or a path such as "App.status.attempts", is left out of all checks."""
-    patterns = (*ignore, *_ALLOCATED) if path.startswith(("Service.", "Event")) else ignore
+    patterns = (*ignore, *_OF_THE_CLUSTER) if path.startswith(("Service.", "StatefulSet.", "Event")) else ignore
     return any(fnmatchcase(path, pattern) for pattern in patterns)
 
 

@@ -1,8 +1,8 @@
 """A small model of what a cluster does with workloads. Pure.
 
 `moves` returns one step of the workload controllers, the scheduler and the kubelet, so that a controller sees the
-states in between. A Deployment owns its pods directly and replaces them all at once, there is one node, and a Job does
-not retry. A StatefulSet follows the order of the real controller, since operators depend on it.
+states in between. A Deployment owns its pods directly and replaces them all once the first is ready, there is one node,
+and a Job does not retry. A StatefulSet follows the order of the real controller, since operators depend on it.
 """
 
 from __future__ import annotations
@@ -165,12 +165,14 @@ def _replicated(obj: Json, pods: Sequence[Json]) -> Iterator[Move]:
         if any(is_broken(pod) and pod.get("status", {}).get("conditions") for pod in new):
             progress = {"status": "False", "reason": "ProgressDeadlineExceeded"}
         conditions = [{"type": "Available", "status": str(ready >= count)}, {"type": "Progressing", **progress}]
-        counts = {"replicas": len(alive), "updatedReplicas": len(new), "unavailableReplicas": max(count - ready, 0)}
+        unavailable = max(count, len(alive)) - ready
+        counts = {"replicas": len(alive), "updatedReplicas": len(new), "unavailableReplicas": unavailable}
         status = {"readyReplicas": ready, "availableReplicas": ready, "conditions": conditions, **counts}
     yield from _report(obj, observedGeneration=obj["metadata"]["generation"], **status)
     recreates = spec.get("strategy", {}).get("type") == "Recreate"
     if not (recreates and old):
-        yield from (_new_pod(obj, {_TEMPLATE_HASH: _revision(obj)}) for _ in range(count - len(new)))
+        wanted = min(count, 1) if any(map(_is_ready, old)) and not any(map(_is_ready, new)) else count
+        yield from (_new_pod(obj, {_TEMPLATE_HASH: _revision(obj)}) for _ in range(wanted - len(new)))
     doomed = new[count:] + [pod for pod in old if recreates or has_rolled or not _is_ready(pod)]
     yield from (Move("delete", pod) for pod in doomed if not _is_deleted(pod))
 
@@ -217,7 +219,8 @@ def _stateful_status(obj: Json, pods: Sequence[Json]) -> Iterator[Move]:
     update, ready = _revision(obj), sum(map(_is_ready, pods))
     revisions = [pod["metadata"].get("labels", {}).get(_REVISION) for pod in pods if not _is_deleted(pod)]
     has_rolled = revisions.count(update) == ready == len(pods) == obj["spec"]["replicas"]
-    current = update if has_rolled else obj.get("status", {}).get("currentRevision", update)
+    # With OnDelete, the real controller never advances the current revision.
+    current = update if has_rolled and _rolls(obj) else obj.get("status", {}).get("currentRevision", update)
     counts = {"currentReplicas": revisions.count(current), "updatedReplicas": revisions.count(update)}
     counts |= {"replicas": len(pods), "readyReplicas": ready, "availableReplicas": ready}
     generation = obj["metadata"]["generation"]
@@ -284,8 +287,15 @@ def _rolls(obj: Json) -> bool:
 
 def _report(obj: Json, **status: object) -> Iterator[Move]:
     status = {name: value for name, value in status.items() if value}
-    if status != {name: value for name, value in obj.get("status", {}).items() if value}:
+    if _without_empty(status) != _without_empty(obj.get("status", {})):
         yield Move("report", obj, status)
+
+
+def _without_empty(value: object) -> object:
+    """Return a value without what the server adds or drops, such as the null timestamps of a condition."""
+    if isinstance(value, dict):
+        return {name: _without_empty(item) for name, item in value.items() if item}
+    return [*map(_without_empty, value)] if isinstance(value, list) else value
 
 
 def _pods_of(owner: Json, objects: Sequence[Json]) -> list[Json]:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 
-from informers import ApiError, ObjectKey
+from informers import ApiError, Client, ObjectKey
 from informers.kinds import JOB, NAMESPACE, POD
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
@@ -198,24 +198,10 @@ class World:
 
     def make(self, move: workloads.Move) -> None:
         """Send the request of a move. If the server refuses it, the workload stays as it is."""
-        verb, obj, fields = move
-        metadata, resource = obj["metadata"], self.client.resource(obj["apiVersion"], obj["kind"])
-        key = ObjectKey(metadata.get("namespace", ""), metadata.get("name", ""))
         with suppress(ApiError):
-            if verb == "create":
-                resource.create(obj)
-            elif verb == "patch":
-                resource.patch(key, fields or {})
-            elif verb == "bind":
-                binding = {"apiVersion": "v1", "kind": "Binding", "target": {"name": workloads.NODE}}
-                resource.create(binding | {"metadata": key._asdict()}, subresource="binding")
-            elif verb == "report":
-                patch = dict.fromkeys(obj.get("status", ())) | (fields or {})
-                resource.patch(key, {"status": patch}, subresource="status")
-                if obj["kind"] == "Pod":
-                    self._read_at_start.setdefault(metadata["uid"], self._configuration(obj))
-            else:
-                resource.delete(key, grace_period=0 if verb == "remove" else None)
+            send(self.client, move)
+            if move.verb == "report" and move.obj["kind"] == "Pod":
+                self._read_at_start.setdefault(move.obj["metadata"]["uid"], self._configuration(move.obj))
 
     def _configuration(self, pod: Json) -> dict[str, object]:
         """Return the content of the ConfigMaps and Secrets that a pod uses, by their titles."""
@@ -290,6 +276,24 @@ class World:
             if record.metadata.get("ownerReferences")
             or record.metadata.get("annotations", {}).get(OWNER_UID) in self.records
         ]
+
+
+def send(client: Client, move: workloads.Move) -> None:
+    """Send the request of a move. Raises ApiError."""
+    verb, obj, fields = move
+    metadata, resource = obj["metadata"], client.resource(obj["apiVersion"], obj["kind"])
+    key = ObjectKey(metadata.get("namespace", ""), metadata.get("name", ""))
+    if verb == "create":
+        resource.create(obj)
+    elif verb == "patch":
+        resource.patch(key, fields or {})
+    elif verb == "bind":
+        binding = {"apiVersion": "v1", "kind": "Binding", "target": {"name": workloads.NODE}}
+        resource.create(binding | {"metadata": key._asdict()}, subresource="binding")
+    elif verb == "report":
+        resource.patch(key, {"status": dict.fromkeys(obj.get("status", ())) | (fields or {})}, subresource="status")
+    else:
+        resource.delete(key, grace_period=0 if verb == "remove" else None)
 
 
 def _without(fields: Json, *names: str) -> Json:
