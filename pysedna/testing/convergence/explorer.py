@@ -94,9 +94,12 @@ class Explorer:
                 # A wrong image would fail nearly every controller that has a StatefulSet.
                 search.warnings.setdefault("rollback", f"{_TRAP.format(pod)} {_TRAP_ADVICE}")
                 return reference
-            if difference(created.run.chapters[1], chapter, chapter.kept):
+            optional = set(chapter.kept)
+            if story.scenario.name != "life" and obj == story.equivalents[-1]:  # what has run need not run again
+                optional |= {name for name in run.chapters[1].kept if name.startswith(("Job/", "Pod/"))}
+            if difference(created.run.chapters[1], chapter, optional):
                 search.calibrate(created)
-                if lines := difference(created.run.chapters[1], chapter, chapter.kept):
+                if lines := difference(created.run.chapters[1], chapter, optional):
                     text = "the state depends on the history (- if this spec is created at once, + in this run):"
                     raise report(run, Problem(step, "\n".join([text, *lines])))
             if stale := stale_pod(chapter, run.chapters[1]):

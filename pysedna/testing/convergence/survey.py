@@ -30,7 +30,8 @@ def complete(chapter: Chapter, world: World, ignore: Sequence[str]) -> None:
             is_kept = is_loose or workloads.has_finished(obj) or _retention(record) is not Retention.PRUNE
         if is_kept:
             chapter.kept.add(title)
-        if not is_updated(record):
+        owners = [world.records.get(each["uid"]) for each in record.metadata.get("ownerReferences") or ()]
+        if not all(map(is_updated, filter(None, [record] if record.creator else owners))):
             chapter.written_once.add(title)
         if record.creator or record.manifest:
             if (state := readiness(obj)).ready:

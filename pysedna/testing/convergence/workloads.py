@@ -130,8 +130,9 @@ def _pod_status(pod: Json, phase: str, state: Json, *, ready: bool) -> Move:
 
 def _new_pod(owner: Json, labels: Json, name: str = "", **spec: object) -> Move:
     template, parent = owner["spec"]["template"], owner["metadata"]
+    infix = "job-" * (owner["kind"] == "Job")  # pods are compared by prefix, and a Deployment may have the same name
     metadata = {
-        **({"name": name} if name else {"generateName": f"{parent['name']}-"}),
+        **({"name": name} if name else {"generateName": f"{parent['name']}-{infix}"}),
         "namespace": parent["namespace"],
         "labels": template.get("metadata", {}).get("labels", {}) | labels,
         "annotations": template.get("metadata", {}).get("annotations", {}),
