@@ -28,6 +28,7 @@ from workqueue.testing import FakeClock
 
 _SERVER_FIELDS = ("uid", "resourceVersion", "generation", "creationTimestamp", "managedFields")
 _NOT_RESTORED = ("Namespace", "CustomResourceDefinition", "Event")
+_JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid", "job-name", "batch.kubernetes.io/job-name")
 _FOREIGN = {"type": "example.com/Audited", "status": "True", "reason": "Audited", "message": "by another controller"}
 
 
@@ -63,6 +64,8 @@ class Record:
     """What the steps have written to it."""
     request: bytes = b"{}"
     """The body with which a controller has created it."""
+    born: int = 0
+    """The number of chapters when it was created."""
     applier: str = ""
     """The field manager with which a step has applied it."""
     repeatable: bool = True
@@ -145,11 +148,13 @@ class World:
     def _on_commit(self, event: Event) -> None:
         obj, (creator, body) = event.stored.object, self.writer
         metadata = obj["metadata"]
-        record = self.records.setdefault(metadata["uid"], Record({}, creator, False, {}, body))
+        record = self.records.setdefault(metadata["uid"], Record({}, creator, False, {}, body, len(self._chapters)))
         old, record.obj = record.obj, obj
         self._chapters[-1].versions.append(obj)
         deleted = event.type == "DELETED" or "deletionTimestamp" in metadata
-        if deleted and creator and "deletionTimestamp" not in old.get("metadata", ()):
+        # With generated names, a create that arrives late makes a duplicate. Deleting that is no damage.
+        may_be_duplicate = record.creator and "generateName" in metadata and record.born == len(self._chapters)
+        if deleted and creator and "deletionTimestamp" not in old.get("metadata", ()) and not may_be_duplicate:
             self._chapters[-1].deleted.append(title(obj))
         record.repeatable &= record.kind != NAMESPACE
         record.owned |= bool(metadata.get("ownerReferences"))
@@ -231,9 +236,7 @@ class World:
             if "deletionTimestamp" not in record.metadata and (record.kind != POD or record.creator or record.manifest):
                 metadata = _without(record.metadata, "ownerReferences", *_SERVER_FIELDS)
                 manifest = _without(record.obj, "status") | {"metadata": metadata}
-                if record.kind == JOB:  # the server has derived its selector from its uid
-                    manifest["spec"] = json.loads(record.request).get("spec") or record.manifest["spec"]
-                uid = self.client.resource(record.kind).create(manifest).uid
+                uid = self.client.resource(record.kind).create(_without_selector(manifest)).uid
                 self.records[uid] = replace(record, obj=self.records[uid].obj)
 
     def set_foreign_condition(self, record: Record, *, present: bool) -> None:
@@ -259,7 +262,8 @@ class World:
     def create_again(self, record: Record) -> None:
         """Create a deleted object as the user had written it."""
         metadata = _without(record.manifest["metadata"], *_SERVER_FIELDS)
-        resource, manifest = self.client.resource(record.kind), record.manifest | {"metadata": metadata}
+        resource = self.client.resource(record.kind)
+        manifest = _without_selector(record.manifest | {"metadata": metadata})
         with self.as_user([]):
             if record.applier:  # or its next apply would conflict
                 resource.apply(manifest, field_manager=record.applier)
@@ -298,6 +302,20 @@ def send(client: Client, move: workloads.Move) -> None:
 
 def _without(fields: Json, *names: str) -> Json:
     return {name: value for name, value in fields.items() if name not in names}
+
+
+def _without_selector(obj: Json) -> Json:
+    """Return a Job without what the server has derived from its uid, and any other object as it is."""
+    if (obj["apiVersion"], obj["kind"]) != JOB or obj["spec"].get("manualSelector"):
+        return obj
+
+    def unlabeled(part: Json) -> Json:
+        metadata = part.get("metadata", {})
+        return part | {"metadata": metadata | {"labels": _without(metadata.get("labels", {}), *_JOB_LABELS)}}
+
+    return unlabeled(obj) | {
+        "spec": _without(obj["spec"], "selector") | {"template": unlabeled(obj["spec"]["template"])}
+    }
 
 
 def _with_changes(base: Json, old: Json, new: Json) -> Json:
