@@ -92,7 +92,8 @@ class Search:
         ):
             for state, chapter in zip(original, self.play(scenario, seed=1).chapters, strict=False):
                 reference.random |= states.places_that_differ(state, chapter.state or [])
-        if scenario.external is not None and (used := self.play(scenario, used=True)).external == run.external:
+        has_outside = scenario.external is not None or (scenario.services and scenario.reset is not None)
+        if has_outside and (used := self.play(scenario, used=True)).external == run.external:
             _generalize(run, used)
 
     def judge(self, run: Run, reference: Reference) -> AssertionError | None:
