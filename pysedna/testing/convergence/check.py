@@ -10,6 +10,7 @@ from datetime import timedelta
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any
 
+from informers import KindNotFoundError
 from informers.extras import needs_extra
 from informers.objects.models import kind_of, to_json
 from pysedna.testing.convergence import outside
@@ -169,7 +170,11 @@ def _example_and_schema(example: object, manager: Manager) -> tuple[dict[str, An
             f"scenario must be an object with apiVersion, kind and a name, or a list of steps, not {example!r}"
         )
     assert isinstance(manager.client, FakeClient)
-    kind = backend_of(manager.client).kind(obj["apiVersion"], obj["kind"])
+    try:
+        kind = backend_of(manager.client).kind(obj["apiVersion"], obj["kind"])
+    except KindNotFoundError:
+        name = f"{obj['kind']} in {obj['apiVersion']}"
+        raise ValueError(f"scenario: no controller watches the kind {name}, and it is not among kinds") from None
     metadata = {name: obj["metadata"][name] for name in ("name", "labels", "annotations") if obj["metadata"].get(name)}
     if kind.resource.namespaced:
         metadata["namespace"] = obj["metadata"].get("namespace") or "default"
