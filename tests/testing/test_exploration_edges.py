@@ -1,0 +1,145 @@
+"""Correct controllers of unusual shapes, for which `assert_converges` must not raise."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+import pytest
+
+from informers import ObjectKey
+from informers.kinds import JOB, POD
+from informers.objects.views import Json
+from pysedna.controller import Context, Manager, Owns
+from pysedna.testing import assert_converges
+from pysedna.testing.convergence import outside
+from pysedna.testing.convergence.scenario import FAULTS
+from tests.support.workloads import job, stateful_set, template, workload
+
+APP, DEPLOYMENT, STATEFUL_SET = ("example.com/v1", "App"), ("apps/v1", "Deployment"), ("apps/v1", "StatefulSet")
+EXAMPLE = {"apiVersion": APP[0], "kind": APP[1], "metadata": {"name": "a"}, "spec": {"image": "db:1"}}
+
+
+def operator(
+    reconcile: Callable[[Json, Context], object], kind: tuple[str, str] = APP, **options: Any
+) -> Callable[[Manager], object]:
+    def without_result(obj: Json, context: Context) -> None:
+        reconcile(obj, context)
+
+    return lambda manager: manager.reconciler(kind, without_result, **options)
+
+
+def only(*faults: str) -> list[str]:
+    """Return the `skip` that leaves out all other faults."""
+    return [name for name in FAULTS if name not in faults]
+
+
+def test_a_job_of_the_user_is_restored_and_created_again_with_a_new_selector() -> None:
+    setup = operator(lambda obj, context: None, JOB)
+    coverage = assert_converges(setup, job("db:1"), skip=["edit", *only("restore", "recreate")])
+    assert coverage.faults.keys() == {"restore", "recreate"}
+
+
+def test_a_completed_job_need_not_run_again_after_a_rollback() -> None:
+    def reconcile(app: Json, context: Context) -> None:
+        context.apply_children([job(app["spec"]["image"])], [workload("Deployment")])
+
+    setup = operator(reconcile, owns=[Owns(JOB, replace=True), DEPLOYMENT])
+    assert assert_converges(setup, EXAMPLE, skip=only()).fields == ["spec.image"]
+
+
+def test_the_pods_of_a_child_that_is_never_updated_may_be_outdated() -> None:
+    def reconcile(app: Json, context: Context) -> None:
+        context.apply_children([job(app["spec"]["image"])])
+
+    setup = operator(reconcile, owns=[Owns(JOB, update=False)])
+    assert assert_converges(setup, EXAMPLE, skip=only()).fields == ["spec.image"]
+
+
+def test_the_current_revision_of_a_stateful_set_may_depend_on_the_history() -> None:
+    def reconcile(app: Json, context: Context) -> None:
+        child = stateful_set(template=template(app["spec"]["image"]), updateStrategy={"type": "OnDelete"})
+        context.apply_children([child])
+        for pod in (pods := context.client.resource(POD)).iterate(namespace="default"):
+            wanted = context.client.resource(STATEFUL_SET).get("default/db")["status"]["updateRevision"]
+            if pod.labels["controller-revision-hash"] != wanted:
+                pods.delete(pod.key)
+
+    setup = operator(reconcile, owns=[STATEFUL_SET])
+    assert assert_converges(setup, EXAMPLE, skip=only(), rbac=False).fields == ["spec.image"]
+
+
+def test_deleting_a_duplicate_with_a_generated_name_is_no_damage() -> None:
+    def reconcile(key: ObjectKey, context: Context) -> None:
+        pods, app = context.client.resource(POD), context.get(APP, key)
+        alive = [pod for pod in pods.iterate(namespace="default") if not pod.deletion_timestamp]
+        if app and not alive:
+            owner = {"apiVersion": APP[0], "kind": APP[1], "name": app.name, "uid": app.uid, "controller": True}
+            metadata = {"generateName": "db-", "namespace": "default", "ownerReferences": [owner]}
+            pods.create(template("db:1") | {"metadata": metadata})
+        for pod in alive[1:]:
+            pods.delete(pod.key)
+
+    def setup(manager: Manager) -> None:
+        manager.controller("app", APP, reconcile, owns=[POD])
+
+    assert assert_converges(setup, EXAMPLE, skip=["edit", *only("old-leader")], rbac=False).faults["old-leader"]
+
+
+class Cloud:
+    def __init__(self) -> None:
+        self.volumes: list[bool] = []  # whether each still exists
+
+    def ensure(self) -> int:
+        self.volumes += [True] * (not any(self.volumes))
+        return len(self.volumes)
+
+    def release(self) -> None:
+        self.volumes[-1] = False
+
+
+def test_ids_of_services_may_count_up_without_a_function_for_their_state() -> None:
+    cloud = Cloud()
+    setup = operator(lambda app, _: app.update(status={"id": cloud.ensure()}), finalize=lambda *_: cloud.release())
+    assert_converges(setup, EXAMPLE, services=[cloud], reset=cloud.volumes.clear, skip=["edit", *only()])
+
+
+@dataclass(frozen=True)
+class Frozen:
+    def call(self) -> int:
+        return 1
+
+
+class Slotted:
+    __slots__ = ()
+
+    def call(self) -> int:
+        return 1
+
+
+class Static:
+    @staticmethod
+    def call() -> int:
+        return 1
+
+
+class OfTheClass:
+    @classmethod
+    def call(cls) -> int:
+        return 1
+
+
+@pytest.mark.parametrize("service", [Frozen(), Slotted(), Static, Static(), OfTheClass, OfTheClass()])
+def test_all_forms_of_methods_of_a_service_can_fail(service: Any) -> None:
+    def refuse(name: str) -> Any:
+        raise ConnectionError(name)
+
+    with outside.intercepted([service], refuse), pytest.raises(ConnectionError, match=r"\.call"):
+        service.call()
+    assert service.call() == 1
+
+
+def test_an_example_of_an_unknown_kind_is_refused() -> None:
+    with pytest.raises(ValueError, match=r"no controller watches the kind Shop in example\.com/v1"):
+        assert_converges(operator(lambda app, _: None), EXAMPLE | {"kind": "Shop"})
