@@ -143,3 +143,14 @@ def test_all_forms_of_methods_of_a_service_can_fail(service: Any) -> None:
 def test_an_example_of_an_unknown_kind_is_refused() -> None:
     with pytest.raises(ValueError, match=r"no controller watches the kind Shop in example\.com/v1"):
         assert_converges(operator(lambda app, _: None), EXAMPLE | {"kind": "Shop"})
+
+
+def test_a_child_that_is_held_back_after_a_fight_is_no_key_error() -> None:
+    def reconcile(app: Json, context: Context) -> None:
+        context.apply_children([{"apiVersion": "v1", "kind": "Secret"}])["v1", "Secret"]
+
+    def setup(manager: Manager) -> None:
+        manager.reconciler(("example.com/v1", "App"), reconcile, owns=[("v1", "Secret")])
+
+    example = {"apiVersion": "example.com/v1", "kind": "App", "metadata": {"name": "a"}}
+    assert_converges(setup, example, skip=FAULTS.keys() - {"lag"})  # the garbage collector deletes what it creates

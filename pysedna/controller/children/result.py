@@ -12,6 +12,7 @@ from pysedna.controller.arguments import expect
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.readiness import Readiness, readiness
 from pysedna.controller.children.retries import Refusal
+from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.watches import Owns
 
 T = TypeVar("T")
@@ -34,6 +35,7 @@ class Outcome:
     :param waiting: why it has not been written yet
     :param error: why it could not be written
     :param is_new: whether this reconcile has created it
+    :param is_slowed: whether it waits because it has been written too often
     """
 
     id: ChildId
@@ -42,6 +44,7 @@ class Outcome:
     waiting: str = ""
     error: Exception | None = None
     is_new: bool = False
+    is_slowed: bool = False
 
     def readiness(self) -> Readiness:
         """Return whether what depends on this child can go ahead."""
@@ -98,6 +101,9 @@ class Children:
         expect(isinstance(index, type | tuple), "index", "a kind, as in children[Deployment]", index)
         kind, name = index if isinstance(index, tuple) and not isinstance(index[0], str) else (index, "")
         if (child := self.get(kind, name)) is None:
+            for outcome in self._outcomes:
+                if outcome.is_slowed and outcome.stored is None and outcome.id.kind == kind_of(kind).kind:
+                    raise TemporaryError(outcome.waiting)  # no reconcile can be expected to allow for this
             what = f"{kind_of(kind).kind} {name}".rstrip()
             raise KeyError(f"there is no child {what}; for one whose stage may not have been reached, use children.get")
         return child

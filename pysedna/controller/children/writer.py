@@ -109,7 +109,7 @@ class ChildWriter:
                 return
             if first and (delay := self._engine.fights.delay(self.owner, wanted.id, write)):
                 self.delays.append(delay)
-                outcome.waiting = fights.describe(wanted.id, write)
+                outcome.waiting, outcome.is_slowed = fights.describe(wanted.id, write), True
                 return
             before = outcome.stored
             try:
