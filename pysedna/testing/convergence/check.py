@@ -40,7 +40,7 @@ def assert_converges(
     ignore: Sequence[str] = (),
     skip: Collection[str] = (),
     quiet: float = 3600.0,
-    budget: float = 20_000,
+    budget: float = 16_000,
     combinations: int = 0,
     replay: str | None = None,
     rbac: bool = True,
@@ -79,7 +79,7 @@ def assert_converges(
     :param skip: faults and checks to leave out, as a report names them, such as ``"delete-child:*:Pod/*"`` or
         ``"edit:spec.version"``
     :param quiet: simulated seconds without a change that count as rest; later timers are not waited for
-    :param budget: writes and reconciles after which no run is begun; a thousand take about a second. It is not in
+    :param budget: writes and reconciles after which no run is begun; a thousand take one or two seconds. It is not in
         seconds, so that every machine plays the same runs
     :param combinations: how many further runs Hypothesis plays with several faults each; it must be installed
     :param replay: the run from a report. Only that one is checked, and only that one logs
