@@ -13,7 +13,7 @@ from functools import partial
 
 import time_machine
 
-from informers import ApiError, NotFoundError, ObjectKey, RequestTimeout, ServiceUnavailableError
+from informers import ApiError, InvalidError, NotFoundError, ObjectKey, RequestTimeout, ServiceUnavailableError
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
 from informers.rest.request import Request
@@ -99,6 +99,7 @@ class _Simulation:
         self._heading = ""  # of that reconcile, until there is something to tell about it
         self._late: list[tuple[int, Controller | None, Request]] = []  # with the step after which they arrive
         self._audited: list[Record] = []  # the objects that have got the condition of another writer
+        self._invalid: list[Exception] = []  # the answer to the last write, if the server found it invalid
         self._down = self._may_overlap = self._is_calling = False
         self._process = self._start()
 
@@ -214,6 +215,8 @@ class _Simulation:
         self._check_errors()
         self._check_leftovers(state)
         chapter.state, chapter.errors = state, [*self._process.errors.values()]
+        if self._step == 1 and self._scenario.tolerated:  # a spec that we made up is bad, even if nothing is raised
+            chapter.errors += self._invalid
         survey.complete(chapter, self._world, self._scenario.ignore)
 
     def _disturb_objects(self) -> None:
@@ -379,6 +382,8 @@ class _Simulation:
                     task()
                 finally:
                     self._alone = False
+                    connection = self._process.connection
+                    connection.fatal = connection.fatal or Crash()  # even if the server has refused the write
                 raise Crash
         one_by_one(tasks)
 
@@ -446,10 +451,12 @@ class _Simulation:
 
     def _send(self, request: Request, controller: Controller | None) -> bytes:
         self._world.writer = controller, request.body or b"{}"
+        self._invalid = []
         try:
             response = self._world.server.call(request, None)
         except ApiError as error:
             self._tell(f"  the server answers with {type(error).__name__}")
+            self._invalid = [error] if isinstance(error, InvalidError) else []
             raise
         finally:
             self._world.writer = None, b""

@@ -16,6 +16,7 @@ from typing import Any
 from unittest.mock import ANY
 
 from informers.objects.views import Json
+from pysedna.controller.children.marks import DIGEST
 from pysedna.controller.operator.status import CHILDREN_LEFT
 
 State = list[tuple[str, Any]]
@@ -62,7 +63,7 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
         if isinstance(value, Mapping):
             fields: Json = {}
             for key, item in value.items():
-                if not is_ignored(f"{path}.{key}", ignore):
+                if key != DIGEST and not is_ignored(f"{path}.{key}", ignore):  # a digest tells how a child was written
                     name = normalize(str(key), "", None)
                     while name in fields:
                         name += "'"
