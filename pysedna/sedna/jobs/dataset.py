@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from informers import Object
@@ -19,6 +20,7 @@ from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, add_refer
 
 COUNT_SECONDS = 30.0  # a local controller reads the file at once, and then every 60 s
 NO_SAMPLES = "NoSamples"
+_UNCOUNTED = {"numberOfSamples": None, "location": None}
 
 
 def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
@@ -26,11 +28,13 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 
     def check(dataset: Object, stored: Mapping[str, Any]) -> Readiness:
         spec = dataset["spec"]
-        if sink is None or isinstance(sink, NullSink) or spec["format"].lower() not in ("csv", "txt"):
+        if sink is None or isinstance(sink, NullSink):
             return USABLE
+        if spec["format"].lower() not in ("csv", "txt"):
+            return replace(USABLE, fields=_UNCOUNTED)
         if obstacle := check_location(spec["url"], spec.get("credentialName")):
             message = f"workers can use it, but its samples are not counted: {obstacle}"
-            return Readiness(True, "Usable", message, {"numberOfSamples": None})
+            return Readiness(True, "Usable", message, _UNCOUNTED)
         if obstacle := sink.withheld(Key.of(dataset)):
             return Readiness(False, NOT_SENT, obstacle, requeue_after=COUNT_SECONDS)
         told = sink.told_since(spec["nodeName"], Key.of(dataset))

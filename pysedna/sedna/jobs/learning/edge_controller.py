@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers import Client, Object, ObjectKey
-from informers.kinds import POD, GroupVersionKind
+from informers.kinds import POD, SECRET, GroupVersionKind
 from pysedna.controller import Context, Controller, Manager, Result, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
 from pysedna.sedna.api.common import DATASET, MODEL
@@ -74,6 +74,7 @@ def add_learning_controllers(
     manager.permit(MODEL, "patch", subresource="status")  # when a job deploys a new version
     if sink is None:
         return controller
+    manager.permit(SECRET, "get")  # for the credentials of its stores
     claims = LearningClaims(manager, kind, options if options is not None else JobOptions(), sink)
     manager.reconciler(
         kind.resource,
