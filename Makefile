@@ -44,7 +44,7 @@ test-all: $(INSTALLED)  ## run every test that needs no real control plane
 
 soak: $(INSTALLED)  ## run the property tests with new seeds, then Sedna kinds and elections under faults (as root; SOAK_ARGS=1-1000)
 	JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000 $(PYTEST) -m "(hypothesis or soak) and not kube" --hypothesis-profile random $(PYTEST_ARGS)
-	JOBS_FAULTS=all $(PYTEST) tests/sedna/jobs/test_convergence.py $(PYTEST_ARGS)
+	ALL_FAULTS=1 $(PYTEST) tests/examples/test_convergence.py tests/sedna/jobs/test_convergence.py $(PYTEST_ARGS)
 	@$(BIN)/python -m tests.leaderelection.election_runs $(SOAK_ARGS)
 
 kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache

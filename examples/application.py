@@ -32,7 +32,7 @@ class App(CustomResource):
     status: AppStatus
 
 
-CRD = crd(App, scale=(".spec.replicas", ".status.replicas"))
+CRD = crd(App, scale=(".spec.replicas", ".status.replicas"), max_name_length=52)  # as for a StatefulSet
 
 
 def children(app: App) -> Iterator[Child]:

@@ -21,7 +21,7 @@ class Shop(CustomResource):
     status: Status
 
 
-CRD = crd(Shop)
+CRD = crd(Shop, max_name_length=49)  # the name of a StatefulSet has at most 52 characters, and ours ends in -db
 
 
 def pod(shop: Shop, container: core.Container, restart: str = "Always") -> core.PodTemplateSpec:

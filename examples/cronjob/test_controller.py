@@ -1,10 +1,11 @@
 """Tests of the CronJob operator that need no cluster. Run them with `pytest` in this folder."""
 
+import os
 from collections.abc import Callable
 from datetime import datetime, timedelta
 
 import pytest
-from controller import CRD, CronJob, last_and_next, setup
+from controller import CronJob, last_and_next, setup
 from lightkube.models.batch_v1 import Job
 
 from pysedna.controller import TerminalError
@@ -15,6 +16,7 @@ POD = {"containers": [{"name": "main", "image": "busybox"}], "restartPolicy": "O
 DAY = timedelta(days=1)
 # After these, the history is meant to differ: a Job is not run again, and a run that was missed is not made up for.
 CHANGES_HISTORY = ["delete-child", "recreate", "down:*+", "lag:*+:*"]
+BUDGET = 20_000 if os.environ.get("ALL_FAULTS") else 1500
 Step = Callable[[FakeClient], object]
 
 
@@ -78,9 +80,15 @@ SCENARIOS: dict[str, list[Step | timedelta]] = {
 }
 
 
+def test_it_survives_edits_and_faults() -> None:
+    spec = {"schedule": "0 12 * * *", "job": {"template": {"spec": POD}}}
+    example = {"apiVersion": "example.com/v1", "kind": "CronJob", "metadata": {"name": "report"}, "spec": spec}
+    assert_converges(setup, example, skip=["unreached"], budget=BUDGET)  # a Job is due only in SCENARIOS
+
+
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_it_converges(name: str) -> None:
-    assert_converges(setup, SCENARIOS[name], kinds=[CRD], skip=CHANGES_HISTORY)
+    assert_converges(setup, SCENARIOS[name], workloads=False, skip=CHANGES_HISTORY, budget=BUDGET)
 
 
 def test_a_changed_schedule_does_not_move_the_last_run_back() -> None:
@@ -88,14 +96,14 @@ def test_a_changed_schedule_does_not_move_the_last_run_back() -> None:
         assert client.resource(KIND).get(KEY)["status"]["lastScheduleTime"] == "2026-01-02T12:00:00Z"
 
     steps: list[Step | timedelta] = [create(), DAY, DAY, reschedule("0 12 1 * *"), last_run_is_on_day_2]
-    assert_converges(setup, steps, kinds=[CRD], skip=["*"])
+    assert_converges(setup, steps, workloads=False, skip=["*"])
 
 
 def test_it_is_ready_while_a_job_runs_and_after_one_has_failed() -> None:
     def is_ready(client: FakeClient) -> None:
         assert client.resource(CronJob).get(KEY).status.is_true("Ready")
 
-    assert_converges(setup, [create(), DAY, is_ready, finish("Failed"), is_ready], kinds=[CRD], skip=["*"])
+    assert_converges(setup, [create(), DAY, is_ready, finish("Failed"), is_ready], workloads=False, skip=["*"])
 
 
 @pytest.mark.parametrize("outcome", ["Complete", "Failed"])
@@ -107,7 +115,7 @@ def test_a_job_that_its_ttl_has_removed_does_not_run_again(outcome: str) -> None
 
     job = {"template": {"spec": POD}, "ttlSecondsAfterFinished": 60}
     steps: list[Step | timedelta] = [create(job=job), DAY, finish(outcome), expire, has_jobs_of(), DAY, has_jobs_of(2)]
-    assert_converges(setup, steps, kinds=[CRD], skip=["*"])
+    assert_converges(setup, steps, workloads=False, skip=["*"])
 
 
 @pytest.mark.parametrize(("now", "hours"), [("11:59:59.5", [11, 12]), ("12:00:00", [12, 13]), ("12:00:00.5", [12, 13])])

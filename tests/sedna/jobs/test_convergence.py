@@ -1,10 +1,11 @@
 """Every kind reaches the same state despite crashes, failed writes and stale caches.
 
-By default each scenario is played with one sample of faults. `make soak` sets JOBS_FAULTS=all, which takes minutes.
+By default the budget is small, and a list of steps gets one sample of faults. `make soak` sets ALL_FAULTS.
 """
 
 from __future__ import annotations
 
+import math
 import os
 from collections.abc import Callable, Sequence
 from importlib.metadata import entry_points
@@ -15,7 +16,7 @@ import pytest
 from informers import ObjectKey
 from informers.kinds import DEPLOYMENT, POD, SECRET
 from pysedna.controller import Manager
-from pysedna.sedna.api import API_VERSION
+from pysedna.sedna.api import API_VERSION, KINDS, crds
 from pysedna.sedna.edge import stages
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion
 from pysedna.sedna.jobs.children import labels
@@ -28,9 +29,17 @@ from tests.sedna.jobs import make, world
 pytestmark = pytest.mark.slow
 
 Step = Callable[[FakeClient], None]
+ALL_FAULTS = bool(os.environ.get("ALL_FAULTS"))
 KEY = ObjectKey("ns", "a")
 COUNTERS = [f"*.{labels.GENERATION}", f"*.{labels.ROLL}"]  # they depend on how many edits a child has seen
 REFERENCES = [make.model("model"), make.model("little"), make.dataset("data-0"), make.dataset("data-1")]
+# What edited names refer to. With a reference that is missing, the old workers stay on purpose.
+EDITED_REFERENCES = [
+    *map(make.model, ["model2", "little2", "alpha"]),
+    *map(make.dataset, ["samples", "samples2", "alpha"]),
+    make.secret("alpha"),
+]
+DEFINITIONS = crds()
 
 
 class Scenario:
@@ -86,7 +95,9 @@ class Scenario:
 
         return report
 
-    def check(self, *steps: Step, sample: str, ignore: Sequence[str] = (), **options: Any) -> None:
+    def check(
+        self, *steps: Step, sample: str, ignore: Sequence[str] = (), skip: Sequence[str] = (), **options: Any
+    ) -> None:
         definitions = [kind for kind in world.DEFINITIONS if kind["spec"]["names"]["kind"] == self.kind[1]]
         assert_converges(
             self.setup,
@@ -95,8 +106,11 @@ class Scenario:
             external=self.claims,
             reset=self.reset,
             quiet=70,
+            workloads=False,
             ignore=[*COUNTERS, *ignore],
-            replay=None if os.environ.get("JOBS_FAULTS") == "all" else sample,
+            skip=["unreached", *skip],  # each controller owns pods and Services, whether its kind has them or not
+            replay=None if ALL_FAULTS else sample,
+            budget=math.inf,
             **options,
         )
 
@@ -134,6 +148,47 @@ def old_and_new_workers_never_meet(client: FakeClient) -> bool:
 
 def kinds_with(lifecycle: type) -> list[str]:
     return [name for name, kind in JOB_KINDS.items() if isinstance(kind.lifecycle, lifecycle)]
+
+
+def check_example(kind: str, *, ignore: Sequence[str] = (), **options: Any) -> None:
+    scenario = Scenario(kind)
+    if kind in JOB_KINDS:
+        example = {"apiVersion": API_VERSION, "kind": kind, "metadata": KEY._asdict(), "spec": make.spec_of(kind)}
+    else:
+        example = make.model(KEY.name) if kind == "Model" else make.dataset(KEY.name)
+    assert_converges(
+        scenario.setup,
+        example,
+        objects=[*REFERENCES, *EDITED_REFERENCES] if kind in JOB_KINDS else [make.secret("alpha")],
+        kinds=[definition for definition in DEFINITIONS if definition["spec"]["names"]["kind"] == kind],
+        external=scenario.claims,
+        reset=scenario.reset,
+        quiet=70,
+        ignore=[*COUNTERS, *ignore],
+        budget=20_000 if ALL_FAULTS else 1000,
+        **options,
+    )
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_kind_converges_from_its_example(kind: str) -> None:
+    if kind in kinds_with(RunsToCompletion):
+        check_example(kind, skip=["edit", "delete-child:*:Service/*"])  # a finished job ignores both
+    elif kind in ("IncrementalLearningJob", "LifelongLearningJob"):
+        # The data counts how often the job has started over. Rounds need a local controller: see the steps below.
+        check_example(kind, ignore=["*.conditions.data"], skip=["unreached"])
+    else:
+        check_example(kind)
+
+
+@pytest.mark.parametrize("kind", kinds_with(RunsToCompletion))
+def test_a_job_that_has_not_finished_follows_its_edits(kind: str) -> None:
+    check_example(
+        kind,
+        workloads=False,
+        # A lower parallelism stops no pod, and a job that has missed its deadline has finished.
+        skip=["edit:spec.parallelism", "edit:spec.activeDeadlineSeconds"],
+    )
 
 
 @pytest.mark.parametrize("kind", kinds_with(RunsToCompletion))
