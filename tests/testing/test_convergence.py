@@ -187,7 +187,7 @@ def test_a_timedelta_moves_the_clock_and_fires_the_timers() -> None:
 
 def test_polling_is_rest_unless_it_writes() -> None:
     def stamps(app: Json, context: Context) -> Result:
-        app["status"] = {"checked": time.time()}
+        app.setdefault("status", {})["checked"] = time.time()
         return Result(requeue_after=300)
 
     assert_converges(operator(lambda app, context: Result(requeue_after=1)), [create])

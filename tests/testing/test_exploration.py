@@ -14,7 +14,7 @@ import pytest
 from informers import Client, ObjectKey
 from informers.kinds import DEPLOYMENT, SECRET, SERVICE
 from informers.objects.views import Json
-from pysedna.controller import Context, CustomResource, Manager, Owns, Status, TerminalError, crd
+from pysedna.controller import Context, CustomResource, Manager, Owns, Status, TerminalError, crd, readiness
 from pysedna.testing import ConvergenceWarning, Coverage, assert_converges
 from pysedna.testing.convergence.scenario import FAULTS
 
@@ -206,14 +206,18 @@ def test_the_condition_of_another_writer_must_survive() -> None:
 
 
 def test_an_edit_during_a_rollout_must_not_get_lost() -> None:
-    def reconcile(app: App, context: Context) -> None:
-        old = context.children(DEPLOYMENT)
-        is_busy = old and old[0].get("status", {}).get("unavailableReplicas")
-        image = old[0]["spec"]["template"]["spec"]["containers"][0]["image"] if is_busy else app.spec.image
-        if app.status.observed_generation != app.metadata.generation:
+    def setup(manager: Manager) -> None:
+        images: dict[tuple[str, int], str] = {}  # by generation, decided once
+
+        def reconcile(app: App, context: Context) -> None:
+            busy = [old for old in context.children(DEPLOYMENT) if not readiness(old).ready]
+            image = busy[0]["spec"]["template"]["spec"]["containers"][0]["image"] if busy else app.spec.image
+            image = images.setdefault((app.metadata.uid, app.metadata.generation), image)
             context.apply_children([workload(DEPLOYMENT, image)])
 
-    text = report(operator(reconcile, DEPLOYMENT), "edit", "overlap", ignore=["App.status"])
+        operator(reconcile, DEPLOYMENT)(manager)
+
+    text = report(setup, "edit", "overlap", skip=("edit:spec.zone", "edit:spec.disk", "rollback"))
     assert text.startswith("no convergence if the next step comes before move")
 
 
