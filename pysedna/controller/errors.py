@@ -20,6 +20,7 @@ once.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import Any
 
@@ -46,7 +47,19 @@ class TemporaryError(ControllerError):
     """Raised by a reconcile for an expected failure, such as an exceeded quota or a missing permission.
 
     The key is retried with backoff as after any other error, but logged in one line, without a traceback.
+
+    :param args: the message
+    :param delay: seconds until the retry, in place of the backoff. A change of the object still comes earlier
+    :raises ValueError: `delay` is negative or not finite
     """
+
+    delay: float | None = None
+
+    def __init__(self, *args: object, delay: float | None = None) -> None:
+        if delay is not None and not (isinstance(delay, int | float) and 0 <= delay < math.inf):
+            raise ValueError(f"delay must be at least 0 seconds and finite, not {delay!r}")
+        super().__init__(*args)
+        self.delay = delay
 
 
 class OwnershipConflict(TemporaryError):

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
-from pysedna.controller.errors import Cancelled, TerminalError
+from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 
 # Bugs in the reconcile, which would panic in Go. Counted separately, retried like any other error.
 PROGRAMMING_ERRORS = (
@@ -92,6 +92,7 @@ def decide(outcome: Result | Exception | None) -> Decision:
     """Decide what happens to a key after its reconcile returned or raised `outcome`.
 
     - An exception queues the key again with backoff; `TerminalError` forgets its failures and does not queue it.
+    - A `TemporaryError` with a delay queues it after that time.
     - A timeout is an error like others. After a shutdown or a lost lease the key is queued again but not counted (a
       stopped queue ignores it).
     - `requeue_after` forgets the failures and queues the key again after that time, with the given or its old priority.
@@ -108,6 +109,8 @@ def decide(outcome: Result | Exception | None) -> Decision:
 def _after_error(error: Exception) -> Decision:
     if isinstance(error, TerminalError):
         return Decision(Verdict.ERROR, forget=True, terminal=True)
+    if isinstance(error, TemporaryError) and error.delay is not None:
+        return Decision(Verdict.ERROR, Requeue.AFTER, error.delay)
     if isinstance(error, NotLeading) or (isinstance(error, Cancelled) and not error.timed_out):
         return Decision(Verdict.ABANDONED, Requeue.RATE_LIMITED)
     timed_out = isinstance(error, Cancelled)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from informers.errors import ConflictError
-from pysedna.controller import Cancelled, NotLeading, Result, TerminalError
+from pysedna.controller import Cancelled, NotLeading, Result, TemporaryError, TerminalError
 from pysedna.controller.reconcile.result import Decision, Requeue, Verdict, decide
 
 MATRIX = [
@@ -61,3 +61,10 @@ def test_requeue_matrix(rule: str, outcome: Result | Exception | None, decision:
 def test_a_time_that_is_none_is_refused_where_it_is_written(seconds: float) -> None:
     with pytest.raises(ValueError, match="requeue_after"):
         Result(requeue_after=seconds)
+
+
+def test_a_temporary_error_with_a_delay_is_retried_after_that_time() -> None:
+    assert str(decide(TemporaryError("busy", delay=30))) == "error, next reconcile in 30 s"
+    assert str(decide(TemporaryError("busy"))) == "error, next reconcile after the backoff"
+    with pytest.raises(ValueError, match="delay must be at least 0"):
+        TemporaryError("busy", delay=-1)
