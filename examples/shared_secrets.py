@@ -5,7 +5,7 @@ from lightkube.models.core_v1 import Namespace, Secret
 from lightkube.models.meta_v1 import ObjectMeta
 
 from informers import ObjectKey
-from pysedna.controller import Context, CustomResource, Manager, Status, Watch, crd, named_by
+from pysedna.controller import Context, CustomResource, Manager, Status, Watch, crd, every_object, named_by
 
 SOURCE = "shared-secrets"  # the namespace of the originals: no other Secrets are cached or can be copied
 
@@ -34,7 +34,6 @@ def reconcile(shared: SharedSecret, context: Context) -> None:
 
 
 def setup(manager: Manager) -> None:
-    lister = manager.informers.informer(SharedSecret).lister
-    namespaces = Watch(Namespace, lambda _: [shared.key for shared in lister.list()])
+    namespaces = Watch(Namespace, every_object)
     originals = Watch(Secret, named_by(lambda shared: ObjectKey(SOURCE, shared.spec.secret_name)), namespaces=[SOURCE])
     manager.reconciler(SharedSecret, reconcile, owns=[Secret], watches=[namespaces, originals])

@@ -12,6 +12,7 @@ from informers.objects.object import Object
 from informers.objects.unknown_fields import apply_changes
 from informers.objects.views import Json
 from pysedna.admission.review import Handler, Request, Response, allow, deny, patch
+from pysedna.controller.reconcile.runtime import Values
 from pysedna.controller.webhooks.request import AdmissionRequest, Denial
 from pysedna.controller.webhooks.webhook import Webhook
 
@@ -21,12 +22,12 @@ _CHANGE_WITH_FINALIZERS = dict.fromkeys(("finalizers", "managedFields", "resourc
 _PROBLEM_AND_PATH = re.compile(r"(.*) - at `\$\.(.+)`", re.DOTALL)  # as msgspec writes them
 
 
-def handler(webhook: Webhook) -> Handler:
+def handler(webhook: Webhook, lifespans: Values | None = None) -> Handler:
     """Return the handler that an `AdmissionServer` serves at `webhook.path`."""
-    return partial(_review, webhook)
+    return partial(_review, webhook, {} if lifespans is None else lifespans)
 
 
-def _review(webhook: Webhook, review: Request) -> Response:
+def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
     if review.operation == "CONNECT" or review.operation not in webhook.operations or _only_releases(review):
         return allow()
     request = AdmissionRequest[Any](
@@ -35,6 +36,7 @@ def _review(webhook: Webhook, review: Request) -> Response:
         user=review.user.name,
         groups=review.user.groups,
         dry_run=review.dry_run,
+        lifespans=lifespans,
     )
     sent = review.old_object if review.operation == "DELETE" else review.object
     try:

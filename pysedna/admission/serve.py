@@ -9,7 +9,8 @@ from pysedna.admission.certificate import Certificate
 from pysedna.admission.functions import handler
 from pysedna.admission.review import Handler
 from pysedna.admission.server import AdmissionServer
-from pysedna.controller import Manager
+from pysedna.controller import ControllerError, Manager
+from pysedna.controller.manager.manager import runtime_of
 
 __all__ = ["serve_webhooks", "server_for"]
 
@@ -35,9 +36,16 @@ def server_for(
     manager: Manager, certificate: Certificate, address: str, extra: Mapping[str, Handler] | None = None
 ) -> AdmissionServer:
     """Return a server, not yet started, for the webhooks of `manager` and the `extra` handlers."""
-    handlers = {webhook.path: handler(webhook) for webhook in manager.webhooks()}
+    runtime = runtime_of(manager)
+    handlers = {webhook.path: handler(webhook, runtime.values) for webhook in manager.webhooks()}
     handlers |= extra or {}
     conversions = manager.conversions()
     server = AdmissionServer(address, certificate, handlers, conversions=conversions, registry=manager.registry)
-    manager.add_ready_check("webhooks", server.check)
+
+    def check() -> None:
+        server.check()
+        if runtime.lifespans and not runtime.is_open.is_set():
+            raise ControllerError("the lifespans are not open")
+
+    manager.add_ready_check("webhooks", check)
     return server

@@ -51,8 +51,9 @@ from pysedna.controller.reconcile.predicates import (
 )
 from pysedna.controller.reconcile.references import named_by
 from pysedna.controller.reconcile.result import Result
-from pysedna.controller.reconcile.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch
+from pysedna.controller.reconcile.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch, every_object
 from pysedna.controller.reconciler import Reconcile, Reconciler
+from pysedna.controller.tasks import TaskContext
 from pysedna.controller.util.adoption import ControllerRefManager
 from pysedna.controller.util.conditions import set_condition
 from pysedna.controller.util.ownership import (
@@ -111,6 +112,7 @@ __all__ = [
     "RunnableFailed",
     "ShutdownTimeout",
     "Status",
+    "TaskContext",
     "TemporaryError",
     "TerminalError",
     "Watch",
@@ -121,6 +123,7 @@ __all__ = [
     "create_or_update",
     "crd",
     "add_finalizer",
+    "every_object",
     "field_changed",
     "field_selector",
     "generation_changed",

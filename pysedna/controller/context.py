@@ -21,6 +21,7 @@ from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.reconcile.async_client import AsyncClient, on_thread
 from pysedna.controller.reconcile.attempt import Attempt, Gate
 from pysedna.controller.reconcile.caches import CacheMiss, get_live
+from pysedna.controller.reconcile.runtime import Lifespan, Values, value_of
 from pysedna.controller.reconcile.seen_secrets import SECRET
 from workqueue import Clock
 
@@ -75,6 +76,7 @@ class Context:
     :param reconcile_id: unique for each reconcile
     :param log: the controller's logger adds controller, key and reconcile_id to each record
     :param recorder: records events under the name of the controller; by default they are dropped
+    :param lifespans: what `state` returns for each lifespan
     """
 
     def __init__(
@@ -89,8 +91,9 @@ class Context:
         reconcile_id: str = "",
         log: logging.Logger | logging.LoggerAdapter[Any] | None = None,
         recorder: EventRecorder | None = None,
+        lifespans: Values | None = None,
     ) -> None:
-        given = {"stop": stop, "clock": clock, "log": log, "recorder": recorder}
+        given = {"stop": stop, "clock": clock, "log": log, "recorder": recorder, "lifespans": lifespans}
         options: dict[str, Any] = {name: value for name, value in given.items() if value is not None}
         self._bind(
             Attempt(client, gate=gate, deadline=deadline, priority=priority, reconcile_id=reconcile_id, **options)
@@ -119,6 +122,14 @@ class Context:
     def async_client(self) -> AsyncClient:
         """The same client for `async` reconciles."""
         return AsyncClient(self.client)
+
+    def state(self, lifespan: Lifespan[T]) -> T:
+        """Return the value of a lifespan, such as a pool of connections.
+
+        :param lifespan: the function that was passed to `Manager.lifespan`
+        :raises ControllerError: it was not
+        """
+        return value_of(self._attempt.lifespans, lifespan)
 
     @overload
     def get(self, kind: type[T], key: ObjectKey | str) -> T | None: ...

@@ -7,7 +7,10 @@ from collections.abc import Callable
 from informers import Client, InformersError, ObjectKey
 from informers.key import as_key
 from pysedna.controller import Manager, Result
+from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.controller.reconcile.controller import run_once
+from pysedna.controller.reconcile.runtime import Values
+from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.permissions import AccessLog
 
 _SYNC_SECONDS = 30.0
@@ -19,16 +22,19 @@ def reconcile_once(
     key: ObjectKey | str,
     *,
     name: str | None = None,
+    lifespans: Values | None = None,
     rbac: bool = True,
 ) -> Result | None:
     """Reconcile one object as a newly started operator would, and return or raise what the reconcile does.
 
-    Children, status and finalizer are written as in production. Nothing is retried, and events are not written.
+    Children, status and finalizer are written as in production. Nothing is retried, tasks do not run, and events are
+    not written.
 
     :param setup: adds the controller to a manager
     :param client: such as a `FakeClient` that has the object
     :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
     :param name: that of the controller, if `setup` adds several
+    :param lifespans: stand-ins: the value for each lifespan that is not to run
     :param rbac: check the requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: a permission is missing; the message has the line to add
     :raises ValueError: there is not exactly one such controller
@@ -37,7 +43,8 @@ def reconcile_once(
     log = AccessLog()
     manager = Manager(log.observe(client), name="test", http=None)
     setup(manager)
-    controllers = {controller.name: controller for controller in manager.controllers()}
+    use_stand_ins(manager, lifespans)
+    controllers = {each.name: each for each in manager.controllers() if not isinstance(each.reconciler, ObjectTasks)}
     found = [controller for controller in controllers.values() if name in (None, controller.name)]
     if len(found) != 1:
         raise ValueError(f"name must be one of {sorted(controllers)}, not {name!r}")

@@ -9,6 +9,8 @@ from contextlib import contextmanager
 
 from informers import Client
 from pysedna.controller import LeaderElection, Manager
+from pysedna.controller.manager.manager import use_stand_ins
+from pysedna.controller.reconcile.runtime import Values
 from pysedna.testing.permissions import AccessLog
 
 
@@ -19,6 +21,7 @@ def running_manager(
     *,
     namespaces: Sequence[str] | None = None,
     leader_election: LeaderElection | None = None,
+    lifespans: Values | None = None,
     rbac: bool = True,
 ) -> Iterator[Manager]:
     """Run a manager on another thread during a ``with`` block. Leaving the block stops it, and raises what ended it.
@@ -34,6 +37,7 @@ def running_manager(
     :param client: a `FakeClient`, or the client of a cluster. What the test itself sends through it is not checked
     :param namespaces: as for `pysedna.controller.Manager`
     :param leader_election: as for `pysedna.controller.Manager`
+    :param lifespans: stand-ins: the value for each lifespan that is not to run
     :param rbac: check the manager's requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: at the end of the block, if a permission is missing; the message has the line to add
     """
@@ -43,6 +47,7 @@ def running_manager(
         log.observe(client), name="test", namespaces=namespaces, leader_election=leader_election, http=None
     )
     setup(manager)
+    use_stand_ins(manager, lifespans)
     with ThreadPoolExecutor(thread_name_prefix="manager") as thread:
         run = thread.submit(manager.run, stop)
         try:

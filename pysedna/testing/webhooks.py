@@ -17,6 +17,8 @@ from informers.errors import NotFoundError
 from informers.objects.views import Json
 from informers.rest.client import Client
 from pysedna.controller import Manager
+from pysedna.controller.manager.manager import runtime_of, use_stand_ins
+from pysedna.controller.reconcile.runtime import Values
 from pysedna.controller.webhooks.configurations import (
     API_VERSION,
     MUTATING,
@@ -39,18 +41,24 @@ _WAIT_SECONDS = 60.0
 
 @contextmanager
 def local_webhooks(
-    manager: Manager, *, crds: Sequence[Mapping[str, Any]] = (), client: Client | None = None, keep: bool = False
+    manager: Manager,
+    *,
+    crds: Sequence[Mapping[str, Any]] = (),
+    client: Client | None = None,
+    keep: bool = False,
+    lifespans: Values | None = None,
 ) -> Iterator[None]:
     """Serve the webhooks of a manager, and make a `LocalCluster` or `ControlPlane` call them within the block.
 
-    The manager does not have to run. The server listens on loopback with a new certificate, which needs the program
-    ``openssl``. The configurations are named after the manager, and limited to its namespaces.
+    The manager does not have to run: its lifespans are opened here. The server listens on loopback with a new
+    certificate, which needs ``openssl``. The configurations are named after the manager, and limited to its namespaces.
 
     :param manager: its webhooks must all have been declared, and their CRDs installed or among `crds`
     :param crds: installed first, and left in place. Those with conversions need a real control plane, and can convert
         only within the block. Without `crds`, conversions are not used
     :param client: may write webhook configurations and Leases; by default that of the manager
     :param keep: leave the configurations in place afterwards, so that writes fail until the next call replaces them
+    :param lifespans: stand-ins: the value for each lifespan that is not to run
     :raises ApiError: a configuration or a CRD is refused
     :raises ServerStartError: the API server has not called the server within a minute
     :raises ValueError: the client is a `FakeClient` or that of a remote cluster, or the conversions do not match the
@@ -69,7 +77,10 @@ def local_webhooks(
         probe.configure([])
         yield
         return
+    use_stand_ins(manager, lifespans)
     with ExitStack() as stack:
+        if manager.webhooks():
+            stack.enter_context(runtime_of(manager).opened())
         certificate, key = self_signed(Path(stack.enter_context(TemporaryDirectory(prefix="pysedna-"))), _HOST)
         handlers = {f"/{kind}": partial(probe.answer, kind) for kind in (MUTATING, VALIDATING)}
         server = stack.enter_context(server_for(manager, Certificate(certificate, key), f"{_HOST}:0", handlers))

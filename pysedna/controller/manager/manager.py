@@ -6,6 +6,7 @@ released only after the workers have finished, so that no other replica leads wh
 
 from __future__ import annotations
 
+import inspect
 import logging
 import threading
 import time
@@ -58,9 +59,11 @@ from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMe
 from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.references import NamedBy
 from pysedna.controller.reconcile.request_pool import RequestPool
+from pysedna.controller.reconcile.runtime import Lifespan, Runtime, Values, value_of
 from pysedna.controller.reconcile.shard import Shard, shard_name
-from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, own_key
+from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, every_object, own_key
 from pysedna.controller.reconciler import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
+from pysedna.controller.tasks import ObjectTasks, TaskContext
 from pysedna.controller.webhooks.conversion import Conversion
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
@@ -78,6 +81,7 @@ S = TypeVar("S")
 
 _log = logging.getLogger(__name__)
 _POLL = 0.05
+_ASYNC_WORKERS = 16
 _FLUSH_SECONDS = 5.0
 _LAST_EVENT_SECONDS = 0.25  # to record that the lease was lost
 
@@ -85,7 +89,7 @@ _LAST_EVENT_SECONDS = 0.25  # to record that the lease was lost
 class WorkerOptions(TypedDict, total=False):
     """The keywords of `Manager.controller` that say when and where keys are reconciled."""
 
-    workers: int
+    workers: int | None
     timeout: float | None
     rate_limiter: RateLimiter[ObjectKey] | None
     min_interval: float
@@ -190,6 +194,9 @@ class Manager:
         self._held: list[tuple[RunnableGroup, Runnable]] | None = []
         self._abandoned = threading.Event()
         self._switch_interval = SwitchInterval()
+        self._runtime = Runtime(self, name)
+        self._surroundings = RunnableGroup(name, self._on_failure)
+        self._surroundings.add(self._runtime)
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
         self._events = EventBroadcaster(client, metrics=EventMetrics(self.registry))
@@ -306,6 +313,7 @@ class Manager:
         function = reconcile_function(reconcile, "reconcile", "object")
         cleanup = finalize and reconcile_function(finalize, "finalize", "object")
         name = name or default_name(kind, self.name)
+        options["workers"] = _workers(options.get("workers"), function)
         spec = ReconcilerSpec(name, kind, function, cleanup, owned, adopt, former_finalizers, report_status, forget)
         with self._adding(name, watches, options):
             handler = ObjectReconciler(
@@ -325,7 +333,7 @@ class Manager:
         watches: Sequence[Watch] = (),
         predicates: Sequence[Predicate] = (),
         cache: CacheOptions | None = None,
-        workers: int = 1,
+        workers: int | None = None,
         timeout: float | None = None,
         rate_limiter: RateLimiter[ObjectKey] | None = None,
         min_interval: float = 0.0,
@@ -336,13 +344,13 @@ class Manager:
 
         :param name: labels logs, metrics and threads
         :param kind: the model class or (api_version, kind) of the objects to reconcile
-        :param reconcile: a function of (key, context), see `Reconciler`. If it is `async`, all its coroutines share one
+        :param reconcile: a function of (key, context), see `Reconciler`. If it is `async`, it runs on the manager's one
             event loop: use `context.async_client`, and `asyncio.to_thread` for other blocking calls
         :param owns: kinds of children, or `Owns`; their events reconcile the controlling owner if it is of `kind`
         :param watches: further kinds, each with its own mapping to keys
         :param predicates: filter the events of `kind` itself
         :param cache: which objects of `kind` are cached, and so reconciled
-        :param workers: how many keys are reconciled at once
+        :param workers: how many keys are reconciled at once; by default 1, and 16 for an ``async def`` function
         :param timeout: seconds that a reconcile may take; cooperative, see `Context.check`
         :param rate_limiter: the backoff of failed keys; by default from 5 ms to 1000 s
         :param min_interval: the least seconds between two reconciles of an object, however often it changes or fails
@@ -352,8 +360,9 @@ class Manager:
         :raises DuplicateName: another controller has this name
         :raises ManagerStopped: the manager is stopping or has stopped
         """
+        function = reconcile_function(reconcile)
         options = WorkerOptions(
-            workers=workers,
+            workers=_workers(workers, function),
             timeout=timeout,
             rate_limiter=rate_limiter,
             min_interval=min_interval,
@@ -362,11 +371,86 @@ class Manager:
         )
         shard = self._shard if needs_leadership else None
         own, owned = _own_watch(kind, predicates, cache, shard), _as_owns(owns)
-        function = reconcile_function(reconcile)
         with self._adding(name, watches, options):
             sources = [own, *(self._watch_children(child, kind) for child in owned), *watches]
             handler = KeyReconciler(function, self._cache(own), shard)
             return self._add_controller(name, handler, reconcile, sources, owned, options)
+
+    @overload
+    def task(
+        self, kind: type[T], function: Callable[[T, TaskContext], object], *, cache: CacheOptions | None = None
+    ) -> None: ...
+    @overload
+    def task(
+        self,
+        kind: tuple[str, str],
+        function: Callable[[dict[str, Any], TaskContext], object],
+        *,
+        cache: CacheOptions | None = None,
+    ) -> None: ...
+    def task(
+        self, kind: Kind, function: Callable[[Any, TaskContext], object], *, cache: CacheOptions | None = None
+    ) -> None:
+        """Keep ``function(obj, context)`` running for each object, on the leader only, like a daemon of kopf.
+
+        It is stopped when the object is being deleted or leaves the shard, and when the manager stops or loses the
+        lease. For a new ``metadata.generation`` it is stopped and started again. That needs no finalizer. An `async`
+        function is cancelled; a plain one has a thread, and must return when `context.stop` is set.
+
+        After an exception it starts again in 1 s, 2 s and so on up to five minutes, or after the delay of a
+        `TemporaryError`. If it returns or raises `TerminalError`, it waits for a new generation or a new leader.
+
+        :param kind: a model class; or (api_version, kind), for which the function gets dicts
+        :param function: gets a copy of the object, whose changes are not stored. See `TaskContext.enqueue`
+        :param cache: which objects of `kind` get a task
+        :raises DuplicateName: the kind already has a task with a function of this name
+        :raises ManagerStopped: the manager is stopping or has stopped
+        """
+        own, work = _own_watch(kind, (), cache, self._shard), reconcile_function(function, "function", "object")
+        named = function.func if isinstance(function, partial) else function
+        name = f"{default_name(kind, self.name)}/{getattr(named, '__name__', type(named).__name__)}"
+
+        def reconcile(key: ObjectKey) -> None:
+            for controller in self.controllers():
+                is_task = isinstance(controller.reconciler, ObjectTasks)
+                if controller.kind == kind_of(kind) and not is_task and key in controller.cache.informer.lister:
+                    controller.enqueue(key)
+
+        with self._adding(name, (), {}):
+            tasks = ObjectTasks(name, work, self._cache(own), self._runtime, reconcile)
+            tasks.enqueue = self._add_controller(name, tasks, tasks, [own], [], {}).enqueue
+            self._leaders.add(tasks)
+
+    def lifespan(self, function: Lifespan[Any]) -> None:
+        """Add something to start up and clean up, such as a pool of connections, like the lifespan of Starlette.
+
+        `run` enters the lifespans in order on every replica, before anything else starts, and leaves them last. After
+        the loss of the lease it does not wait for that. An async one runs on the event loop of the reconciles. If one
+        raises, the manager stops. Generating manifests does not run them.
+
+        :param function: takes the manager and returns a context manager, plain or async. To get its value, pass the
+            same function to `Context.state`, `AdmissionRequest.state` or `state`
+        :raises DuplicateName: it has been added before
+        :raises ManagerStopped: the manager has been started
+        :raises TypeError: it is a generator or coroutine function without a decorator of `contextlib`
+        """
+        bare = (inspect.isgeneratorfunction, inspect.isasyncgenfunction, inspect.iscoroutinefunction)
+        valid = callable(function) and not any(test(function) for test in bare)
+        expect(valid, "lifespan", "a function with @contextmanager or @asynccontextmanager", function)
+        with self._lock:
+            if self._begun:
+                raise ManagerStopped(f"cannot add a lifespan: manager {self.name!r} has been started")
+            if function in self._runtime.lifespans:
+                raise DuplicateName(f"manager {self.name!r} already has the lifespan {function!r}")
+            self._runtime.lifespans.append(function)
+
+    def state(self, lifespan: Lifespan[T]) -> T:
+        """Return the value of a lifespan, for a later lifespan or a runnable.
+
+        :param lifespan: the function that was passed to `lifespan`
+        :raises ControllerError: it is not open
+        """
+        return value_of(self._runtime.values, lifespan)
 
     @contextmanager
     def _adding(self, name: str, watches: Sequence[Watch], options: WorkerOptions) -> Iterator[None]:
@@ -404,11 +488,13 @@ class Manager:
             clock=self._clock,
             gate=self._leader_gate if options.get("needs_leadership", True) else self._gate,
             metrics=self._metrics,
+            runtime=self._runtime,
             recorder=self.recorder(name),
             run_all=self._requests.run_all,
             reconciler=reconciler,
             **keywords,
         )
+        self._runtime.threads += self._controllers[name].status().workers
         self._declarations.add_permits(partial(controller_permits, own, others, owns))
         return self._controllers[name]
 
@@ -636,7 +722,7 @@ class Manager:
         :raises AddressUnavailable: it cannot listen on `http`
         :raises LeadershipLost: the lease was lost; the workers were not waited for
         :raises ManagerStopped: it has been run before
-        :raises RunnableFailed: a runnable raised, or a new leader could not update the caches of any controller
+        :raises RunnableFailed: a runnable or lifespan raised, or a new leader could update no controller's caches
         :raises ShutdownTimeout: something was still running after `graceful_timeout`
         """
         with self._lock:
@@ -671,6 +757,9 @@ class Manager:
         if self._http is not None:
             self._http.start()
         self._events.start()
+        self._surroundings.start()
+        while not self._runtime.is_open.wait(_POLL):
+            self._pause(stop, 0.0)
         with self._lock:
             self._caches_started = True
             self.informers.start()
@@ -768,10 +857,21 @@ class Manager:
         if self._campaign is not None:
             left = deadline.left()
             self._campaign.cancel(None if left is None else left + extra)
+        if stuck:
+            threading.Thread(target=self._close_runtime, name=f"{self.name}-cleanup", daemon=True).start()
+        elif (unfinished := self._close_runtime(deadline.left())) and self._runtime.lifespans:
+            stuck = unfinished
         left = deadline.left()
         flush = _FLUSH_SECONDS if left is None else min(_FLUSH_SECONDS, max(left, 0.5))
         self._events.stop(flush if wait else _LAST_EVENT_SECONDS)
         return stuck
+
+    def _close_runtime(self, timeout: float | None = None) -> list[str]:
+        """Leave the lifespans and close the event loop, when nothing uses them any more."""
+        for group in (self._others, self._leaders):
+            group.join()
+        self._surroundings.request_stop()
+        return self._surroundings.join(timeout)
 
     def _leader_gate(self) -> None:
         if self._campaign is not None:
@@ -808,6 +908,9 @@ class Manager:
         return Cache(kind_of(watch.kind), watch, self._informer(watch))
 
     def _bind(self, watch: Watch, own: Watch) -> Watch:
+        if watch.map is every_object:
+            lister = self._informer(own).lister
+            return replace(watch, map=lambda obj: lister.keys())
         if not isinstance(watch.map, NamedBy):
             return watch
         via = watch.map.via and self._bind(watch.map.via, own)
@@ -826,6 +929,25 @@ class Manager:
             return owners(owner, cluster_scoped=cluster_scoped[0])(obj)
 
         return Watch(child.kind, to_owners, child.predicates, **child.keywords())
+
+
+def runtime_of(manager: Manager) -> Runtime:
+    """Return the event loop and the lifespans of a manager."""
+    return manager._runtime
+
+
+def use_stand_ins(manager: Manager, stand_ins: Values | None) -> None:
+    """Let lifespans have these values instead of running. For tests. Raises ValueError for one that was not added."""
+    for lifespan, value in (stand_ins or {}).items():
+        if lifespan not in manager._runtime.lifespans:
+            raise ValueError(f"lifespans: setup does not pass {lifespan!r} to manager.lifespan")
+        manager._runtime.values[lifespan] = value
+
+
+def _workers(given: int | None, function: object) -> int:
+    if given is not None:
+        return given
+    return _ASYNC_WORKERS if inspect.iscoroutinefunction(function) else 1
 
 
 def _own_watch(kind: Kind, predicates: Sequence[Predicate], cache: CacheOptions | None, shard: Shard | None) -> Watch:

@@ -20,6 +20,7 @@ from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.reconcile.caches import Cache, CachedReader
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
 from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
+from pysedna.controller.reconcile.runtime import Values
 from workqueue import Clock, MonotonicClock
 
 if TYPE_CHECKING:
@@ -54,7 +55,8 @@ class Attempt:
     :param on_write: called after each write of a single object
     :param caches: those of the controller; without them, all reads go to the server
     :param run_all: sends requests that do not depend on each other
-    :param run_coroutine: blocks until a coroutine has ended on the controller's event loop, and returns its result
+    :param run_coroutine: blocks until a coroutine has ended on the manager's event loop, and returns its result
+    :param lifespans: the values of those that are open
     """
 
     unguarded: Client
@@ -70,6 +72,7 @@ class Attempt:
     caches: Sequence[Cache] = ()
     run_all: RunAll = one_by_one
     run_coroutine: Callable[[Awaitable[object], Attempt], object] = _no_event_loop
+    lifespans: Values = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self._writes = WritesInFlight()

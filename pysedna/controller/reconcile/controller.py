@@ -50,12 +50,12 @@ from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
 from pysedna.controller.reconcile.result import Decision, Requeue, Result, Verdict, decide
+from pysedna.controller.reconcile.runtime import Runtime
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 
 if TYPE_CHECKING:
     from informers import Client
-    from pysedna.controller.reconcile.event_loop import EventLoop
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
@@ -65,7 +65,6 @@ _ABANDONED = Decision(Verdict.ABANDONED)
 _TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
 _FAILURES = 10_000  # how many keys it remembers the last failure of
 _REMINDER_SECONDS = 600.0  # until the same failure is logged again
-_REQUESTS = 32  # requests of async reconciles that can be under way, besides one per worker
 
 
 Handler = Callable[[ObjectKey, Attempt], object]
@@ -100,6 +99,7 @@ class Controller:
     :param clock: measures deadlines and durations
     :param gate: raises `NotLeading` or `Cancelled` while no reconcile may start or continue
     :param metrics: shared by the controllers of a manager
+    :param runtime: the manager's event loop and lifespans
     :param recorder: passed to each `Context`
     :param workers: how many keys are reconciled at once
     :param timeout: seconds that a reconcile may take; None means no limit
@@ -122,6 +122,7 @@ class Controller:
         clock: Clock,
         gate: Gate,
         metrics: ControllerMetrics,
+        runtime: Runtime,
         recorder: EventRecorder | None = None,
         workers: int = 1,
         timeout: float | None = None,
@@ -155,7 +156,7 @@ class Controller:
         self._gate = gate
         self._run_all = run_all
         self._workers = workers
-        self._request_threads = _REQUESTS + workers
+        self._runtime = runtime
         self._cache_timeout = _CACHE_SECONDS
         self._timeout = timeout
         self._throttle = Throttle(min_interval) if min_interval else None
@@ -168,7 +169,6 @@ class Controller:
         self._tracebacks = TracebackLog()
         self._logged: TTLCache[ObjectKey, str] = TTLCache(_FAILURES, _REMINDER_SECONDS, clock.now)
         self._fatal: BaseException | None = None
-        self._event_loop: EventLoop | None = None
         # IDs count up from a random one. Reading random bytes each time would hand the interpreter to other threads.
         self._id_prefix = str(uuid.uuid4())[:-12]
         self._metrics = metrics.register(name, workers, lambda: self._active)
@@ -244,11 +244,6 @@ class Controller:
             self.queue.shut_down()
             for worker in workers:
                 worker.join()
-            self._close_event_loop()
-
-    def _close_event_loop(self) -> None:
-        if self._event_loop is not None:
-            self._event_loop.close()
 
     def _missing_kinds(self) -> set[tuple[str, str]]:
         optional = [cache for cache in self.caches if cache.options.optional]
@@ -378,6 +373,7 @@ class Controller:
             caches=self.caches,
             run_all=self._run_all,
             run_coroutine=self._run_coroutine,
+            lifespans=self._runtime.values,
         )
 
     def _call(self, key: ObjectKey, attempt: Attempt) -> Result | Exception | None:
@@ -395,12 +391,7 @@ class Controller:
         return TypeError(f"reconcile must return a Result or None, not {type(result).__name__}")
 
     def _run_coroutine(self, result: Awaitable[object], attempt: Attempt) -> object:
-        from pysedna.controller.reconcile.event_loop import EventLoop  # here, because few controllers need asyncio
-
-        with self._lock:
-            if self._event_loop is None:
-                self._event_loop = EventLoop(self.name, self._request_threads)
-        return self._event_loop.run(result, attempt)
+        return self._runtime.loop().run(result, attempt)
 
     def _report(self, key: ObjectKey, attempt: Attempt, error: Exception, decision: Decision) -> None:
         if decision.verdict is Verdict.ABANDONED:
@@ -444,12 +435,12 @@ def run_once(controller: Controller, key: ObjectKey) -> Result | None:
             observe(Event(EventType.ADD, None, obj, Reason.INITIAL))
     controller.queue.add(key)  # the attempt asks it for the priority
     attempt = controller._attempt(key, threading.Event(), str(uuid.uuid4()))
-    try:
-        outcome = controller._call(key, attempt)
-    finally:
-        attempt.close()
-        controller.queue.shut_down()
-        controller._close_event_loop()
+    with controller._runtime.opened():
+        try:
+            outcome = controller._call(key, attempt)
+        finally:
+            attempt.close()
+            controller.queue.shut_down()
     if isinstance(outcome, Exception):
         raise outcome
     return outcome
@@ -464,9 +455,9 @@ def stepping(
     Yields a function that processes a key from its queue as a worker does, and returns the outcome of the reconcile.
     It does not wait for caches, and the requests of a coroutine are sent one at a time.
     """
-    controller._cache_timeout, controller._request_threads, controller._run_all = 0.0, 1, run_all
+    controller._cache_timeout, controller._runtime.threads, controller._run_all = 0.0, 1, run_all
     with ExitStack() as stack:
-        stack.callback(controller._close_event_loop)
+        stack.enter_context(controller._runtime.opened())
         for watch, informer in controller._sources:
             stack.callback(informer.add_event_handler(on_event=controller._handler(watch)).remove)
         yield partial(controller._process, stop=threading.Event())

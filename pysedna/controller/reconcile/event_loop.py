@@ -1,6 +1,6 @@
-"""Runs asynchronous reconciles on one event loop per controller.
+"""Runs the asynchronous reconciles, tasks and lifespans of a manager on one event loop.
 
-The event loop has its own thread; the controller's workers remain threads too. A worker passes the coroutine to the
+The event loop has its own thread; the controllers' workers remain threads too. A worker passes the coroutine to the
 loop and waits until it has ended, so a key is never reconciled twice at once, and the number of workers limits the
 number of coroutines.
 """
@@ -9,19 +9,23 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Awaitable
-from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
+from collections.abc import Awaitable, Callable, Iterator
+from concurrent.futures import FIRST_COMPLETED, CancelledError, Future, ThreadPoolExecutor, wait
+from contextlib import AbstractAsyncContextManager, contextmanager, suppress
+from typing import Any, TypeVar
 
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.attempt import Attempt
+
+T = TypeVar("T")
 
 _CHECK_SECONDS = 0.25  # how often to check whether a coroutine may go on
 _CANCELLED_BY_OTHERS = "something other than the controller cancelled the reconcile"
 
 
 class EventLoop:
-    """An event loop on its own thread, which runs until `close`. `run` is thread-safe.
+    """An event loop on its own thread, which runs until `close`. Thread-safe.
 
     `threads`: how many calls in `asyncio.to_thread`, such as requests of the client, can run at once.
     """
@@ -32,6 +36,7 @@ class EventLoop:
         self._thread = threading.Thread(target=_serve, args=(started, pool), name=f"{name}-event-loop", daemon=True)
         self._thread.start()
         self._loop = started.result()
+        self._tasks: set[asyncio.Task[BaseException | None]] = set()  # the loop has only weak references
 
     def run(self, awaitable: Awaitable[object], attempt: Attempt) -> object:
         """Run `awaitable` on the loop and block until it has ended; returns its result or raises its exception.
@@ -44,6 +49,68 @@ class EventLoop:
             raise error.reason from None
         except CancelledError as error:  # the task was cancelled after its last `await`
             raise RuntimeError(_CANCELLED_BY_OTHERS) from error
+
+    def start(
+        self, function: Callable[[], Awaitable[object]], on_end: Callable[[BaseException | None], None]
+    ) -> Callable[[], None]:
+        """Start a task, and return a function that cancels it. `on_end` is called on the loop with what it raised."""
+        created: Future[asyncio.Task[BaseException | None]] = Future()
+
+        async def work() -> BaseException | None:
+            try:
+                await function()
+            except BaseException as error:  # noqa: BLE001 - SystemExit would end the loop
+                return error
+            return None
+
+        def end(task: asyncio.Task[BaseException | None]) -> None:
+            self._tasks.discard(task)
+            on_end(asyncio.CancelledError() if task.cancelled() else task.result())
+
+        def create() -> None:
+            self._tasks.add(task := self._loop.create_task(work()))
+            task.add_done_callback(end)
+            created.set_result(task)
+
+        self._loop.call_soon_threadsafe(create)
+        return lambda: self._call(lambda: created.result().cancel())
+
+    @contextmanager
+    def entered(
+        self, block: AbstractAsyncContextManager[T], stop: threading.Event, on_early_end: Callable[[], None]
+    ) -> Iterator[T]:
+        """Enter and leave `block` in one task, as task groups require. Raises Cancelled if `stop` comes first."""
+        value: Future[T] = Future()
+        ended: Future[BaseException | None] = Future()
+        leave = asyncio.Event()
+
+        async def hold() -> None:
+            try:
+                async with block as result:
+                    value.set_result(result)
+                    await leave.wait()
+            finally:
+                if value.done() and not leave.is_set():
+                    on_early_end()
+
+        cancel = self.start(hold, ended.set_result)
+        events: list[Future[Any]] = [value, ended]
+        while not wait(events, _CHECK_SECONDS, FIRST_COMPLETED).done:
+            if stop.is_set():
+                cancel()
+                ended.result()
+                raise Cancelled("the manager is stopping")
+        try:
+            if value.done():
+                yield value.result()
+        finally:
+            self._call(leave.set)
+            if (error := ended.result()) is not None:
+                raise error
+
+    def _call(self, function: Callable[[], object]) -> None:
+        with suppress(RuntimeError):  # the loop is closed, and has ended its tasks
+            self._loop.call_soon_threadsafe(function)
 
     def close(self) -> None:
         """Cancel the remaining tasks, wait for them and for calls in `asyncio.to_thread`, and join the thread."""

@@ -112,7 +112,7 @@ class Watch(CacheOptions):
 
     :param kind: the model class or (api_version, kind)
     :param map: returns the keys to reconcile for an object; called for the old and the new state of an update. Or the
-        result of `named_by`
+        result of `named_by`, or `every_object`
     :param predicates: filter events; all of them must pass
     :param observers: called with every event before the predicates are, to note what the cache will not show later
     """
@@ -132,6 +132,15 @@ class Watch(CacheOptions):
 def own_key(obj: Object) -> tuple[ObjectKey]:
     """Map an object to its own key."""
     return (obj.key,)
+
+
+def every_object(obj: Object) -> Iterable[ObjectKey]:
+    """As the map of a `Watch`, reconcile all objects of the controller: ``Watch(Namespace, every_object)``.
+
+    :param obj: the object that has changed
+    :raises TypeError: it is called directly; only the manager knows the objects
+    """
+    raise TypeError("pass every_object itself to Watch, without calling it")
 
 
 def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event], None]) -> Callable[[Event], None]:

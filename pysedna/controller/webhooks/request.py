@@ -6,8 +6,10 @@ from dataclasses import dataclass, field
 from typing import Generic, Literal, NamedTuple, TypeVar
 
 from pysedna.controller.arguments import expect
+from pysedna.controller.reconcile.runtime import Lifespan, Values, value_of
 
 T = TypeVar("T")
+V = TypeVar("V")
 
 Operation = Literal["CREATE", "UPDATE", "DELETE"]
 
@@ -48,6 +50,16 @@ class AdmissionRequest(Generic[T]):
     """The field and the message of each call of `deny`."""
     warnings: list[str] = field(default_factory=list)
     """The message of each call of `warn`."""
+    lifespans: Values = field(default_factory=dict, repr=False)
+    """What `state` returns for each lifespan."""
+
+    def state(self, lifespan: Lifespan[V]) -> V:
+        """Return the value of a lifespan. A webhook runs on a thread, so it cannot await the value's coroutines.
+
+        :param lifespan: the function that was passed to `Manager.lifespan`
+        :raises ControllerError: it was not, or the manager is not running
+        """
+        return value_of(self.lifespans, lifespan)
 
     def deny(self, message: str, *, field: str = "") -> None:
         """Deny the request. This does not raise, so that the client learns about all problems at once.

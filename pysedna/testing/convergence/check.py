@@ -20,6 +20,7 @@ from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, Step
 if TYPE_CHECKING:
     from informers.objects.models import Kind
     from pysedna.controller import Manager
+    from pysedna.controller.reconcile.runtime import Values
     from pysedna.testing.convergence.search import Reference, Search
 
 _CHECKS = ("edit", "rollback", "slip", "stale-config", "unreached")
@@ -37,6 +38,7 @@ def assert_converges(
     external: Callable[[], object] | None = None,
     reset: Callable[[], object] | None = None,
     services: Sequence[object] = (),
+    lifespans: Values | None = None,
     ignore: Sequence[str] = (),
     skip: Collection[str] = (),
     quiet: float = 3600.0,
@@ -61,7 +63,8 @@ def assert_converges(
     assert_converges passed ...
     ['spec.color']
 
-    :param setup: adds the controllers to a manager; called again after each crash. Other runnables are not started
+    :param setup: adds the controllers to a manager; called again after each crash, as are its lifespans. Tasks and
+        other runnables are not started
     :param scenario: a valid object, as a dict or a model. Or a list of steps: functions that change the cluster
         through the client they get, and `timedelta` values that move the clock ahead
     :param objects: what the cluster contains at the start, as for `FakeClient`
@@ -75,6 +78,7 @@ def assert_converges(
     :param reset: called before each run, to put the outside system back into its initial state
     :param services: objects, classes or modules through which the controllers reach outside systems. Calls of their
         public functions fail like writes, with ConnectionError before the call and TimeoutError after it
+    :param lifespans: stand-ins: the value for each lifespan that is not to run
     :param ignore: kinds and fields that may differ or remain, such as "App.status.restarts"; ``*`` matches anything
     :param skip: faults and checks to leave out, as a report names them, such as ``"delete-child:*:Pod/*"`` or
         ``"edit:spec.version"``
@@ -109,6 +113,7 @@ def assert_converges(
             services,
             ignore,
             quiet,
+            lifespans,
         )
     )
     manager, example = idle_manager(shared), None if steps else scenario

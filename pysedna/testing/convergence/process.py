@@ -8,7 +8,7 @@ import os
 import sys
 import traceback
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from itertools import chain
 from pathlib import Path
 from types import CodeType
@@ -18,10 +18,12 @@ from informers import Client, ObjectKey, WatchEvent, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
+from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.reconcile.async_client import awaiting_stack
 from pysedna.controller.reconcile.controller import stepping
 from pysedna.controller.reconcile.request_pool import RunAll
+from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.convergence.scenario import Scenario, Violation
 from pysedna.testing.fake_backend import FakeBackend, FakeStream
 from workqueue import Clock
@@ -91,7 +93,9 @@ class Process:
         client = Client(cast(Backend, connection), compress=False)
         self._manager = Manager(scenario.accesses.observe(client), name=name, http=None, clock=clock)
         scenario.setup(self._manager)
-        self.controllers = self._manager.controllers()
+        use_stand_ins(self._manager, scenario.lifespans)
+        controllers = self._manager.controllers()
+        self.controllers = [each for each in controllers if not isinstance(each.reconciler, ObjectTasks)]
         self._deliver()
         self._stack = ExitStack()
         self._workers = {
@@ -133,11 +137,12 @@ class Process:
 
     def next_due(self) -> float:
         """Return when the next retry or requeue is due; infinity if there is none."""
-        return min(controller.queue.next_due() for controller in self.controllers)
+        return min((controller.queue.next_due() for controller in self.controllers), default=math.inf)
 
     def close(self) -> None:
-        """End the threads of async controllers."""
-        self._stack.close()
+        """Leave the lifespans, and end the threads of async controllers."""
+        with suppress(Crash):  # a lifespan cannot send requests after a crash
+            self._stack.close()
 
 
 def user_line(controller: Controller, error: BaseException | None = None) -> str:

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from informers.objects.models import Kind
     from informers.objects.views import Json
     from pysedna.controller import Manager
+    from pysedna.controller.reconcile.runtime import Values
     from pysedna.testing.convergence.states import State
     from pysedna.testing.fake_client import FakeClient
 
@@ -69,17 +70,18 @@ class Scenario:
     """Steps, and the arguments of `assert_converges` that all runs share."""
 
     setup: Callable[[Manager], object]
-    steps: Sequence[Step | timedelta]
-    objects: Sequence[object]
-    kinds: Sequence[Kind | Mapping[str, Any]]
-    others: Sequence[Step]
-    workloads: bool
-    invariant: Step | None
-    external: Callable[[], object] | None
-    reset: Callable[[], object] | None
-    services: Sequence[object]
-    ignore: Sequence[str]
-    quiet: float
+    steps: Sequence[Step | timedelta] = ()
+    objects: Sequence[object] = ()
+    kinds: Sequence[Kind | Mapping[str, Any]] = ()
+    others: Sequence[Step] = ()
+    workloads: bool = True
+    invariant: Step | None = None
+    external: Callable[[], object] | None = None
+    reset: Callable[[], object] | None = None
+    services: Sequence[object] = ()
+    ignore: Sequence[str] = ()
+    quiet: float = 0.0
+    lifespans: Values | None = None
     name: str = ""
     """Only a generated scenario has one. Its runs end when they have come to rest after their faults."""
     tolerated: tuple[type[Exception], ...] = ()

@@ -1,4 +1,4 @@
-"""`async def reconcile`: it is awaited on the controller's event loop, and cancelled when its run is over."""
+"""`async def reconcile`: it is awaited on the manager's event loop, and cancelled when its run is over."""
 
 from __future__ import annotations
 

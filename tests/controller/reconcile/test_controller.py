@@ -17,6 +17,7 @@ from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context, Controller, Watch
 from pysedna.controller.context import context_of
 from pysedna.controller.reconcile.metrics import ControllerMetrics
+from pysedna.controller.reconcile.runtime import Runtime
 from pysedna.controller.reconcile.watches import own_key
 from pysedna.testing import FakeClient
 from tests.support.waiting import TIMEOUT, eventually
@@ -43,6 +44,7 @@ class Harness:
             clock=self.clock,
             gate=self.gate,
             metrics=ControllerMetrics(CollectorRegistry()),
+            runtime=Runtime(None, "test"),
         )
         self.stop = Mock(wraps=threading.Event())
 

@@ -1,0 +1,113 @@
+"""`Runtime`: the one event loop and the lifespans that the reconciles, tasks and webhooks of a manager share."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, ExitStack, contextmanager
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+
+from pysedna.controller.errors import ControllerError
+
+if TYPE_CHECKING:
+    from pysedna.controller.reconcile.event_loop import EventLoop
+
+T = TypeVar("T")
+Lifespan = Callable[[Any], AbstractContextManager[T] | AbstractAsyncContextManager[T]]
+"""A function of the manager that returns a context manager, plain or async."""
+Values = Mapping[Lifespan[Any], Any]
+
+REQUESTS = 32  # requests of coroutines that can be under way, besides one per worker
+_CHECK_SECONDS = 0.25
+
+
+class Runtime:
+    """A runnable that keeps the lifespans open while it runs. Thread-safe.
+
+    :param manager: the argument of the lifespans
+    """
+
+    name = "lifespan"
+
+    def __init__(self, manager: object, name: str) -> None:
+        self.values: dict[Lifespan[Any], Any] = {}
+        """Of the lifespans that are open. One that has a value beforehand is not run."""
+        self.lifespans: list[Lifespan[Any]] = []
+        self.threads = REQUESTS
+        """The size of the loop's pool. It counts until the loop is first used."""
+        self.is_open = threading.Event()
+        self._manager, self._name = manager, name
+        self._loop: EventLoop | None = None
+        self._loop_lock, self._lock = threading.Lock(), threading.Lock()
+        self._stack, self._users = ExitStack(), 0
+        self._has_ended_early = threading.Event()
+
+    def loop(self) -> EventLoop:
+        """Return the event loop, which is started on first use."""
+        from pysedna.controller.reconcile.event_loop import EventLoop  # here, because few controllers need asyncio
+
+        with self._loop_lock:
+            if self._loop is None:
+                self._loop = EventLoop(self._name, self.threads)
+            return self._loop
+
+    def run(self, stop: threading.Event) -> None:
+        """See `Runnable`. Raises what a lifespan raises, also while it is open, as a task group may."""
+        with self.opened(stop):
+            while not stop.wait(_CHECK_SECONDS) and not self._has_ended_early.is_set():
+                pass
+        if self._has_ended_early.is_set():
+            raise ControllerError("a lifespan has ended while the manager was running")
+
+    @contextmanager
+    def opened(self, stop: threading.Event | None = None) -> Iterator[None]:
+        """Enter the lifespans, unless they are open. The last block to end leaves them, and closes the loop.
+
+        :param stop: cancels a lifespan that is async and still starting
+        """
+        with self._lock:
+            if not self._users:
+                self._stack = self._open(stop or threading.Event())
+                self.is_open.set()
+            self._users += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self._users -= 1
+                if not self._users:
+                    self.is_open.clear()
+                    self._stack.close()
+
+    def _open(self, stop: threading.Event) -> ExitStack:
+        with ExitStack() as stack:
+            stack.callback(self._close_loop)
+            for lifespan in [each for each in self.lifespans if each not in self.values]:
+                block = lifespan(self._manager)
+                if isinstance(block, AbstractAsyncContextManager):
+                    block = self.loop().entered(block, stop, self._has_ended_early.set)
+                elif not isinstance(block, AbstractContextManager):
+                    raise TypeError(f"the lifespan {_name(lifespan)} must return a context manager, not {block!r}")
+                self.values[lifespan] = stack.enter_context(block)
+                stack.callback(self.values.pop, lifespan)
+            return stack.pop_all()
+
+    def _close_loop(self) -> None:
+        with self._loop_lock:
+            loop, self._loop = self._loop, None
+        if loop is not None:
+            loop.close()
+
+
+def value_of(values: Values, lifespan: Lifespan[T]) -> T:
+    """Return the value of an open lifespan. Raises ControllerError."""
+    try:
+        return cast(T, values[lifespan])
+    except KeyError:
+        name = _name(lifespan)
+        advice = f"call manager.lifespan({name}) in setup, or give a test a stand-in with lifespans={{{name}: ...}}"
+        raise ControllerError(f"the lifespan {name} is not open: {advice}") from None
+
+
+def _name(lifespan: object) -> str:
+    return str(getattr(lifespan, "__name__", lifespan))

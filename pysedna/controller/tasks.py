@@ -1,0 +1,189 @@
+"""`ObjectTasks`: keeps one long task running for each object, like kopf's daemons.
+
+It is the handler of a controller of its own, so leadership, shards, caches and permissions work as for any other. Its
+reconcile compares the task of a key with the object, and the end of a task queues the key.
+"""
+
+from __future__ import annotations
+
+import inspect
+import threading
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future, wait
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any
+
+from informers import Client, Object, ObjectKey
+from informers.errors import describe_exception
+from informers.objects.models import from_object
+from informers.redaction import redact
+from pysedna.controller.context import Context
+from pysedna.controller.errors import TemporaryError
+from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.reconcile.caches import Cache
+from pysedna.controller.reconcile.result import Requeue, Result, Verdict, decide
+from pysedna.controller.reconcile.runtime import Runtime
+from workqueue.rate_limiters import exponential_delay
+
+_FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0
+_PATIENCE = 30.0  # seconds that a task may take to stop before the log says so
+
+
+class TaskContext(Context):
+    """The second argument of a task of `Manager.task`. It has no deadline and no children.
+
+    `stop` is set, and `check` raises `Cancelled`, when the task is no longer wanted. To call a task in a test, create
+    one from a client.
+
+    :param client: sends the requests of `Context.client`
+    :param enqueue: called by `enqueue`
+    :param options: the other keywords of `Context`
+    """
+
+    def __init__(self, client: Client, *, enqueue: Callable[[], None] = lambda: None, **options: Any) -> None:
+        super().__init__(client, **options)
+        self._enqueue = enqueue
+
+    def enqueue(self) -> None:
+        """Ask the manager's controllers of this kind to reconcile the object. Thread-safe; never blocks."""
+        self._enqueue()
+
+
+@dataclass
+class _Task:
+    """One start of the function, for one generation of an object."""
+
+    version: tuple[str, int | None]
+    attempt: Attempt
+    started_at: float
+    failures: int
+    ended: Future[BaseException | None] = field(default_factory=Future)
+    cancel: Callable[[], None] = lambda: None
+    stopped_at: float | None = None
+    restart_at: float | None = None
+    is_judged: bool = False
+
+    def stop(self) -> None:
+        if self.stopped_at is None:
+            self.stopped_at = self.attempt.clock.now()
+            self.attempt.stop.set()
+            self.cancel()
+
+
+class ObjectTasks:
+    """A `Handler`, and a runnable that ends all tasks when it is stopped.
+
+    :param reconcile: queues a key for the other controllers of the kind
+    """
+
+    def __init__(
+        self,
+        name: str,
+        function: Callable[[Any, TaskContext], object],
+        cache: Cache,
+        runtime: Runtime,
+        reconcile: Callable[[ObjectKey], None],
+    ) -> None:
+        self.name = name
+        self.enqueue: Callable[[ObjectKey], None] = lambda key: None
+        """Queues a key for this handler."""
+        self._function, self._cache, self._runtime, self._reconcile = function, cache, runtime, reconcile
+        self._lock = threading.Lock()
+        self._tasks: dict[ObjectKey, _Task] = {}
+        self._is_closed = False
+
+    def run(self, stop: threading.Event) -> None:
+        """See `Runnable`."""
+        stop.wait()
+        with self._lock:
+            self._is_closed = True
+            for task in (tasks := [*self._tasks.values()]):
+                task.stop()
+        wait([task.ended for task in tasks])
+
+    def __call__(self, key: ObjectKey, attempt: Attempt) -> Result | None:
+        """Start, stop or restart the task of a key. A new one starts only when the one before has ended."""
+        obj, now = self._cache.informer.lister.get(key), attempt.clock.now()
+        wanted = None if obj is None or obj.deletion_timestamp else obj
+        failures = 0
+        if (task := self._tasks.get(key)) is not None:
+            is_outdated = wanted is None or task.version != _version(wanted)
+            if not task.ended.done():
+                return self._stop(task, now) if is_outdated else None
+            self._judge(task, now)
+            if not is_outdated and task.stopped_at is None:
+                if task.restart_at is None:
+                    return None
+                if now < task.restart_at:
+                    return Result(requeue_after=task.restart_at - now)
+                failures = task.failures
+        with self._lock:
+            self._tasks.pop(key, None)
+            if wanted is not None and not self._is_closed:
+                self._tasks[key] = self._start(wanted, attempt, failures)
+        return None
+
+    def _stop(self, task: _Task, now: float) -> Result:
+        with self._lock:
+            task.stop()
+        if now - (task.stopped_at or now) >= _PATIENCE:
+            raise TemporaryError("the task has been told to stop, but still runs: it must watch context.stop")
+        return Result(requeue_after=_PATIENCE)
+
+    def _judge(self, task: _Task, now: float) -> None:
+        """Log how a task has ended, and decide when it starts again."""
+        if task.is_judged:
+            return
+        task.is_judged = True
+        task.attempt.close()
+        if (error := task.ended.result()) is None or (task.stopped_at is not None and not isinstance(error, Exception)):
+            return
+        decision = decide(error if isinstance(error, Exception) else RuntimeError())
+        if task.stopped_at is not None and decision.verdict is Verdict.ABANDONED:
+            return
+        failures = 0 if now - task.started_at > _LONGEST_DELAY else task.failures
+        delay = (
+            decision.delay
+            if decision.requeue is Requeue.AFTER
+            else exponential_delay(_FIRST_DELAY, failures, _LONGEST_DELAY)
+        )
+        what = ""
+        if task.stopped_at is None and decision.requeue is not Requeue.NO:
+            task.failures, task.restart_at, what = failures + 1, now + delay, f" and starts again in {delay:g} s"
+        secrets = task.attempt.seen_secrets.values()
+        has_traceback = not secrets and not decision.terminal and not isinstance(error, TemporaryError)
+        message = redact(describe_exception(error), secrets)
+        task.attempt.log.error("the task has failed%s: %s", what, message, exc_info=error if has_traceback else None)
+
+    def _start(self, obj: Object, attempt: Attempt, failures: int) -> _Task:
+        kind = getattr(self._cache.options, "kind", None)
+        model = from_object(obj, kind) if isinstance(kind, type) else obj.to_dict()
+        task = _Task(
+            _version(obj), replace(attempt, stop=threading.Event(), on_write=None), attempt.clock.now(), failures
+        )
+        task.attempt.seen_secrets.add((obj.api_version, obj.kind), obj)
+        context = TaskContext.__new__(TaskContext)
+        context._bind(task.attempt)
+        context._enqueue = partial(self._reconcile, obj.key)
+        call: Callable[[], Any] = partial(self._function, model, context)
+        if inspect.iscoroutinefunction(self._function):
+            task.cancel = self._runtime.loop().start(call, task.ended.set_result)
+        else:
+            threading.Thread(target=_run, args=(call, task), name=f"{self.name}-{obj.key}", daemon=True).start()
+        task.ended.add_done_callback(lambda _: self.enqueue(obj.key))
+        return task
+
+
+def _run(call: Callable[[], object], task: _Task) -> None:
+    try:
+        if isinstance(result := call(), Awaitable):  # from a lambda or a decorator
+            task.attempt.run_coroutine(result, task.attempt)
+    except BaseException as error:  # noqa: BLE001 - the task is user code
+        task.ended.set_result(error)
+    else:
+        task.ended.set_result(None)
+
+
+def _version(obj: Object) -> tuple[str, int | None]:
+    return obj.uid, obj.generation

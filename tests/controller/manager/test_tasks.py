@@ -1,0 +1,198 @@
+"""`Manager.task`: one long task for each object, for as long as it is wanted."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from collections.abc import Callable
+from queue import SimpleQueue
+from typing import Any
+
+import pytest
+
+from informers import Client, ObjectKey
+from leaderelection import Config
+from pysedna.controller import (
+    Context,
+    LeaderElection,
+    LeadershipLost,
+    Manager,
+    TaskContext,
+    TemporaryError,
+    TerminalError,
+    Watch,
+    every_object,
+)
+from pysedna.testing import FakeClient, reconcile_once
+from tests.support.managers import RunManager
+from tests.support.waiting import TIMEOUT, eventually
+from workqueue.testing import FakeClock
+
+APP, LEASE = ("example.com/v1", "App"), ("coordination.k8s.io/v1", "Lease")
+KEY = ObjectKey("default", "a")
+Json = dict[str, Any]
+
+
+def app(name: str = "a", **metadata: object) -> Json:
+    metadata = {"name": name, "namespace": "default", "labels": {"shard": "1"}, **metadata}
+    return {"apiVersion": APP[0], "kind": APP[1], "metadata": metadata, "spec": {"url": "first"}}
+
+
+class Follower:
+    """A task, plain and async, that says when it starts and ends."""
+
+    def __init__(self) -> None:
+        self._story = SimpleQueue[str]()
+
+    def next(self) -> str:
+        return self._story.get(timeout=TIMEOUT)
+
+    def is_quiet(self) -> bool:
+        return self._story.empty()
+
+    def plain(self, obj: Json, context: TaskContext) -> None:
+        self._story.put(f"start {obj['spec']['url']}")
+        context.stop.wait()
+        self._story.put("end")
+
+    async def coroutine(self, obj: Json, context: TaskContext) -> None:
+        self._story.put(f"start {obj['spec']['url']}")
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(0)  # the next task must wait for the clean-up
+            self._story.put("end")
+
+
+STYLES = pytest.mark.parametrize("style", ["plain", "coroutine"])
+ENDINGS: dict[str, Callable[[Client], object]] = {
+    "deleted": lambda client: client.resource(APP).delete(KEY),
+    "moved": lambda client: client.resource(APP).patch(KEY, {"metadata": {"labels": {"shard": "2"}}}),
+}
+
+
+@STYLES
+@pytest.mark.parametrize("ending", ENDINGS)
+@pytest.mark.parametrize("finalizers", [[], ["example.com/other"]], ids=len)
+def test_a_task_ends_when_its_object_goes(run: RunManager, style: str, ending: str, finalizers: list[str]) -> None:
+    client, follower = FakeClient(app(finalizers=finalizers)), Follower()
+    manager = Manager(client, name="m", http=None, selector="shard=1")
+    manager.task(APP, getattr(follower, style))
+    with run(manager):
+        assert follower.next() == "start first"
+        assert client.resource(APP).get(KEY)["metadata"].get("finalizers", []) == finalizers
+        ENDINGS[ending](client)
+        assert follower.next() == "end"
+    assert follower.is_quiet()
+
+
+@STYLES
+def test_a_new_spec_restarts_a_task_and_the_stop_of_the_manager_ends_it(
+    run: RunManager, style: str, living_threads: Callable[[], list[str]]
+) -> None:
+    client, follower = FakeClient(app(), kinds=[APP]), Follower()
+    manager = Manager(client, name="m", http=None)
+    manager.task(APP, getattr(follower, style))
+    with run(manager):
+        assert follower.next() == "start first"
+        client.resource(APP).patch(KEY, {"status": {"seen": 1}}, subresource="status")
+        client.resource(APP).patch(KEY, {"spec": {"url": "second"}})
+        assert [follower.next(), follower.next()] == ["end", "start second"]
+    assert (follower.next(), follower.is_quiet()) == ("end", True)
+    eventually(lambda: living_threads() == [])
+
+
+@STYLES
+def test_only_the_leader_runs_tasks_and_they_end_with_its_lease(run: RunManager, style: str) -> None:
+    client, followers = FakeClient(app()), {name: Follower() for name in ("first", "second")}
+    client.resource(LEASE).create({"metadata": {"name": "lock", "namespace": "default"}})  # released
+    managers = {}
+    for name, follower in followers.items():
+        election = LeaderElection("default/lock", Config(60, 40, 0.2), name)
+        managers[name] = Manager(client, name="m", http=None, leader_election=election)
+        managers[name].task(APP, getattr(follower, style))
+    leader = run(managers["first"])
+    assert followers["first"].next() == "start first"
+    with run(managers["second"]):
+        eventually(lambda: managers["second"].leader()[0] == "first")
+        client.resource(LEASE).patch("default/lock", {"spec": {"holderIdentity": "third", "leaseDurationSeconds": 60}})
+        assert isinstance(leader.wait(), LeadershipLost)
+        assert followers["first"].next() == "end"
+    assert followers["second"].is_quiet()
+
+
+@pytest.mark.parametrize(
+    ("error", "delays"),
+    [(OSError("down"), [1, 2, 4]), (SystemExit(), [1, 2]), (TemporaryError("later", delay=30), [30, 30])],
+    ids=repr,
+)
+def test_a_task_that_fails_starts_again_after_a_delay(run: RunManager, error: BaseException, delays: list[int]) -> None:
+    clock, starts = FakeClock(), SimpleQueue[float]()
+    manager = Manager(FakeClient(app()), name="m", http=None, clock=clock)
+
+    async def fail(obj: Json, context: TaskContext) -> None:
+        starts.put(clock.now())
+        raise error
+
+    manager.task(APP, fail)
+    queue = manager.controllers()[0].queue
+    with run(manager):
+        for delay in delays:
+            due = starts.get(timeout=TIMEOUT) + delay
+            eventually(lambda due=due: queue.next_due() == pytest.approx(due))
+            clock.advance(delay)
+
+
+@pytest.mark.parametrize("error", [None, TerminalError("never")], ids=repr)
+def test_a_task_that_is_done_waits_for_a_new_spec(run: RunManager, error: Exception | None) -> None:
+    client, clock, urls = FakeClient(app(), kinds=[APP]), FakeClock(), SimpleQueue[str]()
+    manager = Manager(client, name="m", http=None, clock=clock)
+
+    def once(obj: Json, context: TaskContext) -> None:
+        urls.put(obj["spec"]["url"])
+        if error:
+            raise error
+
+    manager.task(APP, once)
+    with run(manager):
+        assert urls.get(timeout=TIMEOUT) == "first"
+        eventually(lambda: manager.controllers()[0].status().runs >= 2)
+        assert manager.controllers()[0].queue.next_due() == float("inf")
+        client.resource(APP).patch(KEY, {"spec": {"url": "second"}})
+        assert urls.get(timeout=TIMEOUT) == "second"
+
+
+def test_a_task_can_ask_for_a_reconcile(run: RunManager) -> None:
+    manager = Manager(FakeClient(app()), name="m", http=None)
+    reconciled, keys = threading.Event(), SimpleQueue[ObjectKey]()
+
+    def reconcile(key: ObjectKey, context: Context) -> None:
+        keys.put(key)
+        reconciled.set()
+
+    manager.controller("apps", APP, reconcile)
+    manager.task(APP, lambda obj, context: reconciled.wait(TIMEOUT) and context.enqueue())
+    with run(manager):
+        assert [keys.get(timeout=TIMEOUT) for _ in range(2)] == [KEY, KEY]
+
+
+def test_reconcile_once_leaves_tasks_out() -> None:
+    follower = Follower()
+
+    def setup(manager: Manager) -> None:
+        manager.task(APP, follower.plain)
+        manager.reconciler(APP, lambda obj, context: None)
+
+    reconcile_once(setup, FakeClient(app(), kinds=[APP]), KEY)
+    assert follower.is_quiet()
+
+
+def test_every_object_queues_all_objects_for_one_change(run: RunManager) -> None:
+    client, keys = FakeClient(app("a"), app("b")), SimpleQueue[str]()
+    manager = Manager(client, name="m", http=None)
+    watches = [Watch(("v1", "Secret"), every_object)]
+    manager.controller("apps", APP, lambda key, context: keys.put(key.name), watches=watches)
+    with run(manager):
+        assert {keys.get(timeout=TIMEOUT) for _ in range(2)} == {"a", "b"}
+        client.resource("v1", "Secret").create({"metadata": {"name": "s", "namespace": "other"}})
+        assert {keys.get(timeout=TIMEOUT) for _ in range(2)} == {"a", "b"}
