@@ -26,7 +26,7 @@ from pysedna.cli.edge_options import EdgeOptions
 from pysedna.cli.manager import load_controllers
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.rbac.permission import policy_rules
-from pysedna.controller.reconcile.metrics import new_registry
+from pysedna.controller.reconcile.metrics import ProcessRegistry
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import HostPaths
@@ -189,7 +189,7 @@ def queries() -> dict[str, str]:
 @pytest.fixture(scope="module")
 def exported() -> Iterator[set[str]]:
     """The names of all metrics of a manager that serves edge nodes."""
-    registry = new_registry()
+    registry = ProcessRegistry()
     with (
         LocalCluster(nodes=["edge-0"]) as cluster,
         Client.from_kubeconfig(cluster.kubeconfig, on_request=RequestMetrics(registry)) as client,

@@ -173,9 +173,9 @@ class ManagerOptions:
         """Create a manager, let `setup` add the controllers, and run it until SIGTERM or Ctrl-C."""
         from informers.metrics import RequestMetrics
         from pysedna.controller import LeaderElection, LeadershipLost, Manager, ShutdownTimeout
-        from pysedna.controller.reconcile.metrics import new_registry
+        from pysedna.controller.reconcile.metrics import ProcessRegistry
 
-        registry = new_registry()
+        registry = ProcessRegistry()
         count = RequestMetrics(registry)
         with (
             one_line_errors(),

@@ -33,9 +33,11 @@ PASSWORD = "correct-horse"
 CONTROLLERS = """
 import base64
 import logging
+from prometheus_client import Counter
 from pysedna.controller import TerminalError
 
 SECRET = ("v1", "Secret")
+LOGINS = Counter("logins", "A metric of the user")
 
 def read(key, context):
     context.client.resource(SECRET).get(key)
@@ -131,6 +133,7 @@ SERIES = [
     ("workqueue_retries_total", QUEUE),
     ("workqueue_unfinished_work_seconds", QUEUE),
     ("workqueue_longest_running_processor_seconds", QUEUE),
+    ("logins_total", {}),
     ("rest_client_requests_total", {"code": "200", "method": "GET", "host": ANY}),
     *(
         (f"process_{name}", {})

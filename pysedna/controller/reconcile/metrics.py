@@ -6,21 +6,24 @@ one process.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import logging
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from prometheus_client import CollectorRegistry, Counter, Gauge, Histogram, ProcessCollector
+from prometheus_client import REGISTRY, CollectorRegistry, Counter, Gauge, Histogram, Metric
 from prometheus_client.exposition import choose_encoder
 
 from pysedna.controller.reconcile.result import Decision, Verdict
 
-__all__ = ["CollectorRegistry", "ControllerMetrics", "RunMetrics", "exposition", "new_registry"]
+__all__ = ["CollectorRegistry", "ControllerMetrics", "ProcessRegistry", "RunMetrics", "exposition"]
 
 _SECONDS = (
     *(0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.6, 0.7, 0.8, 0.9, 1.0),
     *(1.25, 1.5, 1.75, 2.0, 2.5, 3.0, 3.5, 4.0, 4.5, 5, 6, 7, 8, 9, 10, 15, 20, 25, 30, 40, 50, 60),
 )
 _PREFIX = "controller_runtime"
+
+_log = logging.getLogger(__name__)
 
 
 class ControllerMetrics:
@@ -111,11 +114,34 @@ class RunMetrics:
             self.panics.inc()
 
 
-def new_registry() -> CollectorRegistry:
-    """Return a registry with the metrics of this process, such as `process_resident_memory_bytes`."""
-    registry = CollectorRegistry()
-    ProcessCollector(registry=registry)
-    return registry
+class ProcessRegistry(CollectorRegistry):
+    """The registry of a process with one manager: its own metrics, then those of the default registry.
+
+    The default registry has the user's metrics, `process_*` and `python_*`. One whose name is taken is left out with a
+    warning, because duplicate families are invalid in a scrape.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._reported: set[str] = set()
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the metric families of both registries."""
+        taken: set[str] = set()
+        for family in super().collect():
+            taken |= _names(family)
+            yield family
+        for family in REGISTRY.collect():
+            if taken.isdisjoint(_names(family)):
+                yield family
+            elif family.name not in self._reported:
+                self._reported.add(family.name)
+                _log.warning("the metric %s is not exported, because the manager has one with that name", family.name)
+
+
+def _names(family: Metric) -> set[str]:
+    header = f"{family.name}_total" if family.type == "counter" else family.name  # written even without samples
+    return {family.name, header, *(sample.name for sample in family.samples)}
 
 
 def exposition(registry: CollectorRegistry, accept: str) -> tuple[bytes, str]:
