@@ -45,6 +45,8 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
             finally:
                 operator.terminate()
     run(pysedna, "new", "backups")
-    expected = "Dockerfile README.md controller.py manifests pyproject.toml requirements.txt test_controller.py"
+    expected = ".dockerignore Dockerfile README.md manifests pyproject.toml src tests"
     assert sorted(path.name for path in (tmp_path / "backups").iterdir()) == expected.split()
-    assert run(pysedna, "crds", "backups/controller.py") in (tmp_path / "backups/manifests/crds.yaml").read_text()
+    run(python, "-m", "pip", "install", "--quiet", "./backups")  # as in its image; the module reads a data file
+    shutil.rmtree(tmp_path / "backups/src")
+    assert run(pysedna, "crds", "backups.controller") in (tmp_path / "backups/manifests/crds.yaml").read_text()

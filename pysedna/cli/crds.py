@@ -1,24 +1,24 @@
 """`pysedna crds`: prints custom resource definitions as YAML."""
 
-from pathlib import Path
-
 import click
 
 from pysedna.cli.common import print_yaml
+from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
 
 
 @click.command("crds")
-@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path), required=False)
-def command(file: Path | None) -> None:
-    """Print the CRDs that FILE defines, or by default those that `pysedna manager` needs.
+@click.argument("controller", callback=file_or_module, required=False)
+def command(controller: Source | None) -> None:
+    """Print the CRDs that CONTROLLER defines, or by default those that `pysedna manager` needs.
+
+    CONTROLLER is a file or a module, as for `pysedna run`.
 
     Install them with: pysedna crds | kubectl apply -f -
     """
-    if file is not None:
-        from pysedna.cli.controller_file import ControllerFile
+    if controller is not None:
         from pysedna.controller.webhooks.conversion import needs_conversion
 
-        definitions = ControllerFile(file).crds()
+        definitions = ControllerModule(controller).crds()
         for definition in filter(needs_conversion, definitions):
             name = definition["metadata"]["name"]
             click.echo(f"{name} cannot be installed without its conversion webhook: use pysedna manifests", err=True)

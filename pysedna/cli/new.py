@@ -1,14 +1,22 @@
 """`pysedna new`: writes a small project with a controller, from the files in the directory `project`."""
 
+import importlib.util
+import keyword
 import sys
 from pathlib import Path
 
 import click
 
 from pysedna.cli.common import Failure
+from pysedna.cli.controller_module import Source
 from pysedna.cli.manifests import DEFAULT_FOLDER, folder, generate
 
 TEMPLATE = Path(__file__).parent / "project"
+_FILES = {  # the files of the template, by their directory in the project
+    ".": (".dockerignore", "Dockerfile", "README.md", "pyproject.toml"),
+    "src/PACKAGE": ("backup.sh", "controller.py"),
+    "tests": ("test_controller.py",),
+}
 
 
 @click.command("new")
@@ -27,11 +35,24 @@ def command(name: str) -> None:
         raise Failure(f"{name} already exists")
     with needs_extra("models", "a new project"):
         import lightkube  # noqa: F401 - the controller imports it, and is loaded below
-    directory.mkdir()
-    for source in (*TEMPLATE.glob("[!_.]*.*"), TEMPLATE / "Dockerfile"):
-        (directory / source.name).write_text(source.read_text().replace("PROJECT", name))
+    package = _package_name(name)
+    for place, names in _FILES.items():
+        target = directory / place.replace("PACKAGE", package)
+        target.mkdir(parents=True)
+        for file in names:
+            text = (TEMPLATE / file).read_text()
+            (target / file).write_text(text.replace("PROJECT", name).replace("PACKAGE", package))
+    (directory / "src" / package / "__init__.py").touch()
+    source = Source(f"{package}.controller", directory)
     sys.dont_write_bytecode = True  # leave no __pycache__ in the project
     manifests = directory / DEFAULT_FOLDER
-    files, _, _ = generate(directory / "controller.py", manifests, {"name": name})
+    files, _, _ = generate(source, manifests, {"name": name})
     folder.update(manifests, files)
-    click.echo(f"created {name}; next: cd {name}; pysedna run --local --reload controller.py")
+    click.echo(f"created {name}; next: cd {name}; pysedna run --local --reload {source}")
+
+
+def _package_name(name: str) -> str:
+    """Return an importable name for the package of a project, which may be called "operator" or "import"."""
+    package = name.replace("-", "_")
+    taken = keyword.iskeyword(package) or package in sys.stdlib_module_names or importlib.util.find_spec(package)
+    return f"{package}_controller" if taken else package

@@ -1,8 +1,7 @@
-"""`pysedna run`: runs the controllers that a Python file defines."""
+"""`pysedna run`: runs the controllers that a Python file or module defines."""
 
 import logging
 import os
-import re
 import sys
 import threading
 from collections.abc import Iterator, Mapping, Sequence
@@ -24,7 +23,7 @@ from pysedna.cli.common import (
     label_selector,
     set_up_logging,
 )
-from pysedna.cli.controller_file import ControllerFile
+from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
 from pysedna.cli.manager_options import ManagerOptions, manager_options, subdomain
 
 if TYPE_CHECKING:
@@ -40,7 +39,7 @@ _log = logging.getLogger(__name__)
 class RunOptions(ManagerOptions):
     """The values of all options of the command. With --reload, each new process gets a copy."""
 
-    file: Path
+    controller: Source
     local: bool
     control_plane: ControlPlaneName
     install_crds: bool
@@ -51,15 +50,19 @@ class RunOptions(ManagerOptions):
 
 
 @click.command("run")
-@click.argument("file", type=click.Path(exists=True, dir_okay=False, path_type=Path))
+@click.argument("controller", callback=file_or_module)
 @click.option("--local", is_flag=True, help="Start a local cluster for the controllers. Implies --install-crds.")
 @control_plane_option
-@click.option("--install-crds", is_flag=True, help="Install the CRDs that the file defines.")
-@click.option("--reload", is_flag=True, help="Restart when a Python file in the directory of FILE changes.")
+@click.option("--install-crds", is_flag=True, help="Install the CRDs that CONTROLLER defines.")
+@click.option(
+    "--reload",
+    is_flag=True,
+    help="Restart when a file in the package of CONTROLLER changes or, without a package, a Python file beside it.",
+)
 @click.option(
     "--name",
     metavar="NAME",
-    show_default="that of FILE, or of its directory for controller.py",
+    show_default="that of CONTROLLER; for controller.py, that of its directory or package",
     callback=subdomain,
     help="Name of the manager and its Lease. Different programs in a namespace need different names.",
 )
@@ -73,7 +76,7 @@ class RunOptions(ManagerOptions):
 @click.option(
     "--webhooks/--no-webhooks",
     default=True,
-    help="Serve the webhooks that FILE declares. They need --webhook-cert-dir or --local.",
+    help="Serve the webhooks that CONTROLLER declares. They need --webhook-cert-dir or --local.",
 )
 @click.option(
     "--webhook-cert-dir",
@@ -89,16 +92,19 @@ class RunOptions(ManagerOptions):
 )
 @manager_options(http="127.0.0.1:0")
 def command(**values: Any) -> None:
-    """Run the controllers that FILE defines until SIGTERM or Ctrl-C.
+    """Run the controllers that CONTROLLER defines until SIGTERM or Ctrl-C.
 
-    FILE must have a function `setup(manager)`, which adds its controllers to the manager. The CRDs that it defines are
+    CONTROLLER is a file such as controller.py, or a module such as my_operator.main. A module is looked up in the
+    current directory, in src, and among the installed packages.
+
+    It must have a function `setup(manager)`, which adds its controllers to the manager. The CRDs that it defines are
     those in its variables, such as `CRD = crd(BackupPlan)`.
 
     Processes with different values of --selector or --namespace use different Leases, and so work at the same time.
 
     --local and --reload are for development, and change the default to --no-leader-elect.
     """
-    values["name"] = values["name"] or name_of(values["file"])
+    values["name"] = values["name"] or values["controller"].default_name
     values["lease_name"] = values["lease_name"] or lease_name(values["name"], values["namespaces"])
     if click.get_current_context().get_parameter_source("leader_elect") is ParameterSource.DEFAULT:
         values["leader_elect"] = not (values["local"] or values["reload"])
@@ -111,6 +117,7 @@ def command(**values: Any) -> None:
         raise click.UsageError("--local creates its own certificate and cannot be used with --webhook-cert-dir")
     if not options.webhook_address:
         raise click.UsageError("--webhook-address: expected an address such as :9443")
+    locations = options.controller.locate()
     _set_up_logging(options)
     if options.reload:
         _start_fork_server()  # it works while the embedded cluster starts
@@ -119,18 +126,9 @@ def command(**values: Any) -> None:
             kubeconfig = stack.enter_context(_local_cluster(options.control_plane))
             options = replace(options, kubeconfig=kubeconfig, install_crds=True)
         if options.reload:
-            _restart_on_change(options)
+            _restart_on_change(options, locations)
         else:
             _run(options)
-
-
-def name_of(file: Path) -> str:
-    """Return the default name of the manager that runs `file`: "shared-secrets" for shared_secrets.py.
-
-    Most projects have a controller.py, and they must not share a Lease, so it takes the name of its directory.
-    """
-    name = file.resolve().parent.name if file.stem == "controller" else file.stem
-    return "-".join(re.findall(r"[a-z0-9]+", name.lower())) or "controller"
 
 
 def lease_name(name: str, namespaces: Sequence[str]) -> str:
@@ -154,7 +152,7 @@ def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
 
 
 def _run(options: RunOptions) -> None:
-    controllers = ControllerFile(options.file)
+    controllers = ControllerModule(options.controller)
 
     def setup(manager: "Manager") -> None:
         crds = controllers.crds() if options.install_crds else []
@@ -183,10 +181,10 @@ def _check_conversions(manager: "Manager", crds: Sequence[dict[str, Any]], optio
     try:
         check_conversions(crds, manager.conversions())
     except ValueError as error:
-        raise Failure(f"{options.file}: {error}") from None
+        raise Failure(f"{options.controller}: {error}") from None
     if not manager.conversions():
         return
-    problem = f"{options.file} converts between API versions"
+    problem = f"{options.controller} converts between API versions"
     if not options.local:
         raise Failure(f"{problem}, so install its CRDs with `pysedna manifests` instead of --install-crds")
     if options.control_plane != "real":
@@ -219,7 +217,8 @@ def _serve_webhooks(
 def _with_certificate(manager: "Manager", options: RunOptions) -> Iterator[int]:
     if options.webhook_cert_dir is None:
         raise Failure(
-            f"{options.file} declares webhooks, which need a certificate: use --local to try them on a local cluster, "
+            f"{options.controller} declares webhooks, which need a certificate: "
+            "use --local to try them on a local cluster, "
             "--no-webhooks to run only the controllers, or --webhook-cert-dir in a pod"
         )
     from pysedna.admission import Certificate, serve_webhooks
@@ -259,21 +258,31 @@ def _start_fork_server() -> None:
     forkserver.ensure_running()
 
 
-def _restart_on_change(options: RunOptions) -> None:
-    """Run the controllers until SIGTERM or Ctrl-C, and restart them when a Python file in their directory changes."""
+def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
+    """Run the controllers until SIGTERM or Ctrl-C, and restart them when their code or data changes."""
     from multiprocessing import get_context
 
     from informers.extras import needs_extra
 
     with needs_extra("localcluster", "--reload"):
-        from watchfiles import PythonFilter, watch
+        from watchfiles import Change, DefaultFilter, watch
     from pysedna.controller.manager.signals import on_signals
 
     logging.getLogger("watchfiles").setLevel(logging.WARNING)  # it counts the changes that are reported below
-    directory = options.file.absolute().parent
+    packages = [location.resolve() for location in locations if location.is_dir()]
+    directories = packages or [locations[0].parent.resolve()]
+    is_relevant = DefaultFilter()
+
+    def relative(path: str) -> str:
+        return min((os.path.relpath(path, directory) for directory in directories), key=len)
+
+    def needs_restart(change: Change, path: str) -> bool:
+        # Outside a package, other files may be logs. The filter gets a relative path, since a package may be in .venv.
+        return (bool(packages) or path.endswith(".py")) and is_relevant(change, relative(path))
+
     stop = threading.Event()
     with on_signals(lambda name: stop.set()):
-        changes = watch(directory, watch_filter=PythonFilter(), stop_event=stop, raise_interrupt=False)
+        changes = watch(*directories, watch_filter=needs_restart, stop_event=stop, raise_interrupt=False)
         while not stop.is_set():
             process = get_context("forkserver").Process(target=_run_forked, args=(options,))
             process.start()
@@ -281,7 +290,7 @@ def _restart_on_change(options: RunOptions) -> None:
             process.terminate()
             process.join()
             for path in sorted({path for _, path in changed}):
-                click.echo(f"{Path(path).relative_to(directory)} has changed, restarting", err=True)
+                click.echo(f"{relative(path)} has changed, restarting", err=True)
 
 
 def _run_forked(options: RunOptions) -> None:

@@ -12,9 +12,9 @@ from click.testing import CliRunner
 
 from informers import yaml
 from pysedna.cli import cli
+from pysedna.cli.controller_module import Source
 from pysedna.cli.manifests.objects import shards
 from pysedna.cli.manifests.options import Options
-from pysedna.cli.run import name_of
 
 PLAIN = """
 from pysedna.controller import CustomResource, Status, crd
@@ -117,12 +117,14 @@ def test_shards_per_namespace_are_refused_if_they_would_reconcile_the_same_objec
     ],
 )
 def test_a_shard_is_named_after_its_selector(selectors: tuple[str, ...], names: list[str]) -> None:
-    assert [shard.name for shard in shards(Options(file="x.py", name="x", image="x", selectors=selectors))] == names
+    assert [
+        shard.name for shard in shards(Options(controller="x.py", name="x", image="x", selectors=selectors))
+    ] == names
 
 
 def test_similar_and_long_selectors_give_distinct_valid_names() -> None:
     selectors = ("a=b.c", "a=b-c", "a=" + "x" * 63, "a=" + "x" * 62)
-    names = {shard.name for shard in shards(Options(file="x.py", name="x", image="x", selectors=selectors))}
+    names = {shard.name for shard in shards(Options(controller="x.py", name="x", image="x", selectors=selectors))}
     assert len(names) == 4
     assert max(map(len, names)) == 63
 
@@ -315,7 +317,7 @@ def test_files_of_the_user_are_neither_deleted_nor_overwritten() -> None:
 def test_another_file_does_not_take_over_the_folder() -> None:
     manifests()
     other = FILE.rename("other_fish.py")
-    assert "is for the file ../controller.py" in manifests(file=other, code=1)
+    assert "is for ../controller.py" in manifests(file=other, code=1)
     manifests("--output other", file=other)
     assert "name: other-fish\n" in Path("other/options.yaml").read_text()
 
@@ -340,7 +342,7 @@ def test_a_crd_that_is_too_large_for_a_client_side_apply_is_applied_on_the_serve
 
 def test_run_gives_the_manager_the_same_default_name() -> None:
     manifests()
-    assert f"--name={name_of(FILE)}" in containers()[0]["args"]
+    assert f"--name={Source(str(FILE)).default_name}" in containers()[0]["args"]
 
 
 def test_a_request_in_setup_is_explained() -> None:

@@ -88,7 +88,7 @@ def test_a_file_that_cannot_be_run_is_told_what_to_change(tmp_path: Path, name: 
 @pytest.fixture
 def output(project: Path) -> Iterator[IO[str]]:
     """The output of `pysedna run --local --reload` in a new project. Ctrl-C ends it."""
-    command = [*PYSEDNA, "run", "--local", "--reload", "controller.py"]
+    command = [*PYSEDNA, "run", "--local", "--reload", "backups.controller"]
     environment = {**os.environ, "PYTHONUNBUFFERED": "1"}
     with subprocess.Popen(
         command, cwd=project, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
@@ -104,11 +104,14 @@ def test_a_change_restarts_the_controller_and_keeps_the_objects(project: Path, o
     def wait_for(text: str) -> str:
         return next(line for line in output if text in line)
 
-    def uses(image: str, deployment: Object | None) -> bool:
-        return deployment is not None and deployment["spec"]["template"]["spec"]["containers"][0]["image"] == image
+    def uses(value: str, deployment: Object | None) -> bool:
+        if deployment is None:
+            return False
+        [container] = deployment["spec"]["template"]["spec"]["containers"]
+        return value in (container["image"], *container["command"])
 
     kubeconfig = wait_for("KUBECONFIG=").strip().partition("=")[2]
-    controller = project / "controller.py"
+    controller = project / "src/backups/controller.py"
     source = controller.read_text()
     with Client.from_kubeconfig(kubeconfig) as client:
         deployments = client.resource(DEPLOYMENT)
@@ -121,3 +124,6 @@ def test_a_change_restarts_the_controller_and_keeps_the_objects(project: Path, o
         wait_for("SyntaxError: '(' was never closed")
         controller.write_text(source.replace("busybox:1.37", "busybox:1.38"))
         deployments.wait_until("default/database", lambda found: uses("busybox:1.38", found), timeout=60)
+
+        controller.with_name("backup.sh").write_text("echo a data file")
+        deployments.wait_until("default/database", lambda found: uses("echo a data file", found), timeout=60)

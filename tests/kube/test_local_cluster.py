@@ -92,8 +92,10 @@ def test_localcluster_starts_its_own_control_plane_and_keeps_the_token_private(t
 @pytest.mark.usefixtures("control_plane")
 def test_run_installs_the_crd_and_starts_the_controller(tmp_path: Path) -> None:
     subprocess.run([*PYSEDNA, "new", "backups"], cwd=tmp_path, check=True)
-    command = [*PYSEDNA, "run", "--local", REAL, "backups/controller.py"]
-    with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as run:
+    command = [*PYSEDNA, "run", "--local", REAL, "backups.controller"]
+    with subprocess.Popen(
+        command, cwd=tmp_path / "backups", stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    ) as run:
         try:
             kubeconfig = next(line for line in run.stdout if "KUBECONFIG=" in line).strip().partition("=")[2]
             assert any("manager backups is running" in line for line in run.stdout)

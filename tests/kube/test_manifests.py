@@ -43,7 +43,7 @@ def test_a_shard_of_a_new_project_works_with_its_arguments_and_roles(
     kubectl, project = Kubectl(control_plane.kubeconfig, tmp_path), tmp_path / "backups"
     subprocess.run([*PYSEDNA, "new", "backups"], cwd=tmp_path, check=True)
     options = ["--namespace=default", "--selector=shard=a", "--selector=shard!=a"]
-    subprocess.run([*PYSEDNA, "manifests", "controller.py", *options], cwd=project, check=True)
+    subprocess.run([*PYSEDNA, "manifests", "backups.controller", *options], cwd=project, check=True)
     kubectl("apply", "--warnings-as-errors", "-k", str(project / "manifests"))
     kubectl.wait_for_crd("backupplans.example.com")
     token = kubectl("create", "token", "backups", "--namespace=backups-system").strip()

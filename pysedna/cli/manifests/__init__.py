@@ -1,6 +1,6 @@
-"""`pysedna manifests`: writes the kustomization that runs a controller file in a cluster.
+"""`pysedna manifests`: writes the kustomization that runs a controller in a cluster.
 
-`declarations` learns what the file needs, `objects` turns that and the `options` into YAML, and `folder` writes it.
+`declarations` learns what it needs, `objects` turns that and the `options` into YAML, and `folder` writes it.
 `reconcilers` warns of what a new release would leave behind.
 """
 
@@ -14,9 +14,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from pysedna.cli.common import Failure
-from pysedna.cli.controller_file import ControllerFile
+from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
 from pysedna.cli.manifests import folder
-from pysedna.cli.run import name_of
 
 if TYPE_CHECKING:
     from pysedna.cli.manifests.objects import Declarations
@@ -29,20 +28,24 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CER
 
 
 @click.command("manifests")
-@click.argument("file", type=_FILE)
+@click.argument("controller", callback=file_or_module)
 @click.option(
     "-o",
     "--output",
     type=click.Path(file_okay=False, path_type=Path),
-    help=f"Folder to write. Default: {DEFAULT_FOLDER}, beside FILE.",
+    help=f"Folder to write. Default: {DEFAULT_FOLDER}, beside a file, or in the current directory for a module.",
 )
 @click.option("--check", is_flag=True, help="Write nothing, and fail if the folder is not up to date.")
 @click.option(
     "--name",
     metavar="NAME",
-    help="Name of the objects. Default: that of FILE, or of its directory if FILE is controller.py.",
+    help="Name of the objects. Default: that of CONTROLLER; for controller.py, that of its directory or package.",
 )
-@click.option("--image", metavar="IMAGE", help="Image with pysedna, and FILE in its WORKDIR. Default: NAME:1.")
+@click.option(
+    "--image",
+    metavar="IMAGE",
+    help="Image with pysedna, and the module installed or the file in its WORKDIR. Default: NAME:1.",
+)
 @click.option(
     "--install-namespace",
     metavar="NAME",
@@ -68,10 +71,12 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CER
     help="Existing Secret with the certificate of the webhooks. Default: cert-manager issues one.",
 )
 @click.option("--ca-file", type=_FILE, help="With --tls-secret: the certificate of the CA that has signed it.")
-def command(file: Path, output: Path | None, check: bool, **values: Any) -> None:
-    """Write a kustomization that runs the controllers of FILE: CRDs, RBAC, a Deployment and webhooks.
+def command(controller: Source, output: Path | None, check: bool, **values: Any) -> None:
+    """Write a kustomization that runs CONTROLLER: CRDs, RBAC, a Deployment and webhooks.
 
-    It follows from what the function setup(manager) declares; no cluster is needed. Install it with:
+    CONTROLLER is a file or a module, as for `pysedna run`.
+
+    The result follows from what the function setup(manager) declares; no cluster is needed. Install it with:
     kubectl apply -k manifests
 
     Options are saved in options.yaml in the folder, and apply to later runs and to --check.
@@ -79,9 +84,9 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
     from pysedna.cli.manifests.objects import CERTIFICATE_FILE, leftovers, removal_recipes
     from pysedna.cli.manifests.reconcilers import warnings
 
-    target = output or file.parent / DEFAULT_FOLDER
+    target = output or (controller.file.parent if controller.file else Path()) / DEFAULT_FOLDER
     given = {name.replace("_", "-"): value for name, value in values.items() if value not in (None, (), False)}
-    wanted, declared, options = generate(file, target, given)
+    wanted, declared, options = generate(controller, target, given)
     before = folder.read(target)
     for warning in warnings(before, wanted):
         click.echo(warning, err=True)
@@ -89,7 +94,7 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
         if differences := folder.compare(target, wanted):
             for path, difference in differences.items():
                 click.echo(f"{path} is {difference}", err=True)
-            arguments = [str(file), *_arguments(given | ({"output": output} if output else {}))]
+            arguments = [str(controller), *_arguments(given | ({"output": output} if output else {}))]
             raise Failure(f"the manifests are not up to date; run: pysedna manifests {shlex.join(arguments)}")
         click.echo(f"{target} is up to date")
         return
@@ -110,39 +115,40 @@ def command(file: Path, output: Path | None, check: bool, **values: Any) -> None
     click.echo(f"to install: kubectl apply{server_side} -k {shlex.quote(str(target))}")
 
 
-def generate(file: Path, target: Path, given: Mapping[str, Any]) -> "tuple[dict[str, str], Declarations, Options]":
+def generate(
+    controller: Source, target: Path, given: Mapping[str, Any]
+) -> "tuple[dict[str, str], Declarations, Options]":
     """Return the files that `target` should have, and what they follow from. `given` replaces its saved options."""
     from pysedna.cli.manifests.declarations import declarations_of
     from pysedna.cli.manifests.objects import files
 
-    options = _options(file, target, given)
+    options = _options(controller, target, given)
     ca = None if options.ca_file is None else _certificates(Path(os.path.normpath(target / options.ca_file)))
-    declared = declarations_of(ControllerFile(file), options)
+    declared = declarations_of(ControllerModule(controller), options)
     try:
         return files(declared, options, ca), declared, options
     except ValueError as error:
         raise Failure(str(error)) from error
 
 
-def _options(file: Path, target: Path, given: Mapping[str, Any]) -> "Options":
+def _options(controller: Source, target: Path, given: Mapping[str, Any]) -> "Options":
     import msgspec
 
     from informers import YAMLError, yaml
     from pysedna.cli.manifests.options import OPTIONS_FILE, Options
 
-    path, source = target / OPTIONS_FILE, os.path.relpath(file, target)
+    path = target / OPTIONS_FILE
+    source = os.path.relpath(controller.file, target) if controller.file else controller.argument
     try:
         saved = msgspec.convert(yaml.load(folder.read(target).get(OPTIONS_FILE, "{}")) or {}, dict[str, Any])
     except (YAMLError, msgspec.ValidationError) as error:
         raise Failure(f"{path}: {error}") from error
-    if saved.get("file", source) != source:
-        raise Failure(
-            f"{path} is for the file {saved['file']}; change it there, or choose another folder with --output"
-        )
-    values = {"file": source, **saved, **given}
+    if saved.get("controller", source) != source:
+        raise Failure(f"{path} is for {saved['controller']}; change it there, or choose another folder with --output")
+    values = {"controller": source, **saved, **given}
     if "ca-file" in given:
         values["ca-file"] = os.path.relpath(given["ca-file"], target)
-    values.setdefault("name", name_of(file))
+    values.setdefault("name", controller.default_name)
     values.setdefault("image", f"{values['name']}:1")
     try:
         return msgspec.convert(values, Options)

@@ -1,4 +1,4 @@
-"""Learns what a controller file declares by calling its `setup` on managers that never run."""
+"""Learns what a controller module declares by calling its `setup` on managers that never run."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from informers.objects.models import Kind, kind_of
 from informers.objects.views import Json
 from informers.rest.request import Backend
 from pysedna.cli.common import Failure
-from pysedna.cli.controller_file import ControllerFile
+from pysedna.cli.controller_module import ControllerModule
 from pysedna.cli.manifests.objects import Declarations, Shard, shards
 from pysedna.cli.manifests.options import Options
 from pysedna.cli.manifests.reconcilers import Owned
@@ -24,10 +24,10 @@ from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.rbac.resources import GroupResource, Resources
 
 
-def declarations_of(file: ControllerFile, options: Options) -> Declarations:
-    """Return what the file declares, with the permissions of all shards."""
-    crds = file.crds(warn_if_none=False)
-    managers = [_manager(file, options, shard) for shard in shards(options)]
+def declarations_of(module: ControllerModule, options: Options) -> Declarations:
+    """Return what the module declares, with the permissions of all shards."""
+    crds = module.crds(warn_if_none=False)
+    managers = [_manager(module, options, shard) for shard in shards(options)]
     _warn_of_missing_crds(managers[0], crds)
     if options.per_namespace and len(set(options.namespaces)) > 1:
         _check_split_by_namespace(managers[0], Resources(crds))
@@ -65,7 +65,7 @@ def _warn_of_missing_crds(manager: Manager, crds: Sequence[Json]) -> None:
     for kind in dict.fromkeys(map(kind_of, declared)):
         if is_custom(kind) and (kind.group, kind.kind) not in defined:
             advice = f"unless another project installs it, add a line like CRD = crd({kind.kind})"
-            click.echo(f"the file defines no CRD for {kind.kind}; {advice}", err=True)
+            click.echo(f"the module defines no CRD for {kind.kind}; {advice}", err=True)
 
 
 def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
@@ -79,7 +79,7 @@ def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
             )
 
 
-def _manager(file: ControllerFile, options: Options, shard: Shard) -> Manager:
+def _manager(module: ControllerModule, options: Options, shard: Shard) -> Manager:
     """Return the manager that `pysedna run` creates in the pods of a shard."""
     manager = Manager(
         Client(cast(Backend, _NoCluster(options.home))),
@@ -89,7 +89,7 @@ def _manager(file: ControllerFile, options: Options, shard: Shard) -> Manager:
         leader_election=LeaderElection(ObjectKey(options.home, lease_name(options.name, shard.namespaces))),
         http=None,
     )
-    file.add_to(manager)
+    module.add_to(manager)
     return manager
 
 

@@ -1,4 +1,4 @@
-"""The objects that run a controller file in a cluster, and the files of their kustomization. Pure.
+"""The objects that run a controller module in a cluster, and the files of their kustomization. Pure.
 
 Every object names its namespace, and the kustomization transforms nothing. So the files show what the cluster gets.
 """
@@ -38,7 +38,7 @@ _DO_NOT_EDIT = "# Do not edit it. Change the controller or the options, or patch
 
 @dataclass(frozen=True, slots=True)
 class Declarations:
-    """What a controller file declares."""
+    """What a controller module declares."""
 
     crds: Sequence[Json]
     permissions: Sequence[Permission]
@@ -224,7 +224,7 @@ def _container(shard: Shard, declared: Declarations, options: Options) -> Json:
     container: Json = {
         "name": "controller",
         "image": options.image,
-        "command": ["pysedna", "run", PurePosixPath(options.file).name],
+        "command": ["pysedna", "run", PurePosixPath(options.controller).name],
         "args": [
             f"--name={options.name}",
             *(f"--namespace={namespace}" for namespace in shard.namespaces),

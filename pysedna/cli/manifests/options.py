@@ -22,7 +22,8 @@ class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
     Raises ValueError if one is invalid.
     """
 
-    file: str
+    controller: str
+    """The path of a file, or the name of a module."""
     name: str
     image: str
     install_namespace: str | None = msgspec.field(default=None, name="install-namespace")

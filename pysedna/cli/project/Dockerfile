@@ -4,13 +4,13 @@ FROM python:3.13-slim AS build
 RUN python -m venv --without-pip /venv
 COPY --from=pysedna . /src
 RUN python -m pip --python /venv/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[models,tracing,webhook]'
-COPY requirements.txt /
-RUN python -m pip --python /venv/bin/python install --no-cache-dir --requirement /requirements.txt
 
 FROM python:3.13-slim
 COPY --from=build /venv /venv
-ENV PATH=/venv/bin:$PATH
 WORKDIR /app
-COPY *.py ./
+COPY . .
+# src is removed so that the installed package runs. Other files stay, and relative paths work as on your machine.
+RUN python -m pip --python /venv/bin/python install --no-cache-dir . && rm -rf src
+ENV PATH=/venv/bin:$PATH
 USER 65532:65532
-CMD ["pysedna", "run", "controller.py"]
+CMD ["pysedna", "run", "PACKAGE.controller"]

@@ -1,5 +1,6 @@
 """Backs up volumes: each BackupPlan gets a Deployment that archives a volume every few hours."""
 
+from pathlib import Path
 from typing import Annotated
 
 import msgspec
@@ -28,14 +29,7 @@ class BackupPlan(CustomResource):
 
 CRD = crd(BackupPlan, max_name_length=63)  # the name becomes the value of a label
 
-# Runs in the pod. /backups is the plan's directory in the claim `backups`.
-SCRIPT = """
-while true; do
-    tar -czf "/backups/$(date +%F-%H%M).tar.gz" -C /data .
-    ls -t /backups/*.tar.gz | tail -n "+$((COPIES + 1))" | xargs -r rm
-    sleep "${HOURS}h"
-done
-"""
+SCRIPT = Path(__file__).with_name("backup.sh").read_text()  # data files are installed with the package
 
 
 def deployment_of(plan: BackupPlan) -> Deployment:

@@ -10,7 +10,7 @@ from pysedna.controller import ObjectMeta, Status
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import assert_converges, running_manager
 
-from controller import CRD, BackupPlan, BackupPlanSpec, deployment_of, setup
+from PACKAGE.controller import CRD, BackupPlan, BackupPlanSpec, deployment_of, setup
 
 PLAN = BackupPlan(
     metadata=ObjectMeta(name="database", namespace="default"),
@@ -26,8 +26,8 @@ def test_the_deployment_follows_the_plan() -> None:
 
 
 def test_the_manifests_are_up_to_date() -> None:
-    command = [sys.executable, "-m", "pysedna", "manifests", "--check", "controller.py"]
-    result = subprocess.run(command, cwd=Path(__file__).parent, capture_output=True, text=True, check=False)
+    command = [sys.executable, "-m", "pysedna", "manifests", "--check", setup.__module__]
+    result = subprocess.run(command, cwd=Path(__file__).parents[1], capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stderr
 
 

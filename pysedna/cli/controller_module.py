@@ -1,0 +1,179 @@
+"""The argument CONTROLLER of `pysedna run`, `manifests` and `crds`: a Python file or the name of a module.
+
+`Source` says where the code is and runs none of it, so `--reload` can use it while the code is broken.
+`ControllerModule` imports it.
+"""
+
+import importlib.util
+import inspect
+import os
+import re
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from itertools import takewhile
+from pathlib import Path
+from types import ModuleType
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from pysedna.cli.common import Failure
+
+if TYPE_CHECKING:
+    from pysedna.controller import Manager
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """Where the controllers are defined."""
+
+    argument: str
+    """The path of a file, or the name of a module."""
+    directory: Path = Path()
+    """The directory in which a module is looked up first, along with its subdirectory `src`."""
+
+    def __str__(self) -> str:
+        return self.argument
+
+    @property
+    def file(self) -> Path | None:
+        """The path, or None for a module."""
+        return Path(self.argument) if self.argument.endswith(".py") else None
+
+    @property
+    def default_name(self) -> str:
+        """The name of the manager: "shared-secrets" for shared_secrets.py, and for shared_secrets.main.
+
+        Most projects have a controller.py, and they must not share a Lease, so it takes the name of its directory.
+        """
+        if self.file is None:
+            name = re.sub(r"^src\.|\.(controller|main|__main__)$", "", self.argument)
+            name = self.directory.resolve().name if name in ("controller", "main") else name
+        else:
+            name = self.file.resolve().parent.name if self.file.stem == "controller" else self.file.stem
+        return "-".join(re.findall(r"[a-z0-9]+", name.lower())) or "controller"
+
+    def locate(self) -> list[Path]:
+        """Make the code importable. Return the directories of its top-level package, or its file if it has none.
+
+        :raises Failure: the top-level package is missing, or another module has its name
+        """
+        if self.file is not None:
+            _add_to_path(self.file.absolute().parent)  # as for `python FILE`
+            return [self.file.absolute()]
+        top, here = self.argument.partition(".")[0], self.directory.absolute()
+        # Only a directory that has the module is added, so that other files there do not hide installed modules.
+        local = [path for root in (here, here / "src") for path in (root / f"{top}.py", root / top) if path.exists()]
+        for path in reversed(local):
+            _add_to_path(path.parent)
+        spec = importlib.util.find_spec(top)
+        if spec is None:
+            raise Failure(f"no module named {top!r} in the current directory, in src, or among the installed packages")
+        found = [Path(path) for path in spec.submodule_search_locations or [spec.origin or top]]
+        if local and (top in sys.stdlib_module_names or top in sys.modules):
+            code = [path for path in local if path.suffix == ".py" or any(path.glob("*.py"))]
+            if code and not {path.resolve() for path in code} & {path.resolve() for path in found}:
+                raise Failure(f"rename {code[0]}, because {top!r} is also the name of an installed module")
+        return found
+
+
+def file_or_module(context: click.Context, argument: click.Parameter, value: str | None) -> Source | None:
+    """Validate an argument that is an existing Python file or the name of a module."""
+    if value is None:
+        return None
+    source = Source(value)
+    if source.file is not None:
+        click.Path(exists=True, dir_okay=False).convert(value, argument, context)
+    elif not all(part.isidentifier() for part in value.split(".")):
+        expected = "a file such as controller.py or a module such as my_operator.main"
+        raise click.BadParameter(f"expected {expected}, got {value!r}")
+    return source
+
+
+class ControllerModule:
+    """The module of a `Source`, imported by the constructor.
+
+    If its code raises an exception, the traceback is printed as Python does, without the frames of pysedna, and the
+    process exits.
+    """
+
+    def __init__(self, source: Source) -> None:
+        self._source = source
+        source.locate()
+        self._module = _import_module(source.argument) if source.file is None else _import_file(source.file)
+
+    def add_to(self, manager: "Manager") -> None:
+        """Call the function `setup(manager)` of the module."""
+        setup = getattr(self._module, "setup", None)
+        if not callable(setup):
+            problem = f"{self._source}: expected a function setup(manager) that adds the controllers to the manager"
+            if hasattr(self._module, "__path__"):
+                problem += f"; if a module of this package has it, name that module: {self._source}.MODULE"
+            raise Failure(problem)
+        if inspect.iscoroutinefunction(setup):
+            raise Failure(f"{self._source}: setup must be a plain function, even if reconcile is async")
+        with _own_traceback():
+            setup(manager)
+
+    def crds(self, *, warn_if_none: bool = True) -> list[dict[str, Any]]:
+        """Return the CustomResourceDefinitions in the variables of the module, including those in lists."""
+        found: dict[str, dict[str, Any]] = {}
+        for value in vars(self._module).values():
+            for candidate in value if isinstance(value, list | tuple) else (value,):
+                if isinstance(candidate, dict) and candidate.get("kind") == "CustomResourceDefinition":
+                    found[candidate["metadata"]["name"]] = candidate
+        if warn_if_none and not found:
+            click.echo(f"{self._source} defines no CRD; a custom kind needs a line like CRD = crd(MyKind)", err=True)
+        return list(found.values())
+
+
+def _add_to_path(directory: Path) -> None:
+    if sys.path[:1] != [str(directory)]:
+        sys.path.insert(0, str(directory))
+
+
+def _import_module(name: str) -> ModuleType:
+    with _own_traceback():
+        try:
+            return importlib.import_module(name)
+        except ModuleNotFoundError as error:
+            if not f"{name}.".startswith(f"{error.name}."):  # the module exists, but one of its imports fails
+                raise
+            missing = str(error.name)
+    parent = sys.modules[missing.rpartition(".")[0]]
+    if not hasattr(parent, "__path__"):
+        raise Failure(f"no module named {missing!r}, because {parent.__name__} is not a package")
+    raise Failure(f"no module named {missing!r} in {', '.join(dict.fromkeys(parent.__path__))}")
+
+
+def _import_file(file: Path) -> ModuleType:
+    name, path = file.stem, Path(os.path.abspath(file))
+    if packages := [*takewhile(lambda parent: (parent / "__init__.py").exists(), path.parents)]:
+        dotted = ".".join(path.relative_to(packages[-1].parent).with_suffix("").parts)
+        click.echo(f"{file} is in a package; to import it as part of the package, pass {dotted} instead", err=True)
+    if name in sys.modules or name in sys.stdlib_module_names:
+        raise Failure(f"{file}: rename the file, because {name!r} is also the name of an installed module")
+    spec = importlib.util.spec_from_file_location(name, file.absolute())
+    assert spec is not None
+    assert spec.loader is not None
+    module = sys.modules[name] = importlib.util.module_from_spec(spec)
+    with _own_traceback():
+        spec.loader.exec_module(module)
+    return module
+
+
+@contextmanager
+def _own_traceback() -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:  # noqa: BLE001 - shown as Python shows it
+        traceback = error.__traceback__
+        while traceback is not None:
+            module = traceback.tb_frame.f_globals.get("__name__", "")
+            if module != __name__ and module.partition(".")[0] != "importlib":
+                break
+            traceback = traceback.tb_next
+        sys.excepthook(type(error), error.with_traceback(traceback), traceback)
+        sys.exit(1)
