@@ -1,16 +1,17 @@
 """`pysedna validate`: checks manifests without a cluster."""
 
-from typing import IO
+from pathlib import Path
 
 import click
 
 from pysedna.cli.common import Failure
+from pysedna.cli.manifests import folder
 
 
 @click.command("validate")
-@click.argument("files", metavar="FILE...", type=click.File(), nargs=-1, required=True)
-def command(files: tuple[IO[str], ...]) -> None:
-    """Check manifests without a cluster. `-` reads standard input.
+@click.argument("files", metavar="FILE...", type=click.Path(exists=True, allow_dash=True), nargs=-1, required=True)
+def command(files: tuple[str, ...]) -> None:
+    """Check manifests without a cluster. `-` reads standard input, and a folder stands for its *.yaml files.
 
     The rules are those of the API server, with the Sedna kinds installed, and those of the controllers. Each mistake is
     reported with its file, line and field. Objects that a manifest refers to are not looked up.
@@ -21,10 +22,21 @@ def command(files: tuple[IO[str], ...]) -> None:
         from pysedna.sedna.validate import problems
 
     count = 0
-    for file in files:
-        for problem in problems(file.read()):
+    for name in (name for given in files for name in _expand(given)):
+        with click.open_file(name) as file:
+            text = file.read()
+        for problem in () if folder.is_record(text) else problems(text):
             count += 1
             click.echo(f"{file.name}:{problem.line}: {problem.text}")
     if count:
         raise Failure(f"{count} {'mistake' if count == 1 else 'mistakes'} found")
     click.echo("no mistakes found", err=True)
+
+
+def _expand(name: str) -> list[str]:
+    if not Path(name).is_dir():
+        return [name]
+    found = sorted(map(str, Path(name).glob("*.yaml")))
+    if not found:
+        raise Failure(f"{name} has no *.yaml files")
+    return found

@@ -28,8 +28,8 @@ from pysedna.testing import FakeClient
 
 FieldErrors = Iterator[tuple[str, str]]
 """Paths of fields, and what is wrong with them."""
-# The last two are limits of our API server: features and CEL libraries that a real one has.
-_NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "undeclared reference")
+# All but the first are limits of our API server: features and CEL libraries that a real one has.
+_NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "need a real API server", "undeclared reference")
 
 
 @dataclass(frozen=True, slots=True)
