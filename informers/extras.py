@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 _OWN_PACKAGES = ("workqueue", "informers", "leaderelection", "qrm", "pysedna")
+_FOR_USERS = {"lightkube": "models", "kubernetes": "kubernetes"}  # packages that the code of users imports
 
 
 class MissingExtraError(ModuleNotFoundError):
@@ -24,5 +25,14 @@ def needs_extra(extra: str, feature: str) -> Iterator[None]:
         package = (error.name or "").partition(".")[0]
         if not package or package in _OWN_PACKAGES:
             raise
-        message = f"{feature} needs {package}: run pip install '.[{extra}]' in your checkout of pysedna"
-        raise MissingExtraError(message, name=error.name) from None
+        raise MissingExtraError(f"{feature} needs {package}: {_advice(extra)}", name=error.name) from None
+
+
+def name_the_extra(error: Exception) -> None:
+    """Add a note to `error` if it is the failed import of a package that one of our extras installs for users."""
+    if type(error) is ModuleNotFoundError and (extra := _FOR_USERS.get((error.name or "").partition(".")[0])):
+        error.add_note(f"It comes with the extra {extra}: {_advice(extra)}")
+
+
+def _advice(extra: str) -> str:
+    return f"run pip install '.[{extra}]' in your checkout of pysedna"

@@ -169,6 +169,9 @@ def _own_traceback() -> Iterator[None]:
     try:
         yield
     except Exception as error:  # noqa: BLE001 - shown as Python shows it
+        from informers.extras import name_the_extra
+
+        name_the_extra(error)
         traceback = error.__traceback__
         while traceback is not None:
             module = traceback.tb_frame.f_globals.get("__name__", "")

@@ -152,6 +152,8 @@ def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
 
 
 def _run(options: RunOptions) -> None:
+    from pysedna.cli.hints import add_hints
+
     controllers = ControllerModule(options.controller)
 
     def setup(manager: "Manager") -> None:
@@ -160,6 +162,7 @@ def _run(options: RunOptions) -> None:
         versioned = [crd for crd in crds if len(crd["spec"]["versions"]) > 1]
         _install(manager.client, [crd for crd in crds if crd not in versioned])
         controllers.add_to(manager)
+        add_hints(manager, controllers.crds(warn_if_none=False))
         if options.install_crds:
             _check_conversions(manager, crds, options)
         if not manager.conversions():

@@ -369,3 +369,18 @@ def test_a_request_in_setup_is_explained() -> None:
 def test_a_wrong_option_is_named_and_nothing_is_written(arguments: str, message: str) -> None:
     assert message in manifests(arguments, code=2)
     assert not FOLDER.exists()
+
+
+@pytest.mark.parametrize("source", [ADMISSION, CONVERSION], ids=["admission", "conversion"])
+def test_validate_accepts_the_folder_and_checks_the_files_of_the_user_in_it(source: str) -> None:
+    FILE.write_text(source)
+    manifests()
+    assert CliRunner().invoke(cli, ["validate", *map(str, FOLDER.iterdir())]).output == "no mistakes found\n"
+    (FOLDER / "own.yaml").write_text("kind: Secret")
+    assert CliRunner().invoke(cli, ["validate", str(FOLDER)]).stdout.startswith("manifests/own.yaml:1: Secret: apiV")
+
+
+def test_a_field_that_the_crd_calls_differently_is_reported() -> None:
+    fields = 'fields = CRD["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]\n'
+    FILE.write_text(PLAIN + fields + 'fields["Spec"] = fields.pop("spec")')
+    assert "Fish.spec stands for spec, but the CRD calls it Spec" in manifests()

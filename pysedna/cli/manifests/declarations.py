@@ -14,6 +14,7 @@ from informers.objects.views import Json
 from informers.rest.request import Backend
 from pysedna.cli.common import Failure
 from pysedna.cli.controller_module import ControllerModule
+from pysedna.cli.hints import field_hints
 from pysedna.cli.manifests.objects import Declarations, Shard, shards
 from pysedna.cli.manifests.options import Options
 from pysedna.cli.manifests.reconcilers import Owned
@@ -29,6 +30,8 @@ def declarations_of(module: ControllerModule, options: Options) -> Declarations:
     crds = module.crds(warn_if_none=False)
     managers = [_manager(module, options, shard) for shard in shards(options)]
     _warn_of_missing_crds(managers[0], crds)
+    for hint in field_hints(managers[0], crds):
+        click.echo(hint, err=True)
     if options.per_namespace and len(set(options.namespaces)) > 1:
         _check_split_by_namespace(managers[0], Resources(crds))
     permissions = [permission for manager in managers for permission in manager.permissions(crds)]

@@ -1,0 +1,98 @@
+"""Hints for mistakes that are otherwise hard to see: a missing CRD, and a class that differs from its CRD."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Sequence
+from contextlib import suppress
+
+from informers import GroupVersionKind, InformersError
+from informers.kinds import CRD
+from informers.objects.models import kind_of
+from informers.objects.views import Json
+from pysedna.cli.mismatches import mismatches
+from pysedna.controller import Manager, Watch
+from pysedna.controller.operator.subject import is_custom
+from pysedna.controller.webhooks.webhook import Webhook
+
+_log = logging.getLogger(__name__)
+_POLL_SECONDS = 0.2
+_REQUEST_SECONDS = 1.0  # a hint must not delay the shutdown
+
+
+def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:
+    """Describe the fields of the manager's classes that their definitions among `crds` lack."""
+    return [
+        hint
+        for cls in _classes(manager)
+        for crd in crds
+        if _defines(crd, kind_of(cls))
+        for version in crd["spec"]["versions"]
+        if f"{crd['spec']['group']}/{version['name']}" == kind_of(cls).api_version
+        for hint in mismatches(cls, version.get("schema", {}).get("openAPIV3Schema", {}))
+    ]
+
+
+class ClusterHints:
+    """A runnable that logs what the cluster lacks for the controllers of `manager`, whose file defines `crds`.
+
+    It waits for the answers that the caches get, so it also works if the server is unreachable at first. It reads a
+    CRD only to check a class that `crds` do not define, and does without if that is forbidden.
+    """
+
+    def __init__(self, manager: Manager, crds: Sequence[Json]) -> None:
+        self._manager, self._crds = manager, crds
+
+    def run(self, stop: threading.Event) -> None:
+        """Log the hints for each kind once. Return when all kinds are served."""
+        caches = [cache for controller in self._manager.controllers() for cache in controller.caches]
+        waiting = {cache.kind: cache for cache in caches if is_custom(cache.kind) and not cache.options.optional}
+        missing: set[GroupVersionKind] = set()
+        while waiting and not stop.wait(_POLL_SECONDS):
+            for kind, cache in list(waiting.items()):
+                if cache.informer.has_synced() and not stop.is_set():
+                    del waiting[kind]
+                    self._check_fields(kind)
+                elif cache.is_unserved() and kind not in missing:
+                    missing.add(kind)
+                    _log.warning("the cluster has no CRD for %s in %s: %s", kind.kind, kind[0], self._advice(kind))
+
+    def _is_own(self, kind: GroupVersionKind) -> bool:
+        return any(_defines(crd, kind) for crd in self._crds)
+
+    def _advice(self, kind: GroupVersionKind) -> str:
+        if self._is_own(kind):
+            return "run with --install-crds, or apply what `pysedna manifests` writes"
+        return (
+            "install the project that defines it; if the kind is your own, "
+            f"add a line like CRD = crd({kind.kind}) and run with --install-crds"
+        )
+
+    def _check_fields(self, kind: GroupVersionKind) -> None:
+        if self._is_own(kind) or kind not in map(kind_of, _classes(self._manager)):
+            return
+        client = self._manager.client
+        with suppress(InformersError):
+            name = f"{client.resource(kind).info(timeout=_REQUEST_SECONDS).plural}.{kind.group}"
+            crd = client.resource(CRD).get(name, timeout=_REQUEST_SECONDS).to_dict()
+            for hint in field_hints(self._manager, [crd]):
+                _log.warning("%s", hint)
+
+
+def add_hints(manager: Manager, crds: Sequence[Json]) -> None:
+    """Log the hints that follow from `crds` now, and those that need the cluster when the manager runs."""
+    for hint in field_hints(manager, crds):
+        _log.warning("%s", hint)
+    manager.add(ClusterHints(manager, crds), needs_leadership=False, needs_caches=False)
+
+
+def _defines(crd: Json, kind: GroupVersionKind) -> bool:
+    return (crd["spec"]["group"], crd["spec"]["names"]["kind"]) == (kind.group, kind.kind)
+
+
+def _classes(manager: Manager) -> list[type]:
+    """Return the classes of the kinds that the manager watches or has webhooks for."""
+    watches = [cache.options for controller in manager.controllers() for cache in controller.caches]
+    kinds = [each.kind for each in (*watches, *manager.webhooks()) if isinstance(each, Watch | Webhook)]
+    return [kind for kind in dict.fromkeys(kinds) if isinstance(kind, type)]

@@ -1,0 +1,83 @@
+"""Finds the fields of a class that a hand-written schema lacks. They would always be read as their defaults. Pure."""
+
+from __future__ import annotations
+
+import dataclasses
+import re
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import suppress
+from typing import Annotated, Any, get_args, get_origin, get_type_hints
+
+import msgspec
+
+from informers.objects.views import Json
+
+_IN_EVERY_KIND = ("apiVersion", "api_version", "kind", "metadata")
+# The reconciler does without the fields of its own `Status`, and these models may be newer than a CRD.
+_LIBRARIES = ("pysedna.controller.", "lightkube.", "kubernetes.")
+
+
+def mismatches(cls: type, schema: Json) -> list[str]:
+    """Describe each field of `cls` that `schema`, the openAPIV3Schema of its kind, lacks, and how to fix it."""
+    return list(_compare(cls, schema, ""))
+
+
+def _compare(hint: Any, schema: Json, path: str) -> Iterator[str]:
+    origin, arguments = get_origin(hint), get_args(hint)
+    if origin is None and isinstance(hint, type):
+        yield from _compare_fields(hint, schema, path)
+    elif isinstance(origin, type) and issubclass(origin, Mapping):
+        if arguments and isinstance(values := schema.get("additionalProperties"), dict):
+            yield from _compare(arguments[-1], values, f"{path}[]")
+    elif isinstance(origin, type) and issubclass(origin, Collection):
+        if arguments and "items" in schema:
+            yield from _compare(arguments[0], schema["items"], f"{path}[]")
+    else:  # of a union, the member that fits best counts
+        members = [each for each in (arguments[:1] if origin is Annotated else arguments) if each is not type(None)]
+        yield from min((list(_compare(member, schema, path)) for member in members), key=len, default=[])
+
+
+def _compare_fields(cls: type, schema: Json, path: str) -> Iterator[str]:
+    properties = schema.get("properties") or {}
+    is_closed = properties and not schema.get("x-kubernetes-preserve-unknown-fields")
+    for name, key, hint in _fields(cls):
+        if (not path and key in _IN_EVERY_KIND) or _is_from_library(cls, name):
+            continue
+        actual = key if key in properties else next((each for each in properties if _fold(each) == _fold(key)), None)
+        problem = f"{cls.__name__}.{name} stands for {f'{path}.{key}'.lstrip('.')}"
+        if actual is None:
+            if is_closed:
+                yield f"{problem}, which the CRD lacks, so the server drops it: add it to the CRD, or remove it"
+            continue
+        if actual != key:
+            yield f"{problem}, but the CRD calls it {actual}: {_fix(cls, name, actual)}"
+        yield from _compare(hint, properties[actual], f"{path}.{actual}")
+
+
+def _fields(cls: type) -> list[tuple[str, str, Any]]:
+    """Return the name of each field in Python and in JSON, and its type."""
+    with suppress(NameError):  # decoding reports an annotation that cannot be resolved
+        if issubclass(cls, msgspec.Struct):
+            return [(field.name, field.encode_name, field.type) for field in msgspec.structs.fields(cls)]
+        if dataclasses.is_dataclass(cls):
+            hints = get_type_hints(cls)
+            return [(field.name, field.name, hints[field.name]) for field in dataclasses.fields(cls)]
+    pydantic_fields = getattr(cls, "model_fields", {})
+    return [(name, field.alias or name, field.annotation) for name, field in pydantic_fields.items()]
+
+
+def _is_from_library(cls: type, name: str) -> bool:
+    bases = (base for base in cls.__mro__ if base.__module__.startswith(_LIBRARIES))
+    return any(name in getattr(base, "__struct_fields__", ()) for base in bases)
+
+
+def _fold(name: str) -> str:
+    return re.sub(r"[-_]", "", name).lower()
+
+
+def _fix(cls: type, name: str, actual: str) -> str:
+    if not issubclass(cls, msgspec.Struct):
+        return f'give it Field(alias="{actual}")' if hasattr(cls, "model_fields") else f"rename it to {actual}"
+    if re.sub(r"_(.)", lambda match: match[1].upper(), name) == actual:
+        return f'add rename="camel" to the class {cls.__name__}'
+    return f'give it msgspec.field(name="{actual}")'
