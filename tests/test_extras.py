@@ -12,7 +12,7 @@ from informers.extras import needs_extra
 WITHOUT_EXTRAS = """
 import sys
 optional = "aiohttp cel_expr_python google grpc hypothesis jsonpatch jsonschema kubernetes numpy rattler rich"
-optional += " opentelemetry pytest re2 time_machine watchfiles"
+optional += " datamodel_code_generator lightkube opentelemetry pytest re2 time_machine watchfiles"
 sys.modules.update(dict.fromkeys(optional.split()))
 """
 IMPORT_PACKAGES = """
@@ -37,6 +37,7 @@ def run_without_extras(code: str, arguments: list[str], home: Path) -> subproces
         ("install-kube", "kube"),
         ("localcluster", "localcluster"),
         ("manager --edge 127.0.0.1:0 --edge-any-client", "edge"),
+        ("models file", "codegen"),
         ("qrm --demo", "demo"),
         ("qrm --pods file --qrm-socket-dirs . --log-level error", "qrm"),
         ("run --local file", "localcluster"),
@@ -51,6 +52,12 @@ def test_a_command_names_its_extra(command: str, extra: str, tmp_path: Path) -> 
     [line] = result.stderr.splitlines()
     assert line.endswith(f"run pip install '.[{extra}]' in your checkout of pysedna")
     assert result.returncode == 1
+
+
+def test_a_controller_that_imports_an_optional_package_is_told_its_extra(tmp_path: Path) -> None:
+    (tmp_path / "app.py").write_text("from lightkube.models.core_v1 import Pod")
+    result = run_without_extras("import pysedna.cli; pysedna.cli.main()", ["crds", "app.py"], tmp_path)
+    assert result.stderr.endswith("run pip install '.[models]' in your checkout of pysedna\n")
 
 
 def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:

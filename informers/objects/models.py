@@ -116,8 +116,19 @@ def to_json(model: object) -> dict[str, Any]:
         fields = data.get(section, {}) if section else data
         if (micros := parse_micro_time(fields.get(name))) is not None:
             fields[name] = format_micro_time(micros)
+    if data.get("status") == {} and _omits_empty_status(cast(Any, type(model))):
+        del data["status"]
     data.pop("api_version", None)  # a dataclass with an annotation on it has it as a field
     return data | {"apiVersion": data.get("apiVersion") or api_version, "kind": data.get("kind") or kind}
+
+
+def _omits_empty_status(cls: type[Any]) -> bool:
+    """Whether a struct omits its defaults, and creates that of its status. msgspec does not recognize such a one."""
+    return (
+        issubclass(cls, msgspec.Struct)
+        and cls.__struct_config__.omit_defaults
+        and any(field.name == "status" and callable(field.default_factory) for field in msgspec.structs.fields(cls))
+    )
 
 
 def _to_builtins(value: Any) -> Any:

@@ -99,6 +99,7 @@ def test_a_full_disk_is_one_line() -> None:
         "localcluster",
         "crds",
         "manifests",
+        "models",
         "new",
         "run",
         "simulate",

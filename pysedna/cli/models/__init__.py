@@ -1,0 +1,74 @@
+"""`pysedna models`: prints typed classes for custom kinds, like kopium of kube-rs.
+
+`shapes` decides which classes there are and what they are called, `embedded` recognizes the parts that lightkube has
+classes for, and `source` has datamodel-code-generator write the module.
+"""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import click
+
+from pysedna.cli.common import Failure, connect, connection_options, one_line_errors
+
+
+@click.command("models")
+@click.argument("sources", metavar="CRD...", nargs=-1, required=True)
+@click.option(
+    "--api-version",
+    "api_versions",
+    metavar="GROUP/VERSION",
+    multiple=True,
+    help="Version to use for the kinds of a group; can be repeated. Default: the storage version.",
+)
+@click.option(
+    "-o", "--output", type=click.Path(dir_okay=False, path_type=Path), help="File to write. Default: standard output."
+)
+@connection_options
+def command(
+    sources: tuple[str, ...],
+    api_versions: tuple[str, ...],
+    output: Path | None,
+    kubeconfig: str | None,
+    context: str | None,
+) -> None:
+    """Print a Python module with typed classes for the kinds that CRDs define.
+
+    Each CRD is a YAML or JSON file, whose other objects are ignored, `-` for standard input, or the name of a
+    CustomResourceDefinition in the cluster, such as certificates.cert-manager.io.
+    """
+    from informers.extras import needs_extra
+
+    with needs_extra("codegen", "generating classes"):
+        from pysedna.cli.models.source import module_source
+
+    crds = [crd for source in sources for crd in _load(source, kubeconfig, context)]
+    try:
+        text = module_source(crds, api_versions)
+    except ValueError as error:
+        raise Failure(str(error)) from error
+    if output is None:
+        click.echo(text, nl=False)
+    else:
+        output.write_text(text, "utf-8")
+
+
+def _load(source: str, kubeconfig: str | None, context: str | None) -> Sequence[dict[str, Any]]:
+    from informers import YAMLError, yaml
+    from informers.kinds import CRD
+
+    path = Path(source)
+    if source != "-" and not path.exists() and "/" not in source and path.suffix not in (".yaml", ".yml", ".json"):
+        with one_line_errors(), connect(kubeconfig, context) as client:
+            return [client.resource(CRD).get(source).to_dict()]
+    try:
+        with click.open_file(source, encoding="utf-8") as file:
+            documents = [each.value for each in yaml.load_documents(file.read()) if isinstance(each.value, dict)]
+    except (YAMLError, UnicodeDecodeError) as error:
+        raise Failure(f"{source}: {error}") from error
+    objects = [obj for document in documents for obj in document.get("items") or [document]]
+    crds = [obj for obj in objects if isinstance(obj, dict) and (obj.get("apiVersion"), obj.get("kind")) == CRD]
+    if not crds:
+        raise Failure(f"{source}: expected a CustomResourceDefinition of {CRD.api_version}, found none")
+    return crds

@@ -1,0 +1,190 @@
+"""`pysedna models`: the generated classes are readable and typed, and hold objects without changing them."""
+
+import importlib.util
+import os
+import subprocess
+import sys
+from collections import defaultdict
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+from lightkube.models.core_v1 import PodTemplateSpec
+
+from informers import InvalidError, kind_of, to_json, yaml
+from informers.objects.models import from_object
+from informers.objects.views import Json
+from pysedna.cli import cli
+from pysedna.cli.models.embedded import built_in_class
+from pysedna.controller import Context, CustomResource, crd
+from pysedna.testing import FakeClient, reconcile_once
+from tests.support.releases import published_crds, published_examples
+
+CRD = yaml.load("""
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: pools.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {kind: Pool, plural: pools}
+  versions:
+  - name: v1beta1
+    served: true
+    storage: false
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema:
+      openAPIV3Schema:
+        type: object
+        description: 'A "pool", \\d'
+        properties:
+          name: {type: string}
+          top_level: {type: string}
+          spec:
+            type: object
+            required: [size]
+            properties:
+              size: {type: integer, default: 3}
+              podIPs: {type: array, items: {type: string}}
+              from: {x-kubernetes-int-or-string: true}
+              list: {type: string, enum: [UNSET, SET]}
+              max_idle: {type: integer}
+              maxIdle: {type: integer}
+              config: {type: object, x-kubernetes-preserve-unknown-fields: true, properties: {a: {type: string}}}
+              policies:
+                type: array
+                items: {type: object, required: [name], properties: {name: {type: string}, value: {type: string}}}
+          status: {type: object, required: [phase], properties: {phase: {type: string}}}
+""")
+SPEC = {"podIPs": ["a"], "from": 1, "list": "UNSET", "max_idle": 1, "maxIdle": 2, "config": {"b": None}}
+POOL = {
+    "apiVersion": "example.com/v1",
+    "kind": "Pool",
+    "metadata": {"name": "a", "namespace": "default"},
+    "name": "b",
+    "top_level": "c",
+    "spec": SPEC | {"policies": [{"name": "a"}]},
+}
+Generate = Callable[..., Any]
+
+
+@pytest.fixture
+def generate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Generate:
+    """Runs the command with CRDs on its standard input, and imports the module."""
+
+    def run(crds: list[Json], *arguments: str) -> ModuleType:
+        path = tmp_path / f"generated{len(list(tmp_path.glob('*.py')))}.py"
+        command = ["models", "-o", str(path), *(arguments if not crds else ("-", *arguments))]
+        result = CliRunner().invoke(cli, command, input=yaml.dump_all(crds), catch_exceptions=False)
+        assert (result.exit_code, result.output) == (0, "")
+        spec = importlib.util.spec_from_file_location(path.stem, path)
+        assert spec is not None
+        assert spec.loader is not None
+        monkeypatch.setitem(sys.modules, path.stem, module := importlib.util.module_from_spec(spec))
+        spec.loader.exec_module(module)
+        return module
+
+    return run
+
+
+def test_an_object_comes_back_unchanged_and_its_parts_have_readable_names(generate: Generate) -> None:
+    models = generate([CRD])
+    pool = from_object(POOL, models.Pool)
+    assert to_json(pool) == POOL
+    assert (pool.name, pool.name_, pool.status) == ("a", "b", models.PoolStatus())
+    assert pool.spec == models.PoolSpec(
+        pod_ips=["a"],
+        from_=1,
+        list_="UNSET",
+        max_idle=1,
+        max_idle_=2,
+        config={"b": None},
+        policies=[models.Policy(name="a")],
+    )
+
+
+def test_a_generated_kind_can_be_reconciled_and_be_a_child(generate: Generate) -> None:
+    models = generate([CRD])
+
+    def reconcile(pool: Any, context: Context) -> None:
+        context.apply_children([models.Pool(metadata=type(pool.metadata)(name="child"), spec=models.PoolSpec())])
+        pool.status.phase = "Running"
+
+    client = FakeClient(POOL, kinds=[CRD])
+    reconcile_once(lambda manager: manager.reconciler(models.Pool, reconcile, owns=[models.Pool]), client, "default/a")
+    pools = client.resource(models.Pool)
+    assert (pools.get("default/a").status.phase, pools.get("default/child").spec.size) == ("Running", 3)
+
+
+def test_a_crd_in_the_cluster_without_a_schema_gives_dicts(generate: Generate, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pysedna.cli.models.connect", lambda kubeconfig, context: FakeClient(CRD))
+    models = generate([], "pools.example.com", "--api-version", "example.com/v1beta1")
+    assert kind_of(models.Pool) == ("example.com/v1beta1", "Pool")
+    pool = from_object(POOL, models.Pool)
+    assert (pool.spec, pool.status) == (POOL["spec"], {})
+
+
+@pytest.mark.parametrize("newer", [False, True])
+def test_a_pod_template_is_that_of_lightkube_unless_it_would_lose_a_field(newer: bool) -> None:
+    class Runner(CustomResource):
+        api_version = "example.com/v1"
+        spec: PodTemplateSpec
+
+    template = crd(Runner)["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
+    if newer:
+        template["properties"]["spec"]["properties"]["containers"]["items"]["properties"]["new"] = {"type": "string"}
+    assert built_in_class(template) is (None if newer else PodTemplateSpec)
+
+
+@pytest.mark.parametrize(
+    ("documents", "arguments", "message"),
+    [
+        ([POOL], [], "-: expected a CustomResourceDefinition of apiextensions.k8s.io/v1, found none"),
+        ([CRD], ["--api-version", "v2"], "expected one of example.com/v1, example.com/v1beta1 per group, got v2"),
+        ([CRD, CRD | {"spec": CRD["spec"] | {"group": "a.io"}}], [], "Pool is in both example.com/v1 and a.io/v1"),
+    ],
+)
+def test_unusable_input_is_explained(documents: list[Json], arguments: list[str], message: str) -> None:
+    result = CliRunner().invoke(cli, ["models", "-", *arguments], input=yaml.dump_all(documents))
+    assert result.exit_code == 1
+    assert message in result.output
+
+
+@pytest.mark.releases
+@pytest.mark.timeout(600)
+def test_published_crds_give_typed_modules_that_keep_their_examples(generate: Generate, tmp_path: Path) -> None:
+    by_version = defaultdict(list)
+    for definition in published_crds():
+        for version in definition["spec"]["versions"]:
+            by_version[f"{definition['spec']['group']}/{version['name']}"].append(definition)
+    modules = {version: generate(crds, "--api-version", version) for version, crds in by_version.items()}
+    client, checked = FakeClient(kinds=published_crds()), 0
+
+    def stored(obj: Json) -> Json:
+        """Return the object as a server keeps it: with defaults, and without nulls and unknown fields."""
+        resource = client.resource(obj["apiVersion"], obj["kind"])
+        metadata = {**obj["metadata"], "namespace": "default" if resource.info().namespaced else ""}
+        created = resource.create({**obj, "metadata": metadata}, dry_run=True, field_validation="Ignore")
+        return created.to_dict() | {"metadata": {}}
+
+    for example in published_examples():
+        cls, expected = getattr(modules[example["apiVersion"]], example["kind"]), None
+        with suppress(InvalidError):
+            expected = stored(example)
+        if expected is not None:
+            assert stored(to_json(from_object(example, cls))) == expected
+            assert to_json(from_object(expected, cls)) | {"metadata": {}} == expected
+            checked += 1
+    assert checked == 302
+    environment = os.environ | {"MYPYPATH": str(Path(__file__).parents[2])}
+    mypy = [sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent", "."]
+    done = subprocess.run(mypy, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout
