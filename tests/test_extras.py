@@ -40,14 +40,15 @@ def run_without_extras(code: str, arguments: list[str], home: Path) -> subproces
         ("models file", "codegen"),
         ("qrm --demo", "demo"),
         ("qrm --pods file --qrm-socket-dirs . --log-level error", "qrm"),
-        ("run --local file", "localcluster"),
-        ("run --reload file", "localcluster"),
+        ("run --local file.py", "localcluster"),
+        ("run --reload file.py", "localcluster"),
         ("validate file", "localcluster"),
         ("webhook --certificate file --key file", "webhook"),
     ],
 )
 def test_a_command_names_its_extra(command: str, extra: str, tmp_path: Path) -> None:
     (tmp_path / "file").write_text('{"kind": "List", "items": []}')
+    (tmp_path / "file.py").touch()
     result = run_without_extras("import pysedna.cli; pysedna.cli.main()", command.split(), tmp_path)
     [line] = result.stderr.splitlines()
     assert line.endswith(f"run pip install '.[{extra}]' in your checkout of pysedna")

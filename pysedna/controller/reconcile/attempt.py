@@ -9,7 +9,7 @@ from __future__ import annotations
 import copy
 import logging
 import threading
-from collections.abc import Awaitable, Callable, MutableMapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
@@ -20,7 +20,6 @@ from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.reconcile.caches import Cache, CachedReader
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
 from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
-from pysedna.controller.reconcile.runtime import Values
 from workqueue import Clock, MonotonicClock
 
 if TYPE_CHECKING:
@@ -72,7 +71,7 @@ class Attempt:
     caches: Sequence[Cache] = ()
     run_all: RunAll = one_by_one
     run_coroutine: Callable[[Awaitable[object], Attempt], object] = _no_event_loop
-    lifespans: Values = field(default_factory=dict)
+    lifespans: Mapping[Any, Any] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self._writes = WritesInFlight()
