@@ -194,8 +194,9 @@ class Manager:
         self._held: list[tuple[RunnableGroup, Runnable]] | None = []
         self._abandoned = threading.Event()
         self._switch_interval = SwitchInterval()
-        self._runtime = Runtime(self, name)
+        self._runtime = Runtime(self, name, partial(self._on_failure, Runtime.name))
         self._surroundings = RunnableGroup(name, self._on_failure)
+        self._lifespan_failure: RunnableFailed | None = None  # which may come when nobody reads the inbox any more
         self._surroundings.add(self._runtime)
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
@@ -742,7 +743,7 @@ class Manager:
             except BaseException as error:  # noqa: BLE001 - raised again below, when everything has stopped
                 failure = error
             stuck = self._shut_down(wait=not isinstance(failure, LeadershipLost))
-        if failure is not None:
+        if (failure := failure or self._lifespan_failure) is not None:
             if stuck:
                 failure.add_note(f"still running: {', '.join(stuck)}")
             raise failure
@@ -885,6 +886,8 @@ class Manager:
     def _on_failure(self, name: str, error: BaseException) -> None:
         failure = RunnableFailed(name, error)
         failure.__cause__ = error
+        if name == Runtime.name:
+            self._lifespan_failure = failure
         self._inbox.put(failure)
 
     def _informer(self, watch: Watch) -> SharedInformer:

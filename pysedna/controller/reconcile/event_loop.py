@@ -15,7 +15,7 @@ from contextlib import AbstractAsyncContextManager, contextmanager, suppress
 from typing import Any, TypeVar
 
 from leaderelection import NotLeading
-from pysedna.controller.errors import Cancelled
+from pysedna.controller.errors import Cancelled, ControllerError
 from pysedna.controller.reconcile.attempt import Attempt
 
 T = TypeVar("T")
@@ -77,7 +77,10 @@ class EventLoop:
 
     @contextmanager
     def entered(
-        self, block: AbstractAsyncContextManager[T], stop: threading.Event, on_early_end: Callable[[], None]
+        self,
+        block: AbstractAsyncContextManager[T],
+        stop: threading.Event,
+        on_early_end: Callable[[BaseException], None],
     ) -> Iterator[T]:
         """Enter and leave `block` in one task, as task groups require. Raises Cancelled if `stop` comes first."""
         value: Future[T] = Future()
@@ -85,18 +88,20 @@ class EventLoop:
         leave = asyncio.Event()
 
         async def hold() -> None:
-            try:
-                async with block as result:
-                    value.set_result(result)
-                    await leave.wait()
-            finally:
-                if value.done() and not leave.is_set():
-                    on_early_end()
+            async with block as result:
+                value.set_result(result)
+                await leave.wait()
 
-        cancel = self.start(hold, ended.set_result)
+        def end(error: BaseException | None) -> None:
+            if value.done() and not leave.is_set():
+                on_early_end(error or ControllerError("a lifespan has ended while the manager was running"))
+            ended.set_result(error)
+
+        cancel = self.start(hold, end)
         events: list[Future[Any]] = [value, ended]
         while not wait(events, _CHECK_SECONDS, FIRST_COMPLETED).done:
             if stop.is_set():
+                self._call(leave.set)  # in case it starts all the same
                 cancel()
                 ended.result()
                 raise Cancelled("the manager is stopping")

@@ -18,18 +18,18 @@ Lifespan = Callable[[Any], AbstractContextManager[T] | AbstractAsyncContextManag
 Values = Mapping[Lifespan[Any], Any]
 
 REQUESTS = 32  # requests of coroutines that can be under way, besides one per worker
-_CHECK_SECONDS = 0.25
 
 
 class Runtime:
     """A runnable that keeps the lifespans open while it runs. Thread-safe.
 
     :param manager: the argument of the lifespans
+    :param on_early_end: told why a lifespan has ended while it was open, as a task group may. The others stay open
     """
 
     name = "lifespan"
 
-    def __init__(self, manager: object, name: str) -> None:
+    def __init__(self, manager: object, name: str, on_early_end: Callable[[BaseException], None]) -> None:
         self.values: dict[Lifespan[Any], Any] = {}
         """Of the lifespans that are open. One that has a value beforehand is not run."""
         self.lifespans: list[Lifespan[Any]] = []
@@ -40,7 +40,7 @@ class Runtime:
         self._loop: EventLoop | None = None
         self._loop_lock, self._lock = threading.Lock(), threading.Lock()
         self._stack, self._users = ExitStack(), 0
-        self._has_ended_early = threading.Event()
+        self._on_early_end = on_early_end
 
     def loop(self) -> EventLoop:
         """Return the event loop, which is started on first use."""
@@ -52,12 +52,9 @@ class Runtime:
             return self._loop
 
     def run(self, stop: threading.Event) -> None:
-        """See `Runnable`. Raises what a lifespan raises, also while it is open, as a task group may."""
+        """See `Runnable`. Raises what a lifespan raises."""
         with self.opened(stop):
-            while not stop.wait(_CHECK_SECONDS) and not self._has_ended_early.is_set():
-                pass
-        if self._has_ended_early.is_set():
-            raise ControllerError("a lifespan has ended while the manager was running")
+            stop.wait()
 
     @contextmanager
     def opened(self, stop: threading.Event | None = None) -> Iterator[None]:
@@ -85,10 +82,11 @@ class Runtime:
             for lifespan in [each for each in self.lifespans if each not in self.values]:
                 block = lifespan(self._manager)
                 if isinstance(block, AbstractAsyncContextManager):
-                    block = self.loop().entered(block, stop, self._has_ended_early.set)
+                    block = self.loop().entered(block, stop, self._on_early_end)
                 elif not isinstance(block, AbstractContextManager):
                     raise TypeError(f"the lifespan {_name(lifespan)} must return a context manager, not {block!r}")
-                self.values[lifespan] = stack.enter_context(block)
+                self.values[lifespan] = block.__enter__()
+                stack.callback(block.__exit__, None, None, None)  # it must not see, and so swallow, another's error
                 stack.callback(self.values.pop, lifespan)
             return stack.pop_all()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from queue import SimpleQueue
 from typing import Any, assert_type
 
@@ -83,16 +83,15 @@ def test_all_controllers_share_the_loop_of_the_lifespan_and_async_objects_run_si
         assert all(results.get(timeout=TIMEOUT) for _ in range(4))
 
 
-@pytest.mark.parametrize("when", ["at the start", "later"])
+@pytest.mark.parametrize("when", ["at the start", "later", "at the end"])
 def test_a_lifespan_that_fails_stops_the_manager_and_closes_the_earlier_ones(run: RunManager, when: str) -> None:
-    manager, closed = manager_of(), threading.Event()
+    manager, closed, begun = manager_of(new(SECRET)), threading.Event(), threading.Event()
 
     @contextmanager
     def earlier(manager: Manager) -> Iterator[None]:
-        try:
+        with suppress(OSError):  # which must not hide the failure of another
             yield
-        finally:
-            closed.set()
+        closed.set()
 
     async def fail() -> None:
         raise OSError("no database")
@@ -102,24 +101,65 @@ def test_a_lifespan_that_fails_stops_the_manager_and_closes_the_earlier_ones(run
         if when == "at the start":
             await fail()
         async with asyncio.TaskGroup() as group:
-            group.create_task(fail())
+            if when == "later":
+                group.create_task(fail())
             yield
+        await fail()
 
     manager.lifespan(earlier)
     manager.lifespan(failing)
-    error = run(manager).wait()
+    manager.controller("secrets", SECRET, lambda key, context: begun.set())
+    running = run(manager)
+    if when == "at the end":
+        assert begun.wait(TIMEOUT)
+        running.request_stop()
+    error = running.wait()
     assert isinstance(error, RunnableFailed)
     assert "no database" in repr(error.__cause__)
     assert closed.is_set()
 
 
-def test_a_stop_cancels_a_lifespan_that_is_still_starting(run: RunManager) -> None:
+def test_the_other_lifespans_outlast_the_reconciles_when_one_fails(run: RunManager) -> None:
+    manager, story, begun = manager_of(new(SECRET)), [], threading.Event()
+
+    @contextmanager
+    def earlier(manager: Manager) -> Iterator[None]:
+        yield
+        story.append("closed")
+
+    async def fail() -> None:
+        await asyncio.to_thread(begun.wait, TIMEOUT)
+        raise OSError("no database")
+
+    @asynccontextmanager
+    async def failing(manager: Manager) -> AsyncIterator[None]:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(fail())
+            yield
+
+    def reconcile(key: ObjectKey, context: Context) -> None:
+        begun.set()
+        context.stop.wait(TIMEOUT)
+        story.append("reconciled")
+
+    manager.lifespan(earlier)
+    manager.lifespan(failing)
+    manager.controller("secrets", SECRET, reconcile)
+    assert isinstance(run(manager).wait(), RunnableFailed)
+    assert story == ["reconciled", "closed"]
+
+
+@pytest.mark.parametrize("swallowed", [(), (asyncio.CancelledError,)], ids=len)
+def test_a_stop_cancels_a_lifespan_that_is_still_starting(
+    run: RunManager, swallowed: tuple[type[BaseException], ...]
+) -> None:
     manager, begun = manager_of(), threading.Event()
 
     @asynccontextmanager
     async def hanging(manager: Manager) -> AsyncIterator[None]:
         begun.set()
-        await asyncio.Event().wait()
+        with suppress(*swallowed):
+            await asyncio.Event().wait()
         yield
 
     manager.lifespan(hanging)

@@ -44,7 +44,7 @@ class Harness:
             clock=self.clock,
             gate=self.gate,
             metrics=ControllerMetrics(CollectorRegistry()),
-            runtime=Runtime(None, "test"),
+            runtime=Runtime(None, "test", lambda error: None),
         )
         self.stop = Mock(wraps=threading.Event())
 
