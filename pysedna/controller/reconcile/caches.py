@@ -103,7 +103,8 @@ class CachedReader:
 
     def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
         """Stop answering for an object that the reconcile writes; without a name, for all objects of the kind."""
-        self._written.setdefault(kind, set()).add(key if key and key.name else None)
+        if any(self._with_content(kind)):  # a task may write new objects for months
+            self._written.setdefault(kind, set()).add(key if key and key.name else None)
 
     def get(self, kind: GroupVersionKind, key: ObjectKey, *, for_update: bool = False) -> Object | None:
         """Return the object, or None if it does not exist. `for_update` rules out what a transform has changed."""

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import base64
+import threading
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -12,28 +13,45 @@ import msgspec
 
 SECRET = ("v1", "Secret")
 _LIMIT = 10_000
+_BODIES = 16  # of responses, which are kept until they are decoded
 
 
 class SeenSecrets:
-    """The latest Secrets of a reconcile. They are decoded only if it fails."""
+    """The latest Secrets of a reconcile. They are decoded only if it fails, or sends many requests as a task may."""
 
     def __init__(self) -> None:
-        self._seen: deque[Mapping[str, Any] | bytes] = deque(maxlen=_LIMIT)
+        self._seen: deque[Mapping[str, Any]] = deque(maxlen=_LIMIT)
+        self._bodies: list[bytes] = []
+        self._decoded: dict[str, None] = {}  # from earlier bodies, the latest last
+        self._lock = threading.Lock()
 
     def add(self, kind: tuple[str, str], *objects: Mapping[str, Any] | bytes) -> None:
         """Remember objects, or the bodies of responses, if `kind` is Secret."""
-        if kind == SECRET:
-            self._seen.extend(objects)
+        if kind != SECRET:
+            return
+        with self._lock:
+            for obj in objects:
+                if isinstance(obj, bytes):
+                    self._bodies.append(obj)
+                else:
+                    self._seen.append(obj)
+            if len(self._bodies) >= _BODIES:
+                latest = dict.fromkeys(_values(self._bodies))
+                earlier = [value for value in self._decoded if value not in latest]
+                self._decoded, self._bodies = dict.fromkeys(earlier[-_LIMIT:]) | latest, []
 
     def values(self) -> set[str]:
         """Return each value as text, as the repr of its bytes, and in base64. `redact` knows how these get escaped."""
-        found: set[str] = set()
-        for seen in list(self._seen):
-            with suppress(ValueError, TypeError, AttributeError):  # a malformed one must not hide the failure
-                body = msgspec.json.decode(seen) if isinstance(seen, bytes) else seen
-                for secret in body.get("items") or [body]:
-                    found.update(_spellings(secret))
-        return found
+        with self._lock:
+            return {*self._decoded, *_values(self._bodies), *_values(self._seen)}
+
+
+def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[str]:
+    for seen in objects:
+        with suppress(ValueError, TypeError, AttributeError):  # a malformed one must not hide the failure
+            body = msgspec.json.decode(seen) if isinstance(seen, bytes) else seen
+            for secret in body.get("items") or [body]:
+                yield from _spellings(secret)
 
 
 def _spellings(secret: Mapping[str, Any]) -> Iterator[str]:
