@@ -21,13 +21,13 @@ from informers.redaction import redact
 from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.caches import Cache
+from pysedna.controller.reconcile.caches import Cache, get_live
 from pysedna.controller.reconcile.result import Requeue, Result, Verdict, decide
 from pysedna.controller.reconcile.runtime import Runtime
 from workqueue.rate_limiters import exponential_delay
 
 _FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0
-_PATIENCE = 30.0  # seconds that a task may take to stop before the log says so
+_PATIENCE = 30.0  # seconds that a task may take to stop before the log says so and it is cancelled again
 
 
 class TaskContext(Context):
@@ -52,9 +52,9 @@ class TaskContext(Context):
 
 @dataclass
 class _Task:
-    """One start of the function, for one generation of an object."""
+    """One start of the function, for one spec of an object."""
 
-    version: tuple[str, int | None]
+    cached: Object
     attempt: Attempt
     started_at: float
     failures: int
@@ -92,6 +92,7 @@ class ObjectTasks:
         self._lock = threading.Lock()
         self._tasks: dict[ObjectKey, _Task] = {}
         self._is_closed = False
+        self._is_partial = cache.options.metadata_only or cache.options.transform is not None
 
     def run(self, stop: threading.Event) -> None:
         """See `Runnable`."""
@@ -101,6 +102,9 @@ class ObjectTasks:
             for task in (tasks := [*self._tasks.values()]):
                 task.stop()
         wait([task.ended for task in tasks])
+        for task in tasks:
+            task.attempt.close()  # a cancelled one may have left a write on a thread, which must end within the lease
+            self._judge(task, task.attempt.clock.now())
 
     def __call__(self, key: ObjectKey, attempt: Attempt) -> Result | None:
         """Start, stop or restart the task of a key. A new one starts only when the one before has ended."""
@@ -108,7 +112,7 @@ class ObjectTasks:
         wanted = None if obj is None or obj.deletion_timestamp else obj
         failures = 0
         if (task := self._tasks.get(key)) is not None:
-            is_outdated = wanted is None or task.version != _version(wanted)
+            is_outdated = wanted is None or self._has_changed(task.cached, wanted)
             if not task.ended.done():
                 return self._stop(task, now) if is_outdated else None
             self._judge(task, now)
@@ -118,17 +122,30 @@ class ObjectTasks:
                 if now < task.restart_at:
                     return Result(requeue_after=task.restart_at - now)
                 failures = task.failures
+        whole = wanted
+        if wanted is not None and self._is_partial:
+            whole = get_live(attempt.client.resource(self._cache.kind), key)
         with self._lock:
             self._tasks.pop(key, None)
-            if wanted is not None and not self._is_closed:
-                self._tasks[key] = self._start(wanted, attempt, failures)
+            if wanted is not None and whole is not None and not self._is_closed:
+                self._tasks[key] = self._start(wanted, whole, attempt, failures)
         return None
+
+    def _has_changed(self, old: Object, new: Object) -> bool:
+        """Generations alone do not tell: a ConfigMap has none, and a status without a subresource counts as one."""
+        if old.uid != new.uid:
+            return True
+        if old.generation and (self._is_partial or old.generation == new.generation):
+            return old.generation != new.generation
+        return _content(old) != _content(new)
 
     def _stop(self, task: _Task, now: float) -> Result:
         with self._lock:
             task.stop()
-        if now - (task.stopped_at or now) >= _PATIENCE:
-            raise TemporaryError("the task has been told to stop, but still runs: it must watch context.stop")
+        if task.stopped_at is not None and now >= task.stopped_at + _PATIENCE:
+            task.cancel()  # asyncio.wait_for may swallow a cancellation
+            problem = "the task has been told to stop, but still runs: it must watch context.stop"
+            raise TemporaryError(problem, delay=_PATIENCE)
         return Result(requeue_after=_PATIENCE)
 
     def _judge(self, task: _Task, now: float) -> None:
@@ -156,13 +173,12 @@ class ObjectTasks:
         message = redact(describe_exception(error), secrets)
         task.attempt.log.error("the task has failed%s: %s", what, message, exc_info=error if has_traceback else None)
 
-    def _start(self, obj: Object, attempt: Attempt, failures: int) -> _Task:
+    def _start(self, cached: Object, obj: Object, attempt: Attempt, failures: int) -> _Task:
+        attempt.seen_secrets.add(self._cache.kind, obj)  # a class may quote a value that it refuses
         kind = getattr(self._cache.options, "kind", None)
         model = from_object(obj, kind) if isinstance(kind, type) else obj.to_dict()
-        task = _Task(
-            _version(obj), replace(attempt, stop=threading.Event(), on_write=None), attempt.clock.now(), failures
-        )
-        task.attempt.seen_secrets.add((obj.api_version, obj.kind), obj)
+        task = _Task(cached, replace(attempt, stop=threading.Event(), on_write=None), attempt.clock.now(), failures)
+        task.attempt.seen_secrets.add(self._cache.kind, obj)
         context = TaskContext.__new__(TaskContext)
         context._bind(task.attempt)
         context._enqueue = partial(self._reconcile, obj.key)
@@ -185,5 +201,5 @@ def _run(call: Callable[[], object], task: _Task) -> None:
         task.ended.set_result(None)
 
 
-def _version(obj: Object) -> tuple[str, int | None]:
-    return obj.uid, obj.generation
+def _content(obj: Object) -> dict[str, Any]:
+    return obj.to_dict() | {"metadata": None, "status": None}

@@ -395,11 +395,11 @@ class Manager:
         """Keep ``function(obj, context)`` running for each object, on the leader only, like a daemon of kopf.
 
         It is stopped when the object is being deleted or leaves the shard, and when the manager stops or loses the
-        lease. For a new ``metadata.generation`` it is stopped and started again. That needs no finalizer. An `async`
-        function is cancelled; a plain one has a thread, and must return when `context.stop` is set.
+        lease. That needs no finalizer. After a change outside the metadata and the status, it is stopped and started
+        again. An `async` function is cancelled; a plain one has a thread, and must return when `context.stop` is set.
 
         After an exception it starts again in 1 s, 2 s and so on up to five minutes, or after the delay of a
-        `TemporaryError`. If it returns or raises `TerminalError`, it waits for a new generation or a new leader.
+        `TemporaryError`. If it returns or raises `TerminalError`, it waits for such a change or a new leader.
 
         :param kind: a model class; or (api_version, kind), for which the function gets dicts
         :param function: gets a copy of the object, whose changes are not stored. See `TaskContext.enqueue`
@@ -413,8 +413,11 @@ class Manager:
 
         def reconcile(key: ObjectKey) -> None:
             for controller in self.controllers():
-                is_task = isinstance(controller.reconciler, ObjectTasks)
-                if controller.kind == kind_of(kind) and not is_task and key in controller.cache.informer.lister:
+                if controller.kind != kind_of(kind) or isinstance(controller.reconciler, ObjectTasks):
+                    continue
+                # Reading a cache that is behind would block the event loop. Its keys are reconciled once it is current.
+                informer = controller.cache.informer
+                if informer.is_current(key.namespace) and key in informer.lister:
                     controller.enqueue(key)
 
         with self._adding(name, (), {}):

@@ -5,14 +5,17 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from queue import SimpleQueue
 from typing import Any
 
 import pytest
 
-from informers import Client, ObjectKey
+from informers import Client, Object, ObjectKey
 from leaderelection import Config
 from pysedna.controller import (
+    CacheOptions,
+    Cancelled,
     Context,
     LeaderElection,
     LeadershipLost,
@@ -160,6 +163,116 @@ def test_a_task_that_is_done_waits_for_a_new_spec(run: RunManager, error: Except
         assert manager.controllers()[0].queue.next_due() == float("inf")
         client.resource(APP).patch(KEY, {"spec": {"url": "second"}})
         assert urls.get(timeout=TIMEOUT) == "second"
+
+
+def test_a_change_restarts_the_task_of_a_kind_without_generations(run: RunManager) -> None:
+    kind, values = ("v1", "ConfigMap"), SimpleQueue[str]()
+    client = FakeClient({"apiVersion": "v1", "kind": kind[1], "metadata": app()["metadata"], "data": {"a": "first"}})
+    manager = Manager(client, name="m", http=None)
+    manager.task(kind, lambda obj, context: values.put(obj["data"]["a"]))
+    with run(manager):
+        assert values.get(timeout=TIMEOUT) == "first"
+        client.resource(kind).patch(KEY, {"data": {"a": "second"}})
+        assert values.get(timeout=TIMEOUT) == "second"
+
+
+def test_a_new_status_leaves_a_task_alone_even_if_it_counts_as_a_generation(run: RunManager) -> None:
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]  # without the subresource
+    spec = {"group": "example.com", "scope": "Namespaced", "names": {"kind": "App", "plural": "apps"}}
+    crd = {"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}
+    crd_of_app = {**crd, "metadata": {"name": "apps.example.com"}, "spec": {**spec, "versions": versions}}
+    client, contexts = FakeClient(app(), kinds=[crd_of_app]), SimpleQueue[TaskContext]()
+    manager = Manager(client, name="m", http=None)
+    manager.task(APP, lambda obj, context: (contexts.put(context), context.stop.wait()))
+    with run(manager):
+        context = contexts.get(timeout=TIMEOUT)
+        assert client.resource(APP).patch(KEY, {"status": {"seen": 1}}).generation == 2
+        eventually(lambda: manager.controllers()[0].status().runs >= 2)
+        assert not context.stop.is_set()
+
+
+@pytest.mark.parametrize(
+    "cache",
+    [CacheOptions(metadata_only=True), CacheOptions(transform=lambda obj: Object.from_dict({**obj, "spec": {}}))],
+    ids=["metadata", "transform"],
+)
+def test_a_task_gets_the_whole_object_when_the_cache_has_a_part(run: RunManager, cache: CacheOptions) -> None:
+    client, follower = FakeClient(app(), kinds=[APP]), Follower()
+    manager = Manager(client, name="m", http=None)
+    manager.task(APP, follower.plain, cache=cache)
+    with run(manager):
+        assert follower.next() == "start first"
+        client.resource(APP).patch(KEY, {"spec": {"url": "second"}})
+        assert [follower.next(), follower.next()] == ["end", "start second"]
+
+
+def test_a_task_that_swallows_its_cancellation_is_cancelled_again(run: RunManager) -> None:
+    client, clock, follower = FakeClient(app(), kinds=[APP]), FakeClock(), Follower()
+    manager = Manager(client, name="m", http=None, clock=clock)
+
+    async def stubborn(obj: Json, context: TaskContext) -> None:
+        with suppress(asyncio.CancelledError):  # as asyncio.wait_for may
+            await follower.coroutine(obj, context)
+        await follower.coroutine(obj, context)
+
+    manager.task(APP, stubborn)
+    with run(manager):
+        assert follower.next() == "start first"
+        client.resource(APP).delete(KEY)
+        assert [follower.next(), follower.next()] == ["end", "start first"]
+        eventually(lambda: manager.controllers()[0].queue.next_due() == pytest.approx(clock.now() + 30))
+        clock.advance(30)
+        assert follower.next() == "end"
+
+
+def test_a_stop_ends_the_writes_of_a_task_and_logs_its_failure(
+    run: RunManager, caplog: pytest.LogCaptureFixture
+) -> None:
+    manager, contexts = Manager(FakeClient(app()), name="m", http=None), SimpleQueue[TaskContext]()
+
+    def follow(obj: Json, context: TaskContext) -> None:
+        contexts.put(context)
+        context.stop.wait()
+        raise OSError("cannot flush")
+
+    manager.task(APP, follow)
+    with run(manager):
+        context = contexts.get(timeout=TIMEOUT)
+    with pytest.raises(Cancelled, match="has ended"):  # so the manager has waited for them, with its Lease
+        context.client.raw("DELETE", "/apis/example.com/v1/namespaces/default/apps/a")
+    assert "cannot flush" in caplog.text
+
+
+def test_a_context_that_sends_requests_for_long_keeps_only_the_values_of_secrets() -> None:
+    kind, padding = ("v1", "Secret"), "x" * 1000
+    context = TaskContext(FakeClient())
+    for number in range(40):
+        metadata = {"name": f"s{number}", "namespace": "default", "annotations": {"padding": padding}}
+        context.client.resource(kind).create({"metadata": metadata, "stringData": {"password": f"word {number}"}})
+    reader = context._attempt.reader
+    assert {"word 0", "word 39"} <= reader.seen_secrets.values()
+    assert repr(vars(reader.seen_secrets)).count(padding) < 16
+    assert not reader._written
+
+
+def test_asking_for_a_reconcile_does_not_wait_for_the_cache_of_the_controller(run: RunManager) -> None:
+    manager, asked, synced = Manager(FakeClient(app()), name="m", http=None), threading.Event(), threading.Event()
+
+    def slow(obj: Object) -> Object:
+        synced.wait()
+        return obj
+
+    async def ask(obj: Json, context: TaskContext) -> None:
+        context.enqueue()
+        asked.set()
+
+    manager.controller("apps", APP, lambda key, context: None, cache=CacheOptions(transform=slow))
+    manager.task(APP, ask)
+    with run(manager):
+        has_asked = asked.wait(TIMEOUT)
+        synced.set()
+    assert has_asked
 
 
 def test_a_task_can_ask_for_a_reconcile(run: RunManager) -> None:
