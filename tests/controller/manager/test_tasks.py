@@ -26,6 +26,8 @@ from pysedna.controller import (
     Watch,
     every_object,
 )
+from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing import FakeClient, reconcile_once
 from tests.support.managers import RunManager
 from tests.support.waiting import TIMEOUT, eventually
@@ -163,6 +165,25 @@ def test_a_task_that_is_done_waits_for_a_new_spec(run: RunManager, error: Except
         assert manager.controllers()[0].queue.next_due() == float("inf")
         client.resource(APP).patch(KEY, {"spec": {"url": "second"}})
         assert urls.get(timeout=TIMEOUT) == "second"
+
+
+def test_an_object_that_is_replaced_between_two_looks_loses_its_task() -> None:
+    client, follower = FakeClient(app()), Follower()
+    manager = Manager(client, name="m", http=None)
+    manager.task(APP, follower.plain)
+    tasks, informer = manager.controllers()[0].reconciler, manager.controllers()[0].cache.informer
+    assert isinstance(tasks, ObjectTasks)
+    manager.informers.start()
+    try:
+        informer.wait_for_sync(TIMEOUT)
+        tasks(KEY, Attempt(client))
+        client.resource(APP).delete(KEY)
+        uid = client.resource(APP).create(app()).uid
+        eventually(lambda: [obj.uid for obj in informer.lister.list()] == [uid])
+        tasks(KEY, Attempt(client))
+        assert [follower.next(), follower.next()] == ["start first", "end"]
+    finally:
+        manager.informers.stop()
 
 
 def test_a_change_restarts_the_task_of_a_kind_without_generations(run: RunManager) -> None:
