@@ -21,9 +21,14 @@ from pysedna.testing import BinariesMissingError, assert_converges
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 SHOW_AN_EXAMPLE = {"README.md": "pages.py", "docs/sedna/add-a-kind-of-job.md": "batch_inference/batch_inference.py"}
-WITH_THEIR_OWN_TEST = {"docs/howto/admission-webhooks.md", "docs/start/tutorial.md", *SHOW_AN_EXAMPLE}
-# kopf is not installed, processes refuse to run as root, and the reader writes the policy.
-COMPILED_ONLY = ("import kopf", "processes=True", "policy.bpf.o")
+WITH_THEIR_OWN_TEST = {
+    "docs/howto/admission-webhooks.md",
+    "docs/start/coming-from-kopf.md",
+    "docs/start/tutorial.md",
+    *SHOW_AN_EXAMPLE,
+}
+# Processes refuse to run as root, and the reader writes the policy.
+COMPILED_ONLY = ("processes=True", "policy.bpf.o")
 
 
 def python_blocks(text: str) -> Iterator[str]:
