@@ -21,6 +21,7 @@ from pysedna.controller.children.writer import Engine
 from pysedna.controller.operator import status
 from pysedna.controller.operator.run import Run, Shared
 from pysedna.controller.operator.spec import ReconcilerSpec
+from pysedna.controller.operator.status import Json
 from pysedna.controller.operator.status_writer import StatusWriter
 from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.operator.verdicts import Verdicts
@@ -63,7 +64,7 @@ class ObjectReconciler:
         statuses = StatusWriter(spec.name, fields, custom=is_custom(spec.kind), shard=shard)
         engine = Engine(spec.name, spec.adopt, kinds, Fights(clock), Retries(clock), shard)
         self._shared = Shared(spec, engine, statuses, verdicts)
-        predicates = [statuses.is_cause_to_reconcile, *own.predicates]
+        predicates = [statuses.is_cause_to_reconcile, self._is_more_than_our_finalizer, *own.predicates]
         self.watches = [replace(own, predicates=predicates, observers=[self._observe]), *kinds.watches]
         self._lock = threading.Lock()
         self._finalized: LRUCache[ObjectKey, Object] = LRUCache(_FINALIZED_LIMIT)
@@ -74,7 +75,7 @@ class ObjectReconciler:
         """Reconcile the object with this key, if it exists."""
         cache, engine = self._cache, self._shared.engine
         obj = cache.informer.lister.get(key)
-        if obj is not None and (cache.options.metadata_only or cache.informer.transform):
+        if obj is not None and self._is_partial():
             obj = get_live(attempt.client.resource(cache.kind), key)  # the function expects all of it
         self._delete_latecomers(key, obj, attempt)
         if obj is None or (self._shard is not None and not self._shard.has(obj)):
@@ -99,6 +100,22 @@ class ObjectReconciler:
 
     def _finalizers(self) -> set[str]:
         return {self._shared.engine.finalizer, *self.spec.former_finalizers}
+
+    def _is_partial(self) -> bool:
+        return bool(self._cache.options.metadata_only or self._cache.informer.transform)
+
+    def _is_more_than_our_finalizer(self, event: Event) -> bool:
+        """A predicate. The reconcile that has added the finalizer has gone on, and may have asked for a delay."""
+        old, new, finalizer = event.old, event.new, self._shared.engine.finalizer
+        if old is None or new is None or finalizer in old.finalizers or finalizer not in new.finalizers:
+            return True
+        return self._is_partial() or self._without_finalizers(old) != self._without_finalizers(new)
+
+    def _without_finalizers(self, obj: Object) -> Json:
+        data, others = obj.to_dict(), set(obj.finalizers) - self._finalizers()
+        return data | {
+            "metadata": data["metadata"] | {"finalizers": others, "resourceVersion": "", "managedFields": []}
+        }
 
     def _observe(self, event: Event) -> None:
         """Note what the cache may no longer show when the object is reconciled."""

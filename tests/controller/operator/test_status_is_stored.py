@@ -220,6 +220,20 @@ def test_saving_progress_does_not_cause_another_reconcile(app: App, programs: Pr
     assert programs.settle() == 1
 
 
+@pytest.mark.parametrize("finalizers", [[], ["example.com/former"]])
+def test_adding_the_finalizer_does_not_cut_a_delay_short(app: App, programs: Programs, finalizers: list[str]) -> None:
+    def reconcile(*_: object) -> None:
+        raise TemporaryError("not yet", delay=60)
+
+    app.edit(APP, {"metadata": {"finalizers": finalizers}})
+    programs.start(APP, reconcile, finalize=lambda *_: None, former_finalizers=finalizers)
+    assert programs.settle() == 1
+    ours = app.get()["metadata"]["finalizers"]
+    app.edit(APP, {"metadata": {"finalizers": []}})
+    assert programs.settle() == 1
+    assert app.get()["metadata"]["finalizers"] == ours
+
+
 def fail(*_: object) -> None:
     raise TemporaryError("not yet")
 
