@@ -265,6 +265,15 @@ def test_an_error_of_programming_that_a_retry_hides_causes_a_warning() -> None:
         check(operator(reconcile, DEPLOYMENT))
 
 
+def test_an_example_that_fails_is_not_blamed_on_its_fields_or_its_name() -> None:
+    def reconcile(app: App, context: Context) -> None:
+        raise TerminalError("the database is down")
+
+    with pytest.warns(ConvergenceWarning, match="never became ready"):
+        coverage = check(operator(reconcile), "edit")
+    assert coverage.refused == {"the example": "TerminalError: the database is down"}
+
+
 def test_a_name_that_is_too_long_for_a_label_is_named() -> None:
     def reconcile(app: App, context: Context) -> None:
         context.apply_children([child(CONFIG_MAP, metadata={"labels": {"app": app.name}})])

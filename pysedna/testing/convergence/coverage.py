@@ -23,7 +23,8 @@ class Coverage:
     :param runs: all runs, with and without faults
     :param faults: the runs with faults, by the name of the fault
     :param fields: the fields that were edited, such as "spec.replicas"
-    :param refused: by field, the error for a value that was not accepted. Only the way back from it was checked
+    :param refused: by field, the error for a value that was not accepted. Only the way back from it was checked.
+        If the example itself fails, its error is under "the example" instead
     :param fields_left_out: those for which no value was found, or the budget did not suffice
     :param faults_left_out: the number of runs for which the budget did not suffice
     """

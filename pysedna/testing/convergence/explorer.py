@@ -151,7 +151,7 @@ class Explorer:
             )
             if not is_made_up and not is_told and not isinstance(error, NotFoundError):
                 self._search.accept(self._search.play(replace(run.scenario, tolerated=())))
-            self._search.coverage.refused.setdefault(field.name, describe_exception(error)[:_SHOWN])
+            self._note_refusal(field.name, describe_exception(error))
         return refused
 
     def _there_and_back(self, base: Json, field: edits.Field, value: Any, edited: Json, *, is_good: bool) -> Story:
@@ -177,7 +177,13 @@ class Explorer:
         created = self._create_directly(edits.put(self._example, {}, ("metadata", "name"), name), "metadata.name")
         for error in created.run.chapters[1].errors[:1] if created else ():
             advice = f"with {len(name)} characters, {type(error).__name__}; crd() has max_name_length"
-            self._search.coverage.refused["metadata.name"] = advice
+            self._note_refusal("metadata.name", advice)
+
+    def _note_refusal(self, field: str, reason: str) -> None:
+        """A field is not to blame if the controller does not accept the example either."""
+        for error in self._run_of(self._example).chapters[1].errors[:1]:
+            field, reason = "the example", describe_exception(error)
+        self._search.coverage.refused.setdefault(field, reason[:_SHOWN])
 
     def _create_directly(self, obj: Json, field: str = "") -> Reference | None:
         """Return the run that creates `obj`; None if the server refuses it."""
