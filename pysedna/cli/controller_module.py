@@ -46,13 +46,13 @@ class Source:
     def default_name(self) -> str:
         """The name of the manager: "shared-secrets" for shared_secrets.py, and for shared_secrets.main.
 
-        Most projects have a controller.py, and they must not share a Lease, so it takes the name of its directory.
+        Projects must not share a Lease, so a controller.py or main.py takes the name of its directory.
         """
         if self.file is None:
             name = re.sub(r"^src\.|\.(controller|main|__main__)$", "", self.argument)
             name = self.directory.resolve().name if name in ("controller", "main") else name
         else:
-            name = self.file.resolve().parent.name if self.file.stem == "controller" else self.file.stem
+            name = self.file.resolve().parent.name if self.file.stem in ("controller", "main") else self.file.stem
         return "-".join(re.findall(r"[a-z0-9]+", name.lower())) or "controller"
 
     def locate(self) -> list[Path]:

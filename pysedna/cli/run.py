@@ -62,7 +62,7 @@ class RunOptions(ManagerOptions):
 @click.option(
     "--name",
     metavar="NAME",
-    show_default="that of CONTROLLER; for controller.py, that of its directory or package",
+    show_default="that of CONTROLLER; for controller.py or main.py, that of its directory or package",
     callback=subdomain,
     help="Name of the manager and its Lease. Different programs in a namespace need different names.",
 )

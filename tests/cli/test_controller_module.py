@@ -79,7 +79,10 @@ def test_the_manifests_run_the_module() -> None:
 
 @pytest.mark.parametrize(
     ("module", "name"),
-    [("a_b.controller", "a-b"), ("a.b.main", "a-b"), ("a.b", "a-b"), ("main", "shop"), ("src.main", "shop")],
+    [
+        *[("a_b.controller", "a-b"), ("a.b.main", "a-b"), ("a.b", "a-b"), ("main", "shop"), ("src.main", "shop")],
+        *[("/shop/controller.py", "shop"), ("/shop/main.py", "shop"), ("/shop/carts.py", "carts")],
+    ],
 )
 def test_different_projects_get_different_names(module: str, name: str) -> None:
     assert Source(module, Path("shop")).default_name == name

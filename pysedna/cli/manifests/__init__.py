@@ -39,7 +39,8 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CER
 @click.option(
     "--name",
     metavar="NAME",
-    help="Name of the objects. Default: that of CONTROLLER; for controller.py, that of its directory or package.",
+    help="Name of the objects. Default: that of CONTROLLER; for controller.py or main.py, that of its directory "
+    "or package.",
 )
 @click.option(
     "--image",
