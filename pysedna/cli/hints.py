@@ -21,6 +21,13 @@ _POLL_SECONDS = 0.2
 _REQUEST_SECONDS = 1.0  # a hint must not delay the shutdown
 
 
+def crd_line(manager: Manager, kind: GroupVersionKind) -> str:
+    """Return the line that gives a module the CRD of a kind. `crd` needs a class."""
+    if kind in map(kind_of, _classes(manager)):
+        return f"CRD = crd({kind.kind})"
+    return 'from informers import yaml; CRD = yaml.load(open("crd.yaml", "rb").read())'
+
+
 def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:
     """Describe the fields of the manager's classes that their definitions among `crds` lack."""
     return [
@@ -66,7 +73,7 @@ class ClusterHints:
             return "run with --install-crds, or apply what `pysedna manifests` writes"
         return (
             "install the project that defines it; if the kind is your own, "
-            f"add a line like CRD = crd({kind.kind}) and run with --install-crds"
+            f"add a line like {crd_line(self._manager, kind)} and run with --install-crds"
         )
 
     def _check_fields(self, kind: GroupVersionKind) -> None:

@@ -327,11 +327,16 @@ def test_a_controller_of_built_in_kinds_is_not_asked_for_a_crd() -> None:
     assert "CRD" not in manifests()
 
 
+def test_a_kind_without_a_class_is_asked_for_the_yaml_of_its_crd() -> None:
+    FILE.write_text('def setup(manager): manager.reconciler(("example.com/v1", "Pond"), print)')
+    assert "CRD = yaml.load(" in manifests()
+
+
 @pytest.mark.parametrize("declaration", ["reconciler(Pond, print)", "webhook(Pond, validate=print)"])
 def test_a_class_without_its_crd_is_named(declaration: str) -> None:
     pond = "class Pond(CustomResource):\n    api_version = 'example.com/v1'\n    spec: dict[str, str]\n"
     FILE.write_text(f"{PLAIN}    manager.{declaration}\n{pond}")
-    assert "defines no CRD for Pond" in manifests()
+    assert "no CRD for Pond; unless another project installs it, add a line like CRD = crd(Pond)" in manifests()
 
 
 def test_a_crd_that_is_too_large_for_a_client_side_apply_is_applied_on_the_server() -> None:

@@ -14,7 +14,7 @@ from informers.objects.views import Json
 from informers.rest.request import Backend
 from pysedna.cli.common import Failure
 from pysedna.cli.controller_module import ControllerModule
-from pysedna.cli.hints import field_hints
+from pysedna.cli.hints import crd_line, field_hints
 from pysedna.cli.manifests.objects import Declarations, Shard, shards
 from pysedna.cli.manifests.options import Options
 from pysedna.cli.manifests.reconcilers import Owned
@@ -67,7 +67,7 @@ def _warn_of_missing_crds(manager: Manager, crds: Sequence[Json]) -> None:
     declared = [*(controller.kind for controller in manager.controllers()), *(each.kind for each in manager.webhooks())]
     for kind in dict.fromkeys(map(kind_of, declared)):
         if is_custom(kind) and (kind.group, kind.kind) not in defined:
-            advice = f"unless another project installs it, add a line like CRD = crd({kind.kind})"
+            advice = f"unless another project installs it, add a line like {crd_line(manager, kind)}"
             click.echo(f"the module defines no CRD for {kind.kind}; {advice}", err=True)
 
 
