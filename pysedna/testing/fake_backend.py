@@ -131,6 +131,8 @@ class FakeBackend:
         """Store an initial object with the fields that a server would set, unless the test has set them."""
         served = self.kind(obj["apiVersion"], obj["kind"])
         kind = served.resource
+        if kind.namespaced and not obj["metadata"].get("namespace"):
+            obj = {**obj, "metadata": {**obj["metadata"], "namespace": "default"}}
         obj = set_server_fields(kind, self.registry.decode(served, None, obj, None, WriteOptions()))
         problems = [*metadata_problems(kind, obj["metadata"])]
         if problems:

@@ -43,6 +43,7 @@ class FakeClient(Client):
 
     :param objects: dicts or models, with apiVersion, kind and name. They may be incomplete, such as a pod without
         containers. What a server would set (uid, resourceVersion, creationTimestamp, defaults) is added if missing.
+        The namespace of a namespaced kind defaults to "default", as with kubectl
     :param kinds: custom kinds to serve besides those of the objects: CustomResourceDefinitions, whose schemas are
         enforced, or model classes and pairs, which are namespaced, have a status and accept any field. Of a
         definition that needs a conversion webhook, only the storage version is served

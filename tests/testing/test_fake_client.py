@@ -327,3 +327,8 @@ def test_an_incomplete_initial_object_stays_writable_but_changes_are_validated()
     bars.patch("b", {"metadata": {"labels": {"a": "b"}}})
     with pytest.raises(InvalidError, match=r"spec\.x: Required"):
         bars.patch("b", {"spec": {"y": "1"}})
+
+
+def test_an_initial_object_without_its_namespace_is_in_the_default_one() -> None:
+    client = FakeClient({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}})
+    assert client.resource("v1", "Secret").get("default/a").namespace == "default"
