@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import time
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -45,7 +44,7 @@ class Scheduler:
         self._nodes = nodes
         self._own = own
         self._recorder = recorder
-        self._turns = itertools.count()
+        self._bound = 0  # pods so far, so that the nodes take turns
 
     def pending_pods(self) -> list[ObjectKey]:
         """The pods that wait for a node."""
@@ -60,7 +59,7 @@ class Scheduler:
         if not is_ours(pod):
             return None
         nodes = {name: self._node(name, labels) for name, labels in self._own}
-        node, message = choose(pod, [*nodes.values()], next(self._turns))
+        node, message = choose(pod, [*nodes.values()], self._bound)
         try:
             if node is None:
                 self._unschedulable(key, pod, message, context)
@@ -71,6 +70,7 @@ class Scheduler:
                 metadata = {"name": key.name, "namespace": key.namespace, "uid": pod["metadata"]["uid"]}
                 binding = {"apiVersion": "v1", "kind": "Binding", "metadata": metadata, "target": target}
                 context.client.resource(POD).create(binding, subresource="binding")
+                self._bound += 1
         except (ConflictError, NotFoundError) as error:
             # The pod was bound, changed or deleted meanwhile, which the next event will show.
             context.log.debug("binding pod %s failed: %s", key, error)
