@@ -11,7 +11,7 @@ from pysedna.cli.manifests import folder
 @click.command("validate")
 @click.argument("files", metavar="FILE...", type=click.Path(exists=True, allow_dash=True), nargs=-1, required=True)
 def command(files: tuple[str, ...]) -> None:
-    """Check manifests without a cluster. `-` reads standard input, and a folder stands for its *.yaml files.
+    """Check manifests without a cluster. `-` reads standard input, and a folder stands for its .yaml files.
 
     The rules are those of the API server, with the Sedna kinds installed, and those of the controllers. Each mistake is
     reported with its file, line and field. Objects that a manifest refers to are not looked up.
