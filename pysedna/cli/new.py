@@ -40,7 +40,7 @@ def command(name: str) -> None:
         target = directory / place.replace("PACKAGE", package)
         target.mkdir(parents=True)
         for file in names:
-            text = (TEMPLATE / file).read_text()
+            text = (TEMPLATE / file.lstrip(".")).read_text()  # hidden files get lost in copies and builds
             (target / file).write_text(text.replace("PROJECT", name).replace("PACKAGE", package))
     (directory / "src" / package / "__init__.py").touch()
     source = Source(f"{package}.controller", directory)
