@@ -13,7 +13,7 @@ import msgspec
 from informers.objects.views import Json
 
 _IN_EVERY_KIND = ("apiVersion", "api_version", "kind", "metadata")
-# The reconciler does without the fields of its own `Status`, and these models may be newer than a CRD.
+# Not checked: a CRD may omit the fields of our `Status`, and the other models may be newer than the CRD.
 _LIBRARIES = ("pysedna.controller.", "lightkube.", "kubernetes.")
 
 

@@ -39,7 +39,7 @@ _SCALARS = {"string": str, "integer": int, "boolean": bool, "number": float}
 
 
 def built_in_class(schema: Json) -> type | None:
-    """Return lightkube's class for an object, if it has all fields of the schema and the schema has most of its own."""
+    """Return the lightkube class that covers all fields of a schema and has few others; None if there is none."""
     return next((cls for cls in _CANDIDATES if _resembles(schema, cls) and _fits(schema, cls)), None)
 
 

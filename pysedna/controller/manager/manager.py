@@ -196,7 +196,7 @@ class Manager:
         self._switch_interval = SwitchInterval()
         self._runtime = Runtime(self, name, partial(self._on_failure, Runtime.name))
         self._surroundings = RunnableGroup(name, self._on_failure)
-        self._lifespan_failure: RunnableFailed | None = None  # which may come when nobody reads the inbox any more
+        self._lifespan_failure: RunnableFailed | None = None  # the inbox is not read during shutdown
         self._surroundings.add(self._runtime)
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
