@@ -6,7 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -163,7 +163,8 @@ def test_processes_end_with_a_killed_cluster_and_run_again_with_the_next(tmp_pat
     ]
     container = {"name": "main", "image": "none", "command": ["sh", "-c", f"setsid sleep {mark} & exec sleep {mark}"]}
     for restarts in range(2):
-        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process, ExitStack() as stack:
+            stack.callback(process.kill)
             assert process.stdout is not None
             assert "listening" in process.stdout.readline()
             with Client.from_kubeconfig(str(kubeconfig)) as client:
@@ -172,11 +173,10 @@ def test_processes_end_with_a_killed_cluster_and_run_again_with_the_next(tmp_pat
                     metadata = {"name": "p", "namespace": "default"}
                     pods.create({"metadata": metadata, "spec": {"containers": [container]}})
                 pod = pods.wait_until("default/p", partial(has_run, restarts), 60)
-            assert len(processes(mark)) >= 2
+            eventually(lambda: len(processes(f"sleep\0{mark}")) == 2, "the shell has started both programs")
             eventually(lambda: not old.exists())
             assert pod is not None
             assert (old.parent / pod.uid / "home").exists()
-            process.kill()
         old.mkdir()
         eventually(lambda: not processes(mark))
 
