@@ -78,6 +78,9 @@ def test_foreground_deletion_waits_for_the_dependents_that_block(kit: Kit) -> No
 def test_orphaned_dependents_stay_without_their_owner(kit: Kit) -> None:
     owner = kit.create(MAP, "owner")
     kit.create("Secret", "child", owners=[owned_by(owner)])
+    # Kubernetes' collector orphans only the dependents that it has seen. It sees the objects of one kind in order.
+    kit.create("Secret", "later", owners=[{**owned_by(owner), "name": "absent", "uid": "absent"}])
+    kit.gone("Secret", "later")
     kit.delete(MAP, "owner", propagation="Orphan")
     kit.gone(MAP, "owner")
     child = kit.get("Secret", "child")

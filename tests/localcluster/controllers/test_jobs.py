@@ -100,7 +100,7 @@ def test_a_suspended_job_has_no_pods_until_it_is_resumed(kit: Kit, job: Callable
 def test_a_finished_job_is_deleted_with_its_pods_after_its_time_to_live(kit: Kit, job: Callable[..., Object]) -> None:
     job(SUCCEEDS, ttlSecondsAfterFinished=0)
     kit.gone("Job", "j", **API)
-    assert kit.list("Pod") == []
+    eventually(lambda: kit.list("Pod") == [])
 
 
 def test_the_pods_of_a_deleted_job_go_too(kit: Kit, job: Callable[..., Object]) -> None:

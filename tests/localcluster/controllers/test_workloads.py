@@ -71,7 +71,7 @@ def test_a_deleted_pod_is_replaced_by_one(kit: Kit) -> None:
     victim = active(kit)[0]
     kit.delete("Pod", victim.name)
     kit.gone("Pod", victim.name)
-    wait_rolled_out(kit)
+    eventually(lambda: sum(map(_is_ready, active(kit))) == 3, "the pod is replaced")
     assert len(active(kit)) == 3
 
 
@@ -272,6 +272,7 @@ def test_a_replica_set_adopts_and_releases_pods_by_their_labels(kit: Kit) -> Non
     labels = {"app": "adopted"}
     body = {"containers": [{"name": "main", "image": "img"}]}
     kit.create("Pod", "orphan", metadata={"labels": labels}, spec=body)
+    kit.wait("Pod", "orphan", _is_ready)  # or it might be the one that is deleted if there are too many for a moment
     template = {"metadata": {"labels": labels}, "spec": body}
     spec = {"replicas": 2, "selector": {"matchLabels": labels}, "template": template}
     kit.create("ReplicaSet", "rs", api_version=APPS, spec=spec)
