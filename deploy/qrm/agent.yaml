@@ -10,13 +10,53 @@ kind: ClusterRole
 metadata:
   name: pysedna-qrm
 rules:
-  # The agent requests the pods of its node only, but RBAC cannot express that.
+  # The agent requests the pods of its node only, but RBAC cannot express that (docs/concepts/threat-model.md).
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch]
   - apiGroups: [""]
     resources: [events]
-    verbs: [create, patch]
+    verbs: [create, patch] # limited by the policy below
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: pysedna-qrm-events
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        resources: [events]
+        operations: [CREATE, UPDATE]
+  matchConditions:
+    - name: by-the-agent # change this too if you rename or move the account
+      expression: request.userInfo.username == 'system:serviceaccount:kube-system:pysedna-qrm'
+  variables:
+    # The token that the kubelet mounts into a pod names the pod's node.
+    - name: nodes
+      expression: request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])
+  validations:
+    - expression: >-
+        [object, oldObject].all(event, event == null || (
+          event.?source.?component.orValue('') == 'pysedna-qrm' &&
+          event.?reportingComponent.orValue('') == 'pysedna-qrm' &&
+          event.?source.?host.orValue('') in variables.nodes &&
+          event.?reportingInstance.orValue('') in variables.nodes))
+      message: the agent may only write Events that name it and its own node as their source
+      reason: Forbidden
+    - expression: object.involvedObject.?kind.orValue('') == 'Pod' && !has(object.metadata.finalizers)
+      message: the agent may only write Events about pods, without finalizers
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: pysedna-qrm-events
+spec:
+  policyName: pysedna-qrm-events
+  validationActions: [Deny]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -89,6 +129,8 @@ spec:
             runAsUser: 0
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
+            seccompProfile:
+              type: RuntimeDefault # allows bpf, perf_event_open and syslog only with the capabilities below
             capabilities:
               drop: [ALL]
               add:

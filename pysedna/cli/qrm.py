@@ -186,10 +186,11 @@ def command(
             pods, record = FilePods(pods_file, ceilings), lambda *event: None
         else:
             client = stack.enter_context(connect(kubeconfig, context))
-            events = EventBroadcaster(client, metrics=EventMetrics(registry))
+            node_name = node_name or _host_name()
+            events = EventBroadcaster(client, host=node_name, metrics=EventMetrics(registry))
             events.start()
             stack.callback(events.stop, 2.0)
-            pods = ApiPods(client, node_name or _host_name(), ceilings)
+            pods = ApiPods(client, node_name, ceilings)
             record = EventRecorder("pysedna-qrm", events.submit).event
             meter = MemoryMeter(cgroup_hierarchies().memory)
             evictions = EvictionManager(client, pods, meter, record, evict_below=evict_below)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import secrets
 import shutil
@@ -44,20 +43,33 @@ def kubectl(plane: ControlPlane, home: Path, *arguments: str) -> str:
 def deployed(control_plane: ControlPlane, tmp_path: Path) -> Iterator[ControlPlane]:
     """The control plane with the files applied."""
     said = kubectl(control_plane, tmp_path, "apply")
-    assert [line.split()[1] for line in said.splitlines()] == ["created"] * 11
+    assert [line.split()[1] for line in said.splitlines()] == ["created"] * 13
     yield control_plane
     kubectl(control_plane, tmp_path, "delete", "--wait=false")
 
 
 @pytest.fixture
-def kubeconfig(deployed: ControlPlane, tmp_path: Path) -> Path:
-    """For the agent's own account."""
-    request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {"expirationSeconds": 3600}}
-    path = "/api/v1/namespaces/kube-system/serviceaccounts/pysedna-qrm/token"
-    headers = {"Content-Type": "application/json"}
-    answer = json.loads(deployed.client.raw("POST", path, body=json.dumps(request).encode(), headers=headers))
+def name() -> str:
+    """The name of a node, and of a namespace for its pods."""
+    return f"node-{secrets.token_hex(4)}"
+
+
+@pytest.fixture
+def kubeconfig(deployed: ControlPlane, name: str, tmp_path: Path) -> Iterator[Path]:
+    """For the agent's own account, with a token such as the kubelet mounts into the agent's pod."""
+    pods = deployed.client.resource("v1", "Pod")
+    spec = {"nodeName": name, "serviceAccountName": "pysedna-qrm", "containers": [{"name": "main", "image": "any"}]}
+    own = pods.create({"metadata": {"namespace": "kube-system", "name": name}, "spec": spec})
+    request = {
+        "apiVersion": "authentication.k8s.io/v1",
+        "kind": "TokenRequest",
+        "metadata": {"namespace": "kube-system", "name": "pysedna-qrm"},
+        "spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": name}},
+    }
+    answer = deployed.client.resource("v1", "ServiceAccount").create(request, subresource="token")
     text = for_user(deployed.kubeconfig, user=ACCOUNT, token=answer["status"]["token"])
-    return write_private(tmp_path / "kubeconfig", text)
+    yield write_private(tmp_path / "kubeconfig", text)
+    pods.delete(own.key, grace_period=0)
 
 
 def run_on(client: Client, node: str, namespace: str, pod: Pod) -> None:
@@ -72,12 +84,12 @@ def run_on(client: Client, node: str, namespace: str, pod: Pod) -> None:
     pods.patch(made.key, {"status": status}, subresource="status")
 
 
-def test_a_kill_on_a_node_becomes_an_event_of_the_pod(deployed: ControlPlane, kubeconfig: Path) -> None:
+def test_a_kill_on_a_node_becomes_an_event_of_the_pod(deployed: ControlPlane, name: str, kubeconfig: Path) -> None:
     try:
         sandbox = Sandbox(100 * MIB)
     except QrmError as error:
         pytest.skip(str(error))
-    client, name = deployed.client, f"node-{secrets.token_hex(4)}"
+    client = deployed.client
     client.resource("v1", "Namespace").create({"metadata": {"name": name}})
     with sandbox as box:
         run_on(client, name, name, box.start("batch", 30, -50))
@@ -99,6 +111,7 @@ def test_a_kill_on_a_node_becomes_an_event_of_the_pod(deployed: ControlPlane, ku
                 agent.terminate()
     assert [event["involvedObject"]["name"] for event in found] == ["batch"]
     assert f"the kernel killed {name}/batch (priority -50)" in found[0]["message"]
+    assert found[0]["source"] == {"component": "pysedna-qrm", "host": name}
     assert limited["involvedObject"]["name"] == "shop"
     assert limited["message"].endswith("has the ceiling 99 (see --ceiling); using 99")
     client.resource("v1", "Namespace").delete(ObjectKey("", name))

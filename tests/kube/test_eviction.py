@@ -1,18 +1,19 @@
-"""The agent's evictions on a real control plane, with the rights that deploy/qrm/eviction gives it."""
+"""The agent's rights and its evictions on a real control plane, with the account that deploy/qrm gives it."""
 
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterator
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from informers import ApiError, Client, Object, yaml
+from informers import ApiError, Client, ForbiddenError, Object, yaml
 from informers.kinds import POD
 from informers.private_files import write_private
+from pysedna.controller.events.event_correlator import Correlator, EventRecord, involved_object
 from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from qrm import QrmError
@@ -141,7 +142,64 @@ def problem(manager: EvictionManager) -> str:
     return ""
 
 
-def test_the_agent_may_evict_only_the_ordinary_pods_of_its_own_node(node: Node) -> None:
+def refusal_of(write: Callable[..., object], *arguments: object) -> str:
+    """Why the API server would refuse a write; "" if it would not."""
+    try:
+        write(*arguments, dry_run=True)
+    except ForbiddenError as error:
+        return error.message
+    return ""
+
+
+def test_agent_writes_only_its_own_events(node: Node) -> None:
+    def event(component: str, host: str, **fields: object) -> dict[str, Any]:
+        record = EventRecord(component, involved_object(pod), "Warning", "OOMKilled", "killed")
+        write = Correlator(host=host).correlate(record, now=0, stamp=stamp, suffix=secrets.token_hex(4))
+        assert write is not None
+        return write.body | fields
+
+    pod, stamp = node.run("elsewhere", 0, nodeName="another"), "2025-01-01T00:00:00Z"
+    agent, administrator = (client.resource("v1", "Event") for client in (node.agent, node.plane.client))
+    foreign = [event("kubelet", node.name), event(node.name, "another"), event(node.name, "")]
+    eventually(lambda: "its own node" in refusal_of(agent.create, foreign[0]))  # RBAC and the policy are in effect
+    own = agent.create(event(node.name, node.name))
+    assert agent.patch(own.key, {"count": 2})["count"] == 2
+    source = {key: own.to_dict()[key] for key in ("source", "reportingComponent", "reportingInstance")}
+    for body in foreign:
+        assert "its own node" in refusal_of(agent.create, body)
+        made = administrator.create(body)
+        assert "its own node" in refusal_of(agent.patch, made.key, {"message": "nothing happened"})
+        assert "its own node" in refusal_of(agent.patch, made.key, source)
+    for change in (
+        {"source": {"component": "kubelet"}},
+        {"source": {"host": "another"}},
+        {"reportingComponent": "kubelet"},
+        {"reportingInstance": "another"},
+    ):
+        assert "its own node" in refusal_of(agent.patch, own.key, change)
+    assert "about pods" in refusal_of(agent.patch, own.key, {"involvedObject": {"kind": "Deployment"}})
+    assert "finalizers" in refusal_of(agent.patch, own.key, {"metadata": {"finalizers": ["example.com/stay"]}})
+
+
+def test_agent_reads_all_pods_and_changes_none(node: Node) -> None:
+    container = {"name": "main", "image": "any", "env": [{"name": "PASSWORD", "value": "visible"}]}
+    pod = node.run("elsewhere", 0, nodeName="another", containers=[container])
+    pods = node.agent.resource(POD)
+
+    def read() -> bytes:
+        with suppress(ForbiddenError):  # until RBAC is in effect
+            return bytes(pods.list(namespace=node.name, field_selector="spec.nodeName=another").items[0].raw)
+        return b""
+
+    assert b"visible" in eventually(read)
+    assert "cannot patch" in refusal_of(pods.patch, pod.key, {"metadata": {"labels": {"app": "other"}}})
+    assert "cannot delete" in refusal_of(pods.delete, pod.key)
+    for kind in ("Secret", "ConfigMap", "Event"):
+        with pytest.raises(ForbiddenError):
+            node.agent.resource("v1", kind).list(namespace=node.name)
+
+
+def test_agent_evicts_only_ordinary_pods_of_its_node(node: Node) -> None:
     node.run("report", -80)
     node.run("dns", 0, priorityClassName="system-cluster-critical")
     node.run("etcd", 0, {"kubernetes.io/config.mirror": "hash"})

@@ -238,7 +238,10 @@ def tenant(new_tenant: NewTenant) -> Tenant:
 
 
 def test_the_page_and_the_tests_agree() -> None:
-    rows = re.findall(r"\| `(\w+)` \|$", (ROOT / "docs/concepts/threat-model.md").read_text(), re.MULTILINE)
+    parts = (ROOT / "docs/concepts/threat-model.md").read_text().split("## The agent for OOM priorities")
+    rows, agent_rows = (re.findall(r"\| `(\w+)` \|$", part, re.MULTILINE) for part in parts)
+    agent_tests = re.findall(r"def test_(agent_\w+)", (ROOT / "tests/kube/test_eviction.py").read_text())
+    assert set(agent_rows) == set(agent_tests)
     tests = {name.removeprefix("test_") for name in globals() if name.startswith("test_")}
     assert set(rows) == tests - {"the_page_and_the_tests_agree"}
     assert {*job_specs(), "Model", "Dataset"} == set(KINDS)

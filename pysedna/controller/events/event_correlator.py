@@ -79,9 +79,13 @@ class _Bucket:
 
 
 class Correlator:
-    """Turns recorded events into writes. Not thread-safe."""
+    """Turns recorded events into writes. Not thread-safe.
 
-    def __init__(self, *, memory: int = MEMORY) -> None:
+    :param host: the node that the events name as their source; "" for none
+    """
+
+    def __init__(self, *, memory: int = MEMORY, host: str = "") -> None:
+        self._host = host
         self._written: LRUCache[tuple[object, ...], _Written] = LRUCache(memory)
         self._groups: LRUCache[tuple[object, ...], _Group] = LRUCache(memory)
         self._buckets: LRUCache[tuple[object, ...], _Bucket] = LRUCache(memory)
@@ -99,7 +103,7 @@ class Correlator:
             written = _Written(event_name(dict(event.involved)["name"], suffix), stamp, 0)
             self._written[key] = written
         written.count += 1
-        body = _body(event, message, written, stamp)
+        body = _body(event, message, written, stamp, self._host)
         if written.count == 1:
             return Write(event.namespace, written.name, body, None)
         patch = {"count": written.count, "lastTimestamp": stamp, "message": body["message"]}
@@ -162,7 +166,7 @@ def event_name(name: str, suffix: str) -> str:
     return f"{stem}.{suffix}"
 
 
-def _body(event: EventRecord, message: str, written: _Written, stamp: str) -> dict[str, Any]:
+def _body(event: EventRecord, message: str, written: _Written, stamp: str, host: str) -> dict[str, Any]:
     return {
         "apiVersion": "v1",
         "kind": "Event",
@@ -171,9 +175,9 @@ def _body(event: EventRecord, message: str, written: _Written, stamp: str) -> di
         "type": event.type,
         "reason": event.reason,
         "message": message[:MESSAGE_LIMIT],
-        "source": {"component": event.component},
+        "source": {"component": event.component} | ({"host": host} if host else {}),
         "reportingComponent": event.component,
-        "reportingInstance": "",
+        "reportingInstance": host,
         "firstTimestamp": written.first,
         "lastTimestamp": stamp,
         "count": written.count,

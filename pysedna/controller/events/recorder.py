@@ -73,12 +73,16 @@ class EventRecorder:
 
 
 class EventBroadcaster:
-    """Writes the events that recorders submit, and queues up to `size` per type. Call `start` and `stop` only once."""
+    """Writes the events that recorders submit, and queues up to `size` per type. Call `start` and `stop` only once.
+
+    :param host: the node that the events name as their source, for a program that runs on each node
+    """
 
     def __init__(
         self,
         client: Client,
         *,
+        host: str = "",
         metrics: EventMetrics | None = None,
         size: int = QUEUE_SIZE,
         rng: random.Random | None = None,
@@ -87,7 +91,7 @@ class EventBroadcaster:
         self._metrics = metrics
         self._queue: queue.Queue[EventRecord | None] = queue.Queue()
         self._slots = {type: threading.Semaphore(size) for type in TYPES}  # Normal events cannot crowd out warnings
-        self._correlator = Correlator()
+        self._correlator = Correlator(host=host)
         self._rng = rng if rng is not None else random.Random()
         self._stopping = threading.Event()
         self._dropping = False  # whether an event was dropped since the queue was last empty
