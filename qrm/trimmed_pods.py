@@ -21,7 +21,7 @@ from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, MAX_ENHANCEMENT_LENGTH
 __all__ = ["TrimmedPods", "trim"]
 
 _TEXT_LENGTH = 100
-"""Enough for a QoS level, a UID, a kind, or the start of a message."""
+"""Enough for a QoS level, a UID, or the start of a message."""
 
 _ANNOTATIONS = {LEVEL_KEY: _TEXT_LENGTH, MIRROR_KEY: _TEXT_LENGTH, ENHANCEMENT_KEY: MAX_ENHANCEMENT_LENGTH + 1}
 _METADATA = ("namespace", "name", "uid", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds")
@@ -35,14 +35,14 @@ def trim(obj: Object) -> Object:
     pod["metadata"] = _pick(metadata, *_METADATA) | {
         "annotations": {key: annotations[key][:length] for key, length in _ANNOTATIONS.items() if key in annotations},
         "ownerReferences": [
-            _texts(owner, "kind", "uid") | {"controller": True}
+            _texts(owner, "uid") | {"controller": True}
             for owner in metadata.get("ownerReferences") or ()
             if owner.get("controller")
         ],
     }
     pod["spec"] = _pick(spec, "priority", "priorityClassName", "terminationGracePeriodSeconds") | {
         "containers": [],
-        "resources": {"requests": {"memory": str(memory_request(spec))}},
+        "resources": {"requests": {"memory": str(memory_request(obj))}},
     }
     pod["status"] = _texts(status, "phase", "message") | {
         "conditions": [_texts(each, "message") for each in status.get("conditions") or () if each.get("message")],

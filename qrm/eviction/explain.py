@@ -24,7 +24,7 @@ def explain_evictions(pods: Iterable[PodInfo], *, evict_below: int | None = None
     lines += _table(order)
     if critical := [str(info.pod) for info in pods if info.critical]:
         lines += ["", "Never evicted, because they are critical or static:", *(f"  {name}" for name in critical)]
-    lines += ["", *_verdict(order, evict_below)]
+    lines += ["", *_verdict(pods, order, evict_below)]
     return "\n".join(lines)
 
 
@@ -47,7 +47,7 @@ def _reason(info: PodInfo) -> str:
     return f"{reason}, PriorityClass {info.class_value}" if info.class_value else reason
 
 
-def _verdict(order: Sequence[PodInfo], evict_below: int | None) -> list[str]:
+def _verdict(pods: Sequence[PodInfo], order: Sequence[PodInfo], evict_below: int | None) -> list[str]:
     conflicts = ((info, other) for place, info in enumerate(order) if (other := spared(info, order[place + 1 :])))
     conflict = next(conflicts, None)
     if conflict is None:
@@ -55,7 +55,7 @@ def _verdict(order: Sequence[PodInfo], evict_below: int | None) -> list[str]:
     else:
         lines = [f"The orders disagree: the kubelet would evict {conflict[0]} before {conflict[1]}."]
     if evict_below is not None:
-        choice = EvictionPolicy().choose(order, now=0)
+        choice = EvictionPolicy().choose(pods, now=0)
         action = f"evicts nothing: {choice.reason}" if isinstance(choice, Hold) else f"evicts {choice} first"
         lines.append(f"When less than {evict_below >> 20} MiB are available, the agent {action}.")
     elif conflict is not None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 from informers import ApiError, Client, ConflictError, Event, InformersError, NotFoundError, TooManyRequestsError
@@ -68,6 +69,7 @@ class EvictionManager:
         self._condition = threading.Condition()  # guards the attributes below
         self._stopping = False
         self._pods: dict[str, PodInfo] = {}
+        self._deleted: dict[str, PodInfo] = {}  # no longer on the API server, but they may still hold memory
         kinds = (EvictionKind("agent", True), EvictionKind("kubelet", True), EvictionKind("kubelet", False))
         self._counts = dict.fromkeys(kinds, 0)
 
@@ -104,6 +106,8 @@ class EvictionManager:
         with self._condition:
             if event.new is None:
                 self._pods.pop(info.pod.uid, None)
+                if self._evict_below is not None:
+                    self._deleted[info.pod.uid] = replace(info, running=False, terminating=True, grace_seconds=0)
             else:
                 self._pods[info.pod.uid] = info
             before = event.held if event.new is None else event.old
@@ -137,11 +141,11 @@ class EvictionManager:
     def _synchronize(self) -> None:
         """Measure the memory, and evict at most one pod."""
         assert self._evict_below is not None
+        complete = self._registration.has_synced() and not self._source.problem()
+        pods = self._present()
         self._check_access()
-        if not self._registration.has_synced() or self._source.problem():
+        if not complete:
             return  # a pod that is missing from the cache may be the least important one
-        with self._condition:
-            pods = list(self._pods.values())
         if not any(info.takes_part for info in pods):
             return
         memory = self._meter.node(pods)
@@ -161,6 +165,18 @@ class EvictionManager:
         if hold and hold != self._hold:
             _log.info("%s", hold)
         self._hold = hold
+
+    def _present(self) -> list[PodInfo]:
+        """Return the pods on the node. A pod that was deleted by force counts until its memory is free."""
+        with self._condition:
+            pods, deleted = list(self._pods.values()), dict(self._deleted)
+        if not deleted:
+            return pods
+        measured = self._meter.pods([*pods, *deleted.values()])
+        freed = {info.pod.uid for info in measured if info.pod.uid in deleted and not info.holds_memory}
+        with self._condition:
+            self._deleted = {uid: info for uid, info in self._deleted.items() if uid not in freed}
+        return pods + [info for uid, info in deleted.items() if uid not in freed]
 
     def _check_access(self) -> None:
         """Raise QrmError if the right to evict is missing, so that this is known before memory is low."""

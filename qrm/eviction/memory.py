@@ -8,12 +8,12 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
-from qrm.cgroups import CgroupFinder
+from qrm.cgroups import CgroupFinder, children
 from qrm.errors import QrmError
 from qrm.eviction.ranking import PodInfo
 
@@ -49,11 +49,9 @@ class MemoryMeter:
         :raises OSError: a cgroup cannot be read
         """
         if self._kubepods is None:
-            cgroup = next(iter(self._cgroups(pods).values()), None)
-            if cgroup is None:
-                raise QrmError("no pod has a cgroup: check that the host's /sys/fs/cgroup is mounted")
-            in_qos_class = cgroup.parent.name.removesuffix(".slice").endswith(("burstable", "besteffort"))
-            self._kubepods = cgroup.parents[1] if in_qos_class else cgroup.parent
+            self._cgroups(pods)
+        if self._kubepods is None:
+            raise QrmError("no pod has a cgroup: check that the host's /sys/fs/cgroup is mounted")
         limit = _number(self._kubepods, "memory.max", "memory.limit_in_bytes") or self._capacity
         limit = min(limit, self._capacity)
         return Memory(min(self._capacity - _working_set(self._root), limit - _working_set(self._kubepods)), limit)
@@ -70,9 +68,29 @@ class MemoryMeter:
         return [replace(info, used=used.get(info.pod.uid, info.used)) for info in pods]
 
     def _cgroups(self, pods: Collection[PodInfo]) -> dict[str, Path]:
-        """Return the cgroups of the running pods by UID: the parents of those of their containers."""
+        """Return the cgroups of the pods by UID. Without a running container, a pod is found by its UID."""
         uids = {container: info.pod.uid for info in pods for container in info.pod.containers.values()}
-        return {uids[container]: Path(path).parent for container, path in self._finder.find(uids).items()}
+        found = {uids[container]: Path(path).parent for container, path in self._finder.find(uids).items()}
+        if self._kubepods is None and found:
+            cgroup = next(iter(found.values()))
+            self._kubepods = cgroup.parents[1] if _is_qos_class(cgroup.parent) else cgroup.parent
+        missing = {info.pod.uid for info in pods if not info.ended} - found.keys()
+        if missing and self._kubepods is not None:
+            found |= {uid: cgroup for uid, cgroup in _pod_cgroups(self._kubepods) if uid in missing}
+        return found
+
+
+def _is_qos_class(cgroup: Path) -> bool:
+    return cgroup.name.removesuffix(".slice").endswith(("burstable", "besteffort"))
+
+
+def _pod_cgroups(parent: Path) -> Iterator[tuple[str, Path]]:
+    """Yield the UID and the cgroup of each pod. With the systemd driver, the UID in the name has underscores."""
+    for cgroup in map(Path, children(str(parent))):
+        if _is_qos_class(cgroup):
+            yield from _pod_cgroups(cgroup)
+        else:
+            yield cgroup.name.removesuffix(".slice").rpartition("pod")[2].replace("_", "-"), cgroup
 
 
 def _working_set(cgroup: Path) -> int:

@@ -1,7 +1,8 @@
 """`EvictionPolicy`: which pod the agent evicts when memory is low, and when it must not evict any. It does no I/O.
 
-The agent never evicts out of order. If it cannot evict a pod of the lowest priority, it evicts nothing, and the kubelet
-protects the node as it would without the agent.
+Only one pod is ever a candidate: the kubelet's first choice among those with the lowest priority. If it cannot be
+evicted, the agent evicts nothing, and the kubelet protects the node as it would without the agent. Tenants can create
+every obstacle to an eviction, so passing over a pod would let them choose another victim.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from qrm.eviction.ranking import PodInfo, kubelet_order
+from qrm.qos import IGNORED
 
 __all__ = ["EvictionPolicy", "GRACE_SECONDS", "Hold", "MAX_EVICTIONS", "RETRY_SECONDS", "WINDOW_SECONDS"]
 
@@ -63,17 +65,13 @@ class EvictionPolicy:
                 return Hold(f"waiting for {info} to end")
         if len(self._evictions) == MAX_EVICTIONS:
             return Hold(f"{MAX_EVICTIONS} pods were evicted within {WINDOW_SECONDS:.0f} s")
-        running = [info for info in kubelet_order(pods) if info.takes_part]
-        movable = [info for info in running if not info.daemon]  # a DaemonSet would put its pod back at once
-        lowest = min((info.pod.priority for info in movable), default=math.inf)
-        if not any(info.pod.priority > lowest for info in running):
+        order = [info for info in kubelet_order(pods) if info.takes_part]
+        critical = [info for info in pods if info.critical and info.holds_memory and info.pod.priority != IGNORED]
+        first = min(order + critical, key=lambda info: info.pod.priority, default=None)
+        if first is None or not any(info.pod.priority > first.pod.priority for info in order):
             return Hold("no pod can be evicted in favor of a more important one")
-        candidates = [info for info in movable if info.pod.priority == lowest]
-        free = [info for info in candidates if not self._obstacle(info, now)]
-        if not free:
-            return Hold(f"{candidates[0]} {self._obstacle(candidates[0], now)}")
-        # Pods that are refused again and again must not keep the others from being tried.
-        return min(free, key=lambda info: self._refused_at.get(info.pod.uid, -math.inf))
+        obstacle = self._obstacle(first, now)
+        return Hold(f"{first} {obstacle}") if obstacle else first
 
     def evicted(self, victim: PodInfo, pods: Collection[PodInfo], now: float) -> None:
         """Remember that the API server has accepted the eviction of `victim`."""
@@ -95,6 +93,8 @@ class EvictionPolicy:
 
     def _obstacle(self, info: PodInfo, now: float) -> str:
         """Return why a pod cannot be evicted now; "" if it can."""
+        if info.critical:
+            return "is critical or static"
         if info.terminating and info.grace_seconds <= GRACE_SECONDS:  # an eviction shortens a longer grace period
             return "is already terminating"
         if now - self._refused_at.get(info.pod.uid, -math.inf) < RETRY_SECONDS:

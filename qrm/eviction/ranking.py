@@ -12,12 +12,13 @@ from typing import Any, Self
 
 from informers.objects.quantity import parse_quantity
 from qrm.ceilings import MIRROR_KEY
-from qrm.pods import Pod
+from qrm.pods import STATUS_KEYS, Pod
 from qrm.qos import IGNORED
 
 __all__ = ["PodInfo", "evicted_for_memory", "kubelet_order", "memory_request", "spared"]
 
 _CRITICAL = 2_000_000_000  # the value of system-cluster-critical
+_EMPTY = 1 << 20  # a cgroup with only a pause container, or with no process, uses less
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,18 +29,16 @@ class PodInfo:
     used: int = 0
     """The working set of the pod's cgroup, in bytes."""
     request: int = 0
-    """Bytes of memory."""
+    """The bytes of memory that the node has granted."""
     class_value: int = 0
     """The value of its PriorityClass, `spec.priority`."""
     static: bool = False
     controller: str = ""
     """The UID of the object that replaces the pod when it is gone; "" if there is none."""
-    daemon: bool = False
-    """Whether the controller is a DaemonSet."""
     grace_seconds: int = 30
     """The grace period that it has been deleted with, or else the one that it asks for."""
     running: bool = True
-    """Whether any container is running."""
+    """Whether the status names a running container."""
     terminating: bool = False
     """Whether it has been deleted, and is in its grace period."""
     ended: bool = False
@@ -54,11 +53,10 @@ class PodInfo:
         )
         return cls(
             pod=pod,
-            request=memory_request(spec),
+            request=memory_request(obj),
             class_value=spec.get("priority") or 0,
             static=MIRROR_KEY in pod.annotations,
             controller=controller.get("uid", ""),
-            daemon=controller.get("kind") == "DaemonSet",
             grace_seconds=metadata.get("deletionGracePeriodSeconds", spec.get("terminationGracePeriodSeconds", 30)),
             running=bool(pod.containers),
             terminating=bool(metadata.get("deletionTimestamp")),
@@ -78,9 +76,18 @@ class PodInfo:
         return self.static or self.class_value >= _CRITICAL
 
     @property
+    def holds_memory(self) -> bool:
+        """Whether the end of the pod would free memory.
+
+        The status is not enough: it shows no running container during a `postStart` hook, and the files of a volume in
+        memory outlast the containers.
+        """
+        return not self.ended and (self.running or self.used >= _EMPTY)
+
+    @property
     def takes_part(self) -> bool:
-        """Whether the OOM priority counts for evictions: the pod is running, and neither critical nor ignored."""
-        return self.running and not self.ended and not self.critical and self.pod.priority != IGNORED
+        """Whether the OOM priority counts for evictions: the pod holds memory, and is neither critical nor ignored."""
+        return self.holds_memory and not self.critical and self.pod.priority != IGNORED
 
 
 def kubelet_order(pods: Iterable[PodInfo]) -> list[PodInfo]:
@@ -97,18 +104,30 @@ def spared(victim: PodInfo, others: Iterable[PodInfo]) -> PodInfo | None:
     return min(less_important, key=lambda info: info.pod.priority, default=None)
 
 
-def memory_request(spec: Mapping[str, Any]) -> int:
-    """Return the bytes that a pod requests, as the kubelet's `GetResourceRequestQuantity` counts them."""
+def memory_request(obj: Mapping[str, Any]) -> int:
+    """Return the bytes that the node has granted a pod, as the kubelet's `GetResourceRequestQuantity` counts them.
 
-    def request_of(part: Mapping[str, Any]) -> int:
-        return parse_quantity(((part.get("resources") or {}).get("requests") or {}).get("memory", 0))
+    A resize changes the spec even if the node refuses it. So the spec of a container counts only if its status has no
+    resources and the spec has never changed.
+    """
+    spec, status = obj["spec"], obj.get("status") or {}
+    statuses = {each["name"]: each for key in STATUS_KEYS for each in status.get(key) or ()}
+    changed = obj["metadata"].get("generation", 0) > 1
+
+    def memory_in(part: Mapping[str, Any]) -> int:
+        requests = part.get("allocatedResources") or (part.get("resources") or {}).get("requests") or {}
+        return parse_quantity(requests.get("memory", 0))
+
+    def request_of(container: Mapping[str, Any]) -> int:
+        granted = statuses.get(container.get("name"), {})
+        return memory_in(granted if changed or granted.keys() & {"allocatedResources", "resources"} else container)
 
     sidecars = startup = 0
     for container in spec.get("initContainers") or ():
         startup = max(startup, sidecars + request_of(container))
         if container.get("restartPolicy") == "Always":
             sidecars += request_of(container)
-    total = request_of(spec) or max(startup, sidecars + sum(map(request_of, spec["containers"])))
+    total = memory_in(spec) or max(startup, sidecars + sum(map(request_of, spec["containers"])))
     return total + parse_quantity((spec.get("overhead") or {}).get("memory", 0)) if total else 0
 
 

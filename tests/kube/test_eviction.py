@@ -94,6 +94,9 @@ class Node:
         cgroup_v2(self.folder / "cgroup", 0, root=True)
         cgroup_v2(self.folder / "cgroup/kubepods", 1000 - available, limit=1000)
 
+    def free(self, name: str) -> None:
+        cgroup_v2(self.folder / f"cgroup/kubepods/pod{name}", 0)
+
     def refusal(self, name: str, client: Client | None = None) -> str:
         """Why the API server would not evict a pod; "" if it would."""
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"namespace": self.name, "name": name}}
@@ -108,6 +111,7 @@ class Node:
             self.events.append((pod["metadata"]["name"], reason))
 
         source, meter = ApiPods(self.agent, self.name), MemoryMeter(str(self.folder / "cgroup"), 4000 * MIB)
+        self.source = source
         manager = EvictionManager(self.agent, source, meter, record, evict_below=evict_below * MIB, clock=self.clock)
         self.stack.callback(source.stop)
         self.stack.callback(manager.stop)
@@ -221,6 +225,7 @@ def test_when_memory_is_low_pods_are_evicted_in_order_and_one_at_a_time(node: No
     eventually(lambda: node.step() and "waiting for" in manager.check())
     assert node.terminating() == {"report": GRACE_SECONDS}
     node.leave(250)
+    node.free("report")
     node.pods.delete(report.key, grace_period=0)
     node.step()
     node.step()
@@ -230,6 +235,25 @@ def test_when_memory_is_low_pods_are_evicted_in_order_and_one_at_a_time(node: No
     assert node.terminating() == {"cache": 3}
     assert node.events == [("report", "Evicted"), ("cache", "Evicted")]
     assert manager.counts()[EvictionKind("agent", True)] == 2
+
+
+def test_a_pod_that_is_deleted_by_force_keeps_its_place_until_its_memory_is_free(node: Node) -> None:
+    node.run("web", 0)
+    node.run("cache", -10)
+    report = node.run("report", -80)
+    node.allow_evictions()
+    node.leave(100)
+    manager = node.start()
+    eventually(lambda: node.step() and node.events)
+    node.pods.delete(report.key, grace_period=0)
+    eventually(lambda: "report" not in [pod.name for pod in node.source.pods()])
+    for _ in range(3):
+        node.step()
+    assert "report (priority -80)" in manager.check()
+    assert node.terminating() == {}
+    node.free("report")
+    eventually(lambda: node.step() and node.terminating())
+    assert list(node.terminating()) == ["cache"]
 
 
 def test_a_disruption_budget_is_respected_and_no_more_important_pod_is_evicted_instead(node: Node) -> None:

@@ -32,6 +32,7 @@ CHANGES: dict[str, dict[str, dict[str, Any]]] = {
     "class": {"spec": {"priority": 2_000_001_000, "priorityClassName": "system-node-critical"}},
     "no grace": {"spec": {"terminationGracePeriodSeconds": 0}},
     "requests": {"spec": {"containers": [MAIN] * 1000, "overhead": {"memory": "1Mi"}}},
+    "resized": {"status": {"containerStatuses": [{"name": "main", "allocatedResources": {"memory": "1Mi"}}]}},
     "no request": {"spec": {"containers": [{"name": "main"}], "overhead": {"memory": "1Mi"}}},
     "containers": {
         "status": {

@@ -40,6 +40,24 @@ def test_what_is_available_is_the_least_that_the_node_and_the_limit_of_all_pods_
     assert [info.used for info in meter.pods([POD])] == [200 * MIB]
 
 
+@pytest.mark.parametrize(
+    ("running", "hidden"),
+    [
+        ("kubepods/pod1", "kubepods/besteffort/pod2-3"),
+        (
+            "kubepods.slice/kubepods-burstable.slice/kubepods-burstable-pod1.slice",
+            "kubepods.slice/kubepods-pod2_3.slice",
+        ),
+    ],
+)
+def test_a_pod_whose_status_names_no_container_is_measured_too(tmp_path: Path, running: str, hidden: str) -> None:
+    cgroup_v2(tmp_path / running, 10)
+    (tmp_path / running / ID).mkdir()
+    cgroup_v2(tmp_path / hidden, 70)
+    pods = [POD, PodInfo(pod=Pod("shop", "hidden", "2-3"), running=False)]
+    assert [info.used for info in MemoryMeter(str(tmp_path)).pods(pods)] == [10 * MIB, 70 * MIB]
+
+
 def test_a_pod_that_has_just_ended_is_not_an_error(tmp_path: Path) -> None:
     (tmp_path / "kubepods/pod1" / ID).mkdir(parents=True)
     assert MemoryMeter(str(tmp_path)).pods([POD]) == [POD]

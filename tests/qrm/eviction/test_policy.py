@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import Any
 
 import pytest
 
+from qrm import Pod
+from qrm.demo.sandbox import annotations_for
 from qrm.eviction.policy import MAX_EVICTIONS, RETRY_SECONDS, WINDOW_SECONDS, EvictionPolicy, Hold
 from qrm.eviction.ranking import PodInfo
 from qrm.qos import IGNORED, LAST
@@ -18,12 +21,16 @@ CHOICES: dict[str, tuple[list[PodInfo], str | Hold]] = {
     "the lowest priority": ([WEB, CACHE, REPORT], "report"),
     "even within its request": ([WEB, info("report", -80, 10, 400)], "report"),
     "among equals, the kubelet's choice": ([WEB, info("large", 0, 300, 290), info("small", 0, 50, 10)], "small"),
-    "no critical pod": ([WEB, CACHE, info("dns", -80, class_value=2_000_000_000)], "cache"),
-    "no static pod": ([WEB, CACHE, info("etcd", -80, static=True)], "cache"),
-    "no pod of a DaemonSet": ([WEB, CACHE, info("logs", -80, daemon=True)], "cache"),
+    "not past a critical pod": (
+        [WEB, CACHE, info("dns", -80, class_value=2_000_000_000)],
+        Hold("shop/dns (priority -80) is critical or static"),
+    ),
+    "beside a critical pod, as the kubelet": ([info("dns", -10, 900, class_value=2_000_000_000), WEB, CACHE], "cache"),
+    "past an ignored critical pod": ([WEB, CACHE, info("proxy", IGNORED, class_value=2_000_001_000)], "cache"),
+    "past a critical pod that never started": ([WEB, CACHE, info("etcd", -80, 0, static=True, running=False)], "cache"),
     "no ignored pod": ([WEB, CACHE, info("other", IGNORED)], "cache"),
-    "no pod that is not running": ([WEB, CACHE, info("pending", -80, running=False)], "cache"),
-    "in favor of a DaemonSet": ([CACHE, info("logs", 50, daemon=True)], "cache"),
+    "no pod without memory": ([WEB, CACHE, info("pending", -80, 0, running=False)], "cache"),
+    "a pod with memory, whatever its status": ([WEB, CACHE, info("hidden", -80, running=False)], "hidden"),
     "not the most important pods": ([info("a", LAST), info("b", LAST)], NOBODY),
     "not in favor of a pod that the kubelet spares": ([CACHE, info("etcd", 50, static=True)], NOBODY),
     "no pods": ([], NOBODY),
@@ -85,12 +92,33 @@ def test_a_shortage_that_evictions_do_not_end_does_not_empty_the_node() -> None:
     assert policy.choose(pods, WINDOW_SECONDS) == pods[1]
 
 
-def test_after_a_refusal_only_pods_of_the_same_priority_are_tried() -> None:
-    policy, twin = EvictionPolicy(), info("twin", -80, 50)
-    pods = [WEB, CACHE, REPORT, twin]
+def test_after_a_refusal_no_other_pod_is_tried_even_of_the_same_priority() -> None:
+    policy, pods = EvictionPolicy(), [WEB, CACHE, REPORT, info("twin", -80, 50)]
     assert policy.refused(REPORT, 0)
-    assert policy.choose(pods, 1) == policy.choose(pods, RETRY_SECONDS) == twin
-    policy.refused(twin, 1)
-    assert policy.choose(pods, 2) == Hold("shop/report (priority -80) could not be evicted")
+    assert policy.choose(pods, RETRY_SECONDS - 1) == Hold("shop/report (priority -80) could not be evicted")
     assert policy.choose(pods, RETRY_SECONDS) == REPORT
     assert not policy.refused(REPORT, RETRY_SECONDS)
+
+
+OWNER = {"kind": "DaemonSet", "uid": "made-up", "controller": True}
+CLAIMS: dict[str, tuple[dict[str, Any], dict[str, Any], bool]] = {  # metadata, spec, and whether it is evicted
+    "a DaemonSet as owner": ({"ownerReferences": [OWNER]}, {}, True),
+    "a long grace period": ({"deletionTimestamp": "2026-01-01T00:00:00Z", "deletionGracePeriodSeconds": 999}, {}, True),
+    "a short grace period": ({"deletionTimestamp": "2026-01-01T00:00:00Z", "deletionGracePeriodSeconds": 1}, {}, False),
+    "a file as its source": ({"annotations": {"kubernetes.io/config.source": "file"}}, {}, True),
+    "to be ignored": ({"annotations": annotations_for(IGNORED)}, {}, True),
+    "a high class": ({}, {"priority": 1_000_000_000}, True),
+    "a system class": ({}, {"priority": 2_000_001_000, "priorityClassName": "system-node-critical"}, False),
+}
+
+
+@pytest.mark.parametrize("case", CLAIMS)
+def test_nothing_that_a_tenant_writes_gets_a_more_important_pod_evicted(case: str) -> None:
+    metadata, spec, evicted = CLAIMS[case]
+    obj = {
+        "metadata": {"namespace": "tenant", "name": "leak", "uid": "1", **metadata},
+        "spec": {"containers": [], **spec},
+    }
+    leak = PodInfo.from_object(obj, Pod.from_object(obj)).estimated()
+    choice = EvictionPolicy().choose([WEB, info("search", 50), leak], 0)
+    assert choice == leak if evicted else isinstance(choice, Hold)

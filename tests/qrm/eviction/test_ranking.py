@@ -56,7 +56,7 @@ def test_critical_and_static_pods_are_not_ranked() -> None:
         ([info("a", -10, terminating=True)], "a"),
         ([info("a", 150)], None),
         ([info("a", IGNORED)], None),
-        ([info("a", -10, running=False)], None),
+        ([info("a", -10, 0, running=False)], None),
         ([info("a", -10, ended=True)], None),
         ([info("a", -10, static=True)], None),
     ],
@@ -86,7 +86,28 @@ def asks(mib: int, **fields: str) -> dict[str, Any]:
     ],
 )
 def test_the_request_of_a_pod(spec: dict[str, Any], mib: int) -> None:
-    assert memory_request(spec) == mib * MIB
+    assert memory_request({"metadata": {}, "spec": spec}) == mib * MIB
+
+
+@pytest.mark.parametrize(
+    ("status", "generation", "mib"),
+    [
+        ({"allocatedResources": {"memory": "20Mi"}, **asks(10)}, 2, 20),
+        (asks(10), 2, 10),
+        ({"resources": {}}, 1, 0),
+        ({}, 2, 0),
+        ({}, 1, 9000),
+    ],
+)
+def test_a_request_counts_only_as_far_as_the_node_has_granted_it(
+    status: dict[str, Any], generation: int, mib: int
+) -> None:
+    obj = {
+        "metadata": {"generation": generation},
+        "spec": {"containers": [asks(9000, name="main")]},
+        "status": {"containerStatuses": [{"name": "main", **status}]},
+    }
+    assert memory_request(obj) == mib * MIB
 
 
 def test_a_pod_is_read_from_its_object() -> None:
@@ -104,7 +125,6 @@ def test_a_pod_is_read_from_its_object() -> None:
         class_value=7,
         static=True,
         controller="set",
-        daemon=True,
         grace_seconds=0,
         running=False,
         terminating=True,
