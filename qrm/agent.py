@@ -78,6 +78,9 @@ class StartSource(Protocol):
     def wait(self, timeout: float) -> bool:
         """Return True as soon as a container has started or was removed, or False within `timeout` seconds."""
 
+    def entered(self) -> Collection[str]:
+        """Return the cgroups of the containers that a process has entered lately."""
+
     def complete(self, pods: Iterable[Pod]) -> list[Pod]:
         """Return the pods with the containers that their status does not name yet."""
 
@@ -91,6 +94,9 @@ class Tracker(Backend, Protocol):
 
     def on_kills(self, pids: Iterable[int]) -> None:
         """React to the end of these processes. Unlike the other methods, this may be called while another one runs."""
+
+    def on_entered(self, cgroups: Collection[str]) -> None:
+        """React to new processes in these cgroups. This too may be called while another method runs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -263,6 +269,8 @@ class Agent:
             with self._record_failure(STARTS):
                 if self._starts.wait(0.5) and self._has_pods:
                     self._queue.add(_SYNC)
+                if cgroups := self._starts.entered():
+                    self._tracker.on_entered(cgroups)
             if self._problems[STARTS]:
                 self._stopping.wait(RETRY_SECONDS)
 
@@ -283,6 +291,8 @@ class Agent:
             # First, because the next kill may follow in milliseconds.
             self._tracker.on_kills([kill.pid for kill in kills if source.local_ids])
         finally:
+            # The tracker has done only what is urgent. Kills that end no container must not cause a sync each.
+            self._queue.add_after(_SYNC, 0 if len(self._tracker.containers) < len(containers) else RETRY_SECONDS)
             if not source.local_ids:
                 containers = [replace(container, processes={}) for container in containers]
             self._reports.on_kills(source.complete(kills), containers)

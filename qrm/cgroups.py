@@ -2,7 +2,8 @@
 
 Every runtime puts the container's ID into the last part of the path, but the rest differs: the cgroupfs or the systemd
 driver, the root that the kubelet is configured with, a UID with underscores, or the hash of a static pod. So containers
-are recognised by their IDs, which the pod's status names; no path is built from the pod.
+are recognised by their IDs, which the pod's status names; no path is built from the pod. A sandboxed runtime, such as
+gVisor or Kata, keeps the processes elsewhere in the cgroup of the pod, which is recognised by the UID in its name.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
 from qrm.errors import QrmError
+from qrm.pods import Pod
 
 __all__ = [
     "CgroupFinder",
@@ -23,11 +25,13 @@ __all__ = [
     "container_cgroups",
     "hierarchies",
     "is_oom_group",
+    "pod_uid",
     "processes",
     "walk",
 ]
 
 _CONTAINER = re.compile(r"(?:(?P<kind>[a-z-]+)[-:])?(?P<id>[0-9a-f]{64})(?:\.scope)?")
+_POD = re.compile(r"(?:[a-z-]+-)?pod(?P<uid>[0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-_]?[0-9a-f]{12})(?:\.slice)?")
 
 _NO_PROCESSES = (errno.ENOENT, errno.ENODEV, errno.EOPNOTSUPP, errno.ENAMETOOLONG)
 """The cgroup has just been removed, or it is threaded: then its parent lists the processes. Or a container has nested
@@ -79,6 +83,12 @@ def container_cgroups(paths: Iterable[str]) -> dict[str, str]:
     return found
 
 
+def pod_uid(cgroup: str) -> str:
+    """Return the UID of the pod whose cgroup this is, or the hash of a static pod; "" for any other cgroup."""
+    match = _POD.fullmatch(cgroup.rpartition("/")[2])
+    return match["uid"].replace("_", "-") if match else ""  # systemd needs underscores
+
+
 def check_found(containers: Collection[str], found: Collection[str]) -> None:
     """Raise `QrmError` if none of the running containers was found: this process does not see the node's cgroups."""
     if containers and not found:
@@ -98,9 +108,13 @@ def walk(root: str) -> Iterator[str]:
 
 
 def processes(cgroup: str) -> list[int]:
-    """Return the IDs of the processes in a cgroup and in all cgroups below it; none if it no longer exists."""
+    """Return the IDs of the processes in a cgroup and in all cgroups below it; none if it no longer exists.
+
+    The cgroups below that of a pod are left out, because each counts as a container.
+    """
     found: list[int] = []
-    for path in (cgroup, *walk(cgroup)):  # cri-o, and systemd in a container, create more cgroups
+    below = () if pod_uid(cgroup) else walk(cgroup)  # cri-o, and systemd in a container, create more cgroups
+    for path in (cgroup, *below):
         try:
             with open(f"{path}/cgroup.procs", "rb") as file:
                 found += filter(None, map(int, file.read().split()))  # 0: in another PID namespace
@@ -143,6 +157,7 @@ class CgroupFinder:
     def __init__(self, root: str) -> None:
         self.root = root
         self._found: dict[str, str] = {}
+        self._pods: dict[str, str] = {}
 
     def find(self, containers: Iterable[str]) -> dict[str, str]:
         """Return the cgroups of `containers`, which are all containers of interest, as {container ID: path}.
@@ -151,6 +166,22 @@ class CgroupFinder:
         """
         wanted = set(containers)
         if not wanted <= self._found.keys():
-            self._found |= container_cgroups(walk(self.root))
+            paths = list(walk(self.root))
+            self._found |= container_cgroups(paths)
+            self._pods = {  # a container may imitate the cgroup of another pod inside its own
+                uid: path for path in paths if (uid := pod_uid(path)) and not any(map(pod_uid, path.split("/")[:-1]))
+            }
         self._found = {container: self._found[container] for container in wanted & self._found.keys()}
         return dict(self._found)
+
+    def unlisted(self, pod: Pod) -> list[str]:
+        """Return the cgroups of a pod that belong to none of its listed containers, its own first. Call `find` before.
+
+        A runtime's monitor (conmon) is left out.
+        """
+        listed = {self._found[container] for container in pod.containers.values() if container in self._found}
+        parents = (parent for path in listed if pod_uid(parent := os.path.dirname(path)))  # as for a static pod
+        own = self._pods.get(pod.uid) or next(parents, None)
+        if own is None:
+            return []
+        return [own, *(path for path in children(own) if path not in listed and "conmon" not in path[len(own) :])]

@@ -7,7 +7,9 @@ import os
 from collections.abc import Collection
 from typing import NamedTuple
 
-from qrm.cgroups import CgroupFinder, walk
+from qrm.cgroups import CgroupFinder, pod_uid, processes, walk
+from qrm.oom.running import score_adjs
+from qrm.pods import Pod
 
 __all__ = ["CgroupIds", "PodCgroups"]
 
@@ -54,6 +56,20 @@ class CgroupIds:
             if (number := self._ids.get(container) or _id(path))
         }
         return self._ids
+
+    def unlisted(self, pod: Pod) -> set[int]:
+        """Return the IDs of a pod's cgroups that belong to none of its listed containers. Call `find` before.
+
+        The cgroup of the pause process is left out, because killing it frees nothing. So is that of the pod, whose
+        entry would count for the pause process too, unless it has processes itself.
+        """
+        found = set()
+        for path in self._finder.unlisted(pod):
+            pids = processes(path)
+            wanted = any(score_adjs([pid]) for pid in pids) if pids else not pod_uid(path)
+            if wanted and (number := _id(path)):
+                found.add(number)
+        return found
 
     def of_pod(self, uid: str) -> PodCgroups:
         """Return the cgroups of a pod, found by its UID, and all cgroups."""

@@ -58,7 +58,7 @@ def explain(containers: Iterable[Container], total: int) -> Explanation:
     """
 
     def native_points(container: Container) -> int:
-        return points(container.used, container.native, total)
+        return points(container.used, container.highest, total)
 
     everyone = sorted(containers, key=native_points, reverse=True)
     ordered = sorted(

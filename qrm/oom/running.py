@@ -12,7 +12,7 @@ from pathlib import Path
 
 from qrm.cgroups import CgroupFinder, check_found, is_oom_group, processes
 from qrm.errors import QrmError
-from qrm.oom.order import EXEMPT, HIGHEST, Container
+from qrm.oom.order import EXEMPT, GUARANTEED, HIGHEST, Container
 from qrm.pods import Pod
 
 __all__ = [
@@ -22,7 +22,7 @@ __all__ = [
     "machine_memory",
     "measure_memory",
     "namespace_ids",
-    "native_score_adj",
+    "native_values",
     "running_containers",
     "score_adjs",
     "start_time",
@@ -34,12 +34,14 @@ NATIVE = "user.qrm.oom_score_adj"
 JSON.
 
 It lasts as long as the container, so it survives a restart of the agent. The keys are values, not process IDs, because
-a child inherits the changed value of its parent. A value that is not listed is native.
+a child inherits the changed value of its parent. See `native_values` for a value that is not listed.
 """
 
 
 def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Collection[int] = ()) -> list[Container]:
     """Return the containers of `pods` that have processes, apart from the processes in `dying`.
+
+    Any other cgroup of a pod counts as a container too, unless it has only the node's processes, such as pause.
 
     :raises QrmError: this process sees no processes of other containers
     """
@@ -48,27 +50,28 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     found, hidden = [], 0
     for pod in pods:
         names = {name for name, container in pod.containers.items() if name != container}  # see StartWatcher.complete
-        for name, container in pod.containers.items():
-            path = cgroups.get(container)
-            if path is None:
-                continue
-            listed = processes(path)
-            hidden += not listed
+        paths = {cgroups[container]: name for name, container in pod.containers.items() if container in cgroups}
+        for path in (*paths, *finder.unlisted(pod)):
+            name, listed = paths.get(path), processes(path)
+            hidden += name is not None and not listed
             alive = [pid for pid in listed if pid not in dying]
-            if not alive:
-                continue
             scores = score_adjs(alive)
+            if not (scores if name is None else alive):
+                continue
+            natives = set(native_values(stored_natives(path), scores).values())
+            native = min(natives, default=EXEMPT)
             with contextlib.suppress(FileNotFoundError):  # the container has just ended
                 found.append(
                     Container(
                         name=f"{pod}/{name}" if name in names and len(names) > 1 else str(pod),
                         priority=pod.priority,
-                        native=native_score_adj(path, scores),
+                        native=native,
                         uid=pod.uid,
                         cgroup=path.removeprefix(finder.root),
                         cgroup_id=os.stat(path).st_ino,
                         oom_group=is_oom_group(path),
                         processes=scores,
+                        raised=frozenset(natives - {native}),
                     )
                 )
     if hidden and found and all(os.getpid() in container.processes for container in found):
@@ -78,32 +81,36 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     return found
 
 
-def native_score_adj(cgroup: str, scores: Mapping[int, int]) -> int:
-    """Return `Container.native`, given the present values of the processes in the container's cgroup."""
-    natives = stored_natives(cgroup)
-    return max((natives.get(score, score) for score in scores.values()), default=EXEMPT)
+def native_values(stored: Mapping[int, int], scores: Mapping[int, int]) -> dict[int, int]:
+    """Return {process ID: native value}, given a container's `stored_natives` and {process ID: present value}.
+
+    A value that is not stored is native, unless it is lower than the node has granted: a process of a protected
+    container can choose such a value only because the agent has decreased its own.
+    """
+    granted = min(stored.values(), default=GUARANTEED)
+    return {pid: stored.get(score, max(score, granted)) for pid, score in scores.items()}
 
 
 def score_adjs(pids: Iterable[int]) -> dict[int, int]:
-    """Return the `oom_score_adj` of these processes, without those that have ended or that the kernel never kills."""
+    """Return the `oom_score_adj` of these processes, without those that have ended or are below `GUARANTEED`."""
     found = {}
     for pid in pids:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
             found[pid] = _score_adj(pid)
-    return {pid: value for pid, value in found.items() if value != EXEMPT}
+    return {pid: value for pid, value in found.items() if value >= GUARANTEED}
 
 
 def stored_natives(cgroup: str) -> dict[int, int]:
     """Return the content of the attribute `NATIVE`; nothing if the cgroup has none, or an invalid one."""
     try:
         stored = json.loads(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
-        return {int(value): int(native) for value, native in stored.items() if EXEMPT < native <= HIGHEST}
+        return {int(value): int(native) for value, native in stored.items() if GUARANTEED <= native <= HIGHEST}
     except (OSError, ValueError, TypeError, AttributeError, RecursionError):
         return {}
 
 
 def start_time(pid: int) -> int:
-    """Return when a process started, which tells it from a later one with the same ID; 0 if it has ended."""
+    """Return when a process started, in clock ticks since the boot; 0 if it has ended."""
     fields = _proc(pid, "stat").rpartition(")")[2].split()
     return int(fields[19]) if fields else 0
 
@@ -184,6 +191,9 @@ class ContainerTracker:
         if not self.containers:
             containers = [container for pod in pods for container in pod.containers.values()]
             check_found(containers, self._finder.find(containers))
+
+    def on_entered(self, cgroups: Collection[str]) -> None:
+        """Do nothing: the entry in the map covers every process of a cgroup."""
 
     def on_kills(self, pids: Iterable[int]) -> None:
         """Forget the containers that end with these processes."""

@@ -6,16 +6,16 @@ import json
 import logging
 import os
 import threading
+import time
 from collections.abc import Collection, Iterable, Mapping
-from dataclasses import replace
 
 from qrm.cgroups import CgroupFinder, check_found, processes
 from qrm.errors import QrmError
-from qrm.oom.order import Container, adjustments, process_adjustments
+from qrm.oom.order import GUARANTEED, HIGHEST, Container, adjustments, next_victims, process_adjustments
 from qrm.oom.running import (
     NATIVE,
     is_init,
-    native_score_adj,
+    native_values,
     running_containers,
     score_adjs,
     start_time,
@@ -29,13 +29,16 @@ logger = logging.getLogger(__name__)
 
 _PASSES = 5
 
+_AT_ONCE = 32
+"""How many processes per container are read or changed after a kill or an `exec`. `sync` handles the rest."""
+
 
 class ScoreAdjuster:
     """Makes the kernel kill the pods with the lowest priority first. A `Backend`.
 
-    Call `sync` every few seconds, because new processes may have other values, and `on_kills` at once after a kill:
-    the next priority is raised when the last container of the lowest one is gone. The processes of a container keep
-    their order. They get their native values back when their pod leaves, and at `close`.
+    Call `sync` every few seconds, because new processes may have other values. After a kill, call `on_kills` at once
+    and then `sync`: the next priority is raised when the last container of the lowest one is gone. Processes get their
+    native values back when their pod leaves, and at `close`.
 
     It needs the host's process IDs, and the host's cgroups writable. It also needs CAP_SYS_RESOURCE where the container
     runtime has it, as on every real node: otherwise it can raise the containers that should be killed first, but not
@@ -51,10 +54,13 @@ class ScoreAdjuster:
         """The names of containers whose value the kernel refused to decrease, because CAP_SYS_RESOURCE is missing."""
         self._finder = CgroupFinder(root)
         self._lock = threading.Lock()  # `on_kills` may be called while another method runs
-        self._kills = 0  # the number of calls of `on_kills`, which outdate what `sync` has read
+        self._changes = 0  # how often a container was dropped, which outdates what `sync` has read
         self._values: dict[Container, int] = {}
+        self._victims: set[Container] = set()
+        self._pinned: set[Container] = set()  # victims whose processes have all been written to
+        self._floor = GUARANTEED  # 0 once the kernel has refused a value
         self._starting: dict[str, int] = {}  # the priorities of pods that may start a container, by UID
-        self._dying: dict[int, int] = {}  # killed processes that may still be listed, and when they started
+        self._dying: dict[int, float] = {}  # killed processes that may still be listed, and when, in clock ticks
 
     def sync(self, pods: Collection[Pod]) -> None:
         """Apply the priorities of `pods`, which are all pods on this node. An empty collection changes nothing.
@@ -63,43 +69,81 @@ class ScoreAdjuster:
         """
         if not pods:
             return
+        for _ in range(_PASSES):
+            with self._lock:
+                changes = self._changes
+            found = self._read(pods)  # without the lock: this takes longest, and a kill must not wait for it
+            with self._lock:
+                if changes == self._changes:
+                    self._adopt(pods, found)
+                    return
         with self._lock:
-            kills = self._kills
-        found = self._read(pods)  # without the lock: this takes longest, and a kill must not wait for it
-        with self._lock:
-            self._adopt(pods, found if kills == self._kills else self._read(pods))
+            self._adopt(pods, self._read(pods))
 
     def on_kills(self, pids: Iterable[int]) -> None:
-        """Raise the next priority if the kernel has killed the last processes of the lowest one.
+        """Raise the next victims if the kernel has killed the last process of a container.
+
+        It reads and changes at most 32 processes per container, however many a tenant has started.
 
         :param pids: the processes that the kernel killed since the last call
         :raises QrmError: as `sync`
         """
-        victims = set(pids)
+        killed = set(pids)
         with self._lock:
-            self._kills += 1
-            self._remember_dying(victims)
-            hit = [container for container in self.containers if not victims.isdisjoint(container.processes)]
-            if not hit:  # a process that was started after the last sync
-                lowest = min((container.priority for container in self._values), default=0)
-                hit = [container for container in self._values if container.priority == lowest]
-            self._apply(self._update({container: self._survivors(container, victims) for container in hit}))
+            self._remember_dying(killed)
+            hit = [container for container in self.containers if not container.processes.keys().isdisjoint(killed)]
+            # Without a hit, the process was started after the last sync.
+            ended = {container for container in hit or self._victims if self._ends_with(container, killed)}
+            if not ended:
+                return
+            self._changes += 1
+            self.containers = tuple(container for container in self.containers if container not in ended)
+            before = self._values
+            self._plan(0 if next_victims(self.containers) else self._floor)  # no time to move the other pods down
+            if self._victims:
+                self._values |= {each: before[each] for each in self._values.keys() - self._victims if each in before}
+            self._apply([each for each in self.containers if self._values.get(each) != before.get(each)], hurry=True)
+
+    def on_entered(self, cgroups: Collection[str]) -> None:
+        """Give their container's value to processes that the runtime has added, for `kubectl exec` or a probe.
+
+        :param cgroups: the paths of the containers' cgroups
+        :raises QrmError: as `sync`
+        """
+        with self._lock:
+            for container in self._values:
+                if (path := self._path(container)) not in cgroups:
+                    continue
+                stored = stored_natives(path)
+                values = [value for value, native in stored.items() if native == container.native]
+                if not values:
+                    continue
+                new = sorted(processes(path), key=lambda pid: (pid in container.processes, -pid))[:_AT_ONCE]
+                scores = score_adjs(new)
+                for pid, native in native_values(stored, scores).items():
+                    if native == container.native and scores[pid] not in stored:
+                        _set_score_adj(pid, values[-1])
 
     def remove(self, uid: str) -> None:
         """Give the containers of the pod with this UID their native values back. An unknown UID is not an error."""
         with self._lock:
             leaving = [container for container in self.containers if container.uid == uid]
-            self._apply([*self._update(dict.fromkeys(leaving)), *leaving])
+            if leaving:
+                self._changes += 1
+                self.containers = tuple(container for container in self.containers if container.uid != uid)
+                self._plan_and_apply(leaving)
 
     def close(self) -> None:
         """Give all containers their native values back."""
         with self._lock:
-            containers, self.containers, self._values = self.containers, (), {}
-            self._apply(containers)
+            containers, self.containers = self.containers, ()
+            self._plan_and_apply(containers)
 
     def _read(self, pods: Collection[Pod]) -> tuple[Container, ...]:
-        dying = {pid for pid, start in self._dying.copy().items() if start_time(pid) == start}
-        found = tuple(running_containers(pods, self._finder, dying=dying))
+        for pid, killed in self._dying.copy().items():
+            if not 0 < start_time(pid) <= killed:  # it has ended, and a later process may have its ID
+                del self._dying[pid]
+        found = tuple(running_containers(pods, self._finder, dying=self._dying.copy()))
         if not found:
             containers = [container for pod in pods for container in pod.containers.values()]
             check_found(containers, self._finder.find(containers))
@@ -107,13 +151,12 @@ class ScoreAdjuster:
 
     def _adopt(self, pods: Collection[Pod], found: tuple[Container, ...]) -> None:
         refused, self.refused = self.refused, set()
-        self._dying = {pid: start for pid, start in self._dying.items() if start_time(pid) == start}
         before, self.containers = self.containers, found
         self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
-        self._values = adjustments(self.containers, starting=self._starting.values())
         present = {container.cgroup for container in self.containers}
         left = [container for container in before if container.cgroup not in present]
-        self._apply([*self.containers, *left], just_read=frozenset(self.containers))
+        # A new container is read again: the runtime may have set its value meanwhile, such as that of pause.
+        self._plan_and_apply(left, just_read=set(found).intersection(before))
         if self.refused and not refused:
             logger.warning(
                 "cannot protect %d containers, such as %s: the kernel refused to decrease their oom_score_adj; "
@@ -122,46 +165,60 @@ class ScoreAdjuster:
                 min(self.refused),
             )
 
-    def _update(self, changes: Mapping[Container, Container | None]) -> list[Container]:
-        """Replace these containers, or drop them for None. Returns those whose values change as a result."""
-        if not changes:
-            return []
-        before = self._values
-        self.containers = tuple(filter(None, (changes.get(container, container) for container in self.containers)))
-        self._values = adjustments(self.containers, starting=self._starting.values())
-        return [container for container in self.containers if self._values.get(container) != before.get(container)]
+    def _plan(self, floor: int) -> None:
+        self._values = adjustments(self.containers, starting=self._starting.values(), floor=floor)
+        self._victims = next_victims(self.containers)
+        self._pinned &= self._victims
 
-    def _survivors(self, container: Container, victims: Collection[int]) -> Container | None:
-        """Return the container as it is without `victims`; None if it ends with them."""
-        path = self._path(container)
-        scores = score_adjs(processes(path))
-        killed = [pid for pid in victims if pid in scores or pid in container.processes]
-        if any(container.oom_group or is_init(pid, scores) for pid in killed):
-            self._remember_dying(scores)  # the kernel kills them too
-        left = self._without_dying(scores)
-        return replace(container, native=native_score_adj(path, left), processes=left) if left else None
+    def _plan_and_apply(self, left: Iterable[Container], *, just_read: Collection[Container] = ()) -> None:
+        """Give all containers their values, and those in `left` their native ones."""
+        self._plan(self._floor)
+        try:
+            self._apply([*self.containers, *left], just_read=just_read)
+        finally:
+            if self.refused and self._floor < 0:  # the victims must not count on room that the others cannot make
+                self._floor, self.refused = 0, set()
+                self._plan_and_apply(())
 
-    def _without_dying(self, scores: Mapping[int, int]) -> dict[int, int]:
-        return {pid: score for pid, score in scores.items() if pid not in self._dying}
+    def _ends_with(self, container: Container, killed: Collection[int]) -> bool:
+        """Return whether a container has no process left once these have ended."""
+        listed = processes(self._path(container))
+        own = {*listed, *container.processes}.intersection(killed)
+        if own and (container.oom_group or any(is_init(pid, listed[:_AT_ONCE]) for pid in own)):
+            self._remember_dying(listed)  # the kernel kills them too
+        left = [pid for pid in listed if pid not in self._dying]
+        return len(left) <= _AT_ONCE and not any(score_adjs([pid]) for pid in left)
 
     def _remember_dying(self, pids: Iterable[int]) -> None:
-        self._dying |= {pid: start for pid in pids if (start := start_time(pid))}
+        now = time.clock_gettime(time.CLOCK_BOOTTIME)  # type: ignore[attr-defined,unused-ignore]  # Linux only
+        self._dying |= dict.fromkeys(pids, now * os.sysconf("SC_CLK_TCK"))
 
     def _path(self, container: Container) -> str:
         return self._finder.root + container.cgroup
 
-    def _apply(self, containers: Iterable[Container], *, just_read: Collection[Container] = ()) -> None:
-        """Write the values that differ, the next victims first. A failure does not keep the others from theirs."""
+    def _apply(
+        self, containers: Iterable[Container], *, just_read: Collection[Container] = (), hurry: bool = False
+    ) -> None:
+        """Write the values that differ, the next victims first. A failure does not keep the others from theirs.
+
+        :param hurry: change only `_AT_ONCE` processes per container, those with the highest values
+        """
         problems: list[Exception] = []
         for container in sorted(
             containers, key=lambda container: self._values.get(container, container.native), reverse=True
         ):
-            path, value = self._path(container), self._values.get(container)
-            if value is None and not stored_natives(path):
+            path = self._path(container)
+            if container not in self._values and not stored_natives(path):
                 continue  # nothing to undo
             try:
-                scores = container.processes if container in just_read else score_adjs(processes(path))
-                self._write(container, value, scores)
+                if container in just_read:
+                    self._write(container, container.processes, partly=False)
+                    continue
+                pids = processes(path)
+                partly = hurry and len(pids) > _AT_ONCE
+                if partly:
+                    pids = sorted(pids, key=lambda pid: -container.processes.get(pid, GUARANTEED))[:_AT_ONCE]
+                self._write(container, score_adjs(pids), partly=partly)
             except FileNotFoundError:  # the container has ended
                 continue
             except (QrmError, OSError) as error:
@@ -169,47 +226,71 @@ class ScoreAdjuster:
         if problems:
             raise problems[0]
 
-    def _write(self, container: Container, value: int | None, scores: Mapping[int, int]) -> None:
-        """Give a container this value, or its native values for None.
+    def _write(self, container: Container, scores: Mapping[int, int], *, partly: bool) -> None:
+        """Give a container its planned value, or its native values if it has none.
 
         :param scores: its processes and their present values
+        :param partly: `scores` has only some of them
         """
-        path = self._path(container)
-        stored = stored_natives(path)
-        natives = {pid: stored.get(score, score) for pid, score in scores.items()}
-        if value is not None:
-            if _rewrite(path, process_adjustments(self._without_dying(natives).values(), value), natives, scores):
+        path, victim = self._path(container), container in self._victims
+        natives = native_values(stored_natives(path), scores)
+        if (value := self._values.get(container)) is not None:
+            ceiling = 0 if self._floor < 0 and not victim else HIGHEST
+            chosen = (native for pid, native in natives.items() if native > container.native and pid not in self._dying)
+            values = process_adjustments({container.native, *chosen}, value, ceiling)
+            # A process can return to the value of the last privileged write. So a victim that has raised itself to the
+            # planned value is written to as well, once.
+            pin = victim and container not in self._pinned
+            if _rewrite(path, values, natives, scores, pin=pin, partly=partly):
+                if victim and not partly:
+                    self._pinned.add(container)
+                if not victim and max(values.values()) > 0:
+                    self.refused.add(container.name)
                 return
             self.refused.add(container.name)
-            scores = score_adjs(processes(path))  # the values of an earlier priority must not stay
-        if not _rewrite(path, {}, natives, scores):
+            scores = score_adjs(scores if partly else processes(path))  # those of an earlier priority must not stay
+        if not _rewrite(path, {}, natives, scores, pin=False, partly=partly):
             self.refused.add(container.name)
 
 
-def _rewrite(cgroup: str, values: Mapping[int, int], natives: Mapping[int, int], scores: Mapping[int, int]) -> bool:
+def _rewrite(
+    cgroup: str,
+    values: Mapping[int, int],
+    natives: Mapping[int, int],
+    scores: Mapping[int, int],
+    *,
+    pin: bool,
+    partly: bool,
+) -> bool:
     """Change the processes of a cgroup, including those that start at the same time. Returns False if one is refused.
 
     :param values: {native value: new value}; a process with another native value gets that
     :param natives: {process ID: native value}, as far as they are known
     :param scores: {process ID: present value}
+    :param pin: also write to processes that already have their value
+    :param partly: change only the processes in `scores`
     """
     stored = stored_natives(cgroup)
-    undo = {value: native for native, value in values.items() if value != native}
+    undo = {value: native for native, value in sorted(values.items(), reverse=True)}  # if two collide, the lower one
+    if all(value == native for native, value in values.items()):
+        undo = {}
     both, done = stored | undo, set[int]()
     for _ in range(_PASSES):
         wrong = []
         for pid, score in scores.items():
             native = natives.get(pid, both.get(score, score))
-            if (value := values.get(native, native)) != score:
+            if (value := values.get(native, native)) != score or pin:
                 wrong.append((value, pid))
+        if stored != both and (wrong or partly):  # first, in case this process is killed halfway
+            _store_natives(cgroup, stored := both)
+        if not all(_set_score_adj(pid, value) for value, pid in sorted(wrong)):  # the lowest is refused first
+            return False
+        if partly:
+            break
         if not wrong:
             if stored != undo:
                 _store_natives(cgroup, undo)
             break
-        if stored != both:  # first, in case this process is killed halfway
-            _store_natives(cgroup, stored := both)
-        if not all(_set_score_adj(pid, value) for value, pid in sorted(wrong)):  # the lowest is refused first
-            return False
         done.update(scores)
         scores = score_adjs(pid for pid in processes(cgroup) if pid not in done)
     return True

@@ -2,6 +2,9 @@
 
 inotify reports that the runtime has created a cgroup inside that of a pod. The watcher then checks this cgroup every
 10 ms until it has the container's first process, which the runtime still has to set up before it starts the program.
+
+inotify also reports that the runtime has added a process to a running container, for `kubectl exec` or a probe. It sets
+the `oom_score_adj` of that process a moment later, so `entered` names the container several times.
 """
 
 from __future__ import annotations
@@ -10,13 +13,14 @@ import contextlib
 import ctypes
 import errno
 import os
-import re
 import select
+import struct
 import time
 from collections.abc import Iterable
 from dataclasses import replace
 
-from qrm.cgroups import children, container_cgroups, processes
+from qrm.cgroups import children, container_cgroups, pod_uid, processes
+from qrm.oom.order import EXEMPT, GUARANTEED
 from qrm.oom.running import namespace_ids, score_adjs
 from qrm.pods import Pod
 
@@ -26,18 +30,18 @@ _POLL_SECONDS = 0.01
 _PATIENCE_SECONDS = 30.0
 """A container that has not started after this time is left to the status of its pod."""
 
-_SANDBOX = -998
-"""The `oom_score_adj` of a pod's pause container. The kubelet gives higher values to all others."""
+_REPEATS = (0.0, 0.01, 0.02, 0.04, 0.08, 0.16, 0.32, 0.64, 1.28)
+"""How many seconds after a process has entered a container it is reported."""
 
-_POD = re.compile(r"pod(?P<uid>[0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12})")  # systemd needs underscores
-_IN_CREATE, _IN_DELETE = 0x100, 0x200
+_IN_MODIFY, _IN_CREATE, _IN_DELETE = 0x2, 0x100, 0x200
+_EVENT = struct.Struct("iIII")  # watch, mask, cookie, and the length of the name that follows
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class StartWatcher:
     """A `qrm.agent.StartSource`. One thread may call `wait`, while others call `complete`.
 
-    It misses static pods, whose cgroups have another UID, and pods with `hostPID`.
+    It misses the start of static pods, whose cgroups have another UID, and pods with `hostPID`.
 
     :param root: where the hierarchy of the memory controller is mounted
     :raises OSError: inotify is not available, or `fs.inotify.max_user_instances` is reached
@@ -49,6 +53,8 @@ class StartWatcher:
         self._poll = select.poll()
         self._poll.register(self._fd, select.POLLIN)
         self._watches: set[int] = set()
+        self._members: dict[int, str] = {}  # {watch of a cgroup.procs: path of the container}
+        self._due: dict[str, list[float]] = {}  # {path of a container: when `entered` names it}
         self._outdated = True
         self._cgroups: dict[str, str] = {}  # {container ID: path}
         self._starting: dict[str, float] = {}  # {container ID: when to give up}
@@ -59,8 +65,11 @@ class StartWatcher:
 
         :raises OSError: a cgroup cannot be read or watched; the next call tries again
         """
-        if self._outdated or self._poll.poll(1000 * (min(timeout, _POLL_SECONDS) if self._starting else timeout)):
-            self._outdated = True
+        if self._starting or self._due:
+            timeout = min(timeout, _POLL_SECONDS)
+        if self._poll.poll(0 if self._outdated else 1000 * timeout):
+            self._read_events()
+        if self._outdated:
             self._scan()
             self._outdated = False
         started = {container: uid for container, uid in self._started.items() if container in self._cgroups}
@@ -69,10 +78,19 @@ class StartWatcher:
             score = _initial_score_adj(path)
             if score is not None or time.monotonic() > deadline:
                 del self._starting[container]
-            if score is not None and score > _SANDBOX and (pod := _POD.search(path)):
-                started[container] = pod["uid"].replace("_", "-")
+            if score is not None and score >= GUARANTEED:  # not the pause container
+                started[container] = pod_uid(os.path.dirname(path))
+                self._watch_members(path)  # the runtime may have created a cgroup inside by now
         before, self._started = self._started, started
         return started != before
+
+    def entered(self) -> set[str]:
+        """Return the cgroups of the containers that a process has entered lately. Call it after each `wait`."""
+        now = time.monotonic()
+        due = {path for path, times in self._due.items() if times[0] <= now}
+        later = {path: [each for each in times if each > now] for path, times in self._due.items()}
+        self._due = {path: times for path, times in later.items() if times}
+        return due
 
     def complete(self, pods: Iterable[Pod]) -> list[Pod]:
         """Return the pods with the containers that their status does not name yet. The ID serves as their name."""
@@ -91,11 +109,27 @@ class StartWatcher:
             os.close(self._fd)
         self._fd = -1
 
+    def _read_events(self) -> None:
+        events, offset, now = os.read(self._fd, 1 << 16), 0, time.monotonic()
+        while offset < len(events):
+            watch, mask, _, length = _EVENT.unpack_from(events, offset)
+            offset += _EVENT.size + length
+            if mask == _IN_MODIFY and watch in self._members:
+                path = self._members[watch]
+                first = now + _POLL_SECONDS if path in self._due else now  # however often a process enters
+                self._due[path] = sorted([*self._due.get(path, ())[:1], *(first + delay for delay in _REPEATS)])
+            else:
+                self._outdated = True
+
+    def _watch_members(self, container: str) -> None:
+        """Watch the list of processes of a container, and that of the cgroup which crun or systemd creates inside."""
+        for path in (container, f"{container}/container", f"{container}/init.scope"):
+            with contextlib.suppress(FileNotFoundError):
+                watch = _libc.inotify_add_watch(self._fd, os.fsencode(f"{path}/cgroup.procs"), _IN_MODIFY)
+                self._members[_checked(watch, path)] = container
+
     def _scan(self) -> None:
         """Find the containers, and watch the cgroups above them. Events are only a hint, so lost ones do no harm."""
-        with contextlib.suppress(BlockingIOError):
-            while os.read(self._fd, 1 << 16):
-                pass
         watches, found, stack = set(), dict[str, str](), [self._root]
         while stack:
             path = stack.pop()
@@ -104,12 +138,17 @@ class StartWatcher:
                     _checked(_libc.inotify_add_watch(self._fd, os.fsencode(path), _IN_CREATE | _IN_DELETE), path)
                 )
             below = children(path)
-            if _POD.search(path):
+            if pod_uid(path):
                 found |= container_cgroups(below)
             else:  # the kubelet's cgroup is at the top, or one level down if it has a `cgroupRoot`
                 stack += [child for child in below if path == self._root or "kubepods" in child[len(self._root) :]]
-        for watch in self._watches - watches:  # only recent kernels drop the watch of a removed cgroup
+        paths = set(found.values())
+        for path in paths.difference(self._members.values()):
+            self._watch_members(path)
+        gone = {watch for watch, path in self._members.items() if path not in paths}
+        for watch in gone | (self._watches - watches):  # only recent kernels drop the watch of a removed cgroup
             _libc.inotify_rm_watch(self._fd, watch)
+            self._members.pop(watch, None)
         new = dict.fromkeys(found.keys() - self._cgroups.keys(), time.monotonic() + _PATIENCE_SECONDS)
         self._starting = {container: end for container, end in self._starting.items() if container in found} | new
         self._watches, self._cgroups = watches, found
@@ -121,7 +160,8 @@ def _initial_score_adj(cgroup: str) -> int | None:
     The runtime's helper enters the cgroup with the runtime's own value. It sets that of the container before it creates
     a process in the container's PID namespace.
     """
-    return max(score_adjs(pid for pid in processes(cgroup) if len(namespace_ids(pid)) > 1).values(), default=None)
+    inside = next((pid for pid in processes(cgroup) if len(namespace_ids(pid)) > 1), None)
+    return None if inside is None else score_adjs([inside]).get(inside, EXEMPT)
 
 
 def _checked(result: int, path: str) -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Collection, ItemsView, Mapping
+from dataclasses import replace
 from typing import Protocol
 
 from qrm.cgroups import check_found
@@ -44,6 +45,9 @@ class Cgroups(Protocol):
     def find(self, containers: Collection[str]) -> Mapping[str, int]:
         """Return {container ID: cgroup ID} for `containers`, which are all on this node, as far as they exist."""
 
+    def unlisted(self, pod: Pod) -> Collection[int]:
+        """Return the IDs of a pod's other cgroups, in which a sandboxed runtime keeps its processes."""
+
     def of_pod(self, uid: str) -> PodCgroups:
         """Return the cgroups of a pod, and all others."""
 
@@ -72,12 +76,16 @@ class Syncer:
         """
         if pods:
             self._removed &= {pod.uid for pod in pods}
-            pods = [pod for pod in pods if pod.uid not in self._removed]
+        pods = [pod for pod in pods if pod.uid not in self._removed]
         if not pods:
             return
         priorities = self._maps.current()
         containers = [container for pod in pods for container in pod.containers.values()]
-        found = self._cgroups.find(containers)
+        found = dict(self._cgroups.find(containers))
+        for index, pod in enumerate(pods):
+            if others := {f"cgroup {number}": number for number in self._cgroups.unlisted(pod)}:
+                found |= others
+                pods[index] = replace(pod, containers={**pod.containers, **{name: name for name in others}})
         check_found(containers, found)
         self._pods, self._ids = pods, found
         wanted = desired_entries(pods, found.get)

@@ -64,7 +64,8 @@ def _victim(kill: Kill, containers: Collection[Container]) -> Container | None:
     by_cgroup_id = (
         container for container in containers if kill.cgroup_id is not None and kill.cgroup_id == container.cgroup_id
     )
-    by_cgroup = (container for container in containers if kill.cgroup and _is_below(kill.cgroup, container.cgroup))
+    above = (container for container in containers if kill.cgroup and _is_below(kill.cgroup, container.cgroup))
+    by_cgroup = sorted(above, key=lambda container: -len(container.cgroup))  # the pod's own cgroup may be among them
     by_process = (container for container in containers if kill.pid in container.processes)
     return next(chain(by_cgroup_id, by_cgroup, by_process), None)
 

@@ -71,6 +71,9 @@ class Recording:
     def on_kills(self, pids: Iterable[int]) -> None:
         self._note("killed", list(pids))
 
+    def on_entered(self, cgroups: Collection[str]) -> None:
+        self._note("entered", list(cgroups))
+
     def remove(self, uid: str) -> None:
         self._note("remove", uid)
 
@@ -102,6 +105,7 @@ class Starts:
     def __init__(self) -> None:
         self.waiting: queue.Queue[str] = queue.Queue(maxsize=1)
         self.started: dict[str, str] = {}
+        self.joined: list[str] = []
 
     def wait(self, timeout: float) -> bool:
         try:
@@ -109,6 +113,9 @@ class Starts:
         except queue.Empty:
             return False
         return True
+
+    def entered(self) -> list[str]:
+        return [self.joined.pop()] if self.joined else []
 
     def complete(self, pods: Iterable[Pod]) -> list[Pod]:
         return [replace(pod, containers={**pod.containers, **self.started}) for pod in pods]
@@ -250,6 +257,21 @@ def test_a_new_container_reaches_all_backends_before_any_time_passes(setup: Setu
     setup.starts.waiting.put("b" * 64)
     both = replace(WEB, containers={**WEB.containers, "new": "b" * 64})
     assert setup.first.next() == setup.second.next() == ("sync", [both])
+
+
+def test_a_process_that_enters_a_container_reaches_the_tracker(setup: Setup) -> None:
+    setup.agent.start()
+    assert setup.second.next()[0] == "sync"
+    setup.starts.joined.append("/pod/web")
+    assert setup.second.next() == ("entered", ["/pod/web"])
+
+
+def test_a_kill_that_ends_a_container_is_followed_by_a_synchronization(setup: Setup) -> None:
+    setup.second.on_kills = lambda pids: setattr(setup.second, "containers", [])  # type: ignore[method-assign]
+    setup.agent.start()
+    assert setup.second.next()[0] == "sync"
+    setup.kills.waiting.put([Kill(7)])
+    assert setup.second.next()[0] == "sync"
 
 
 def test_process_ids_of_another_namespace_are_not_taken_for_local_ones(setup: Setup) -> None:

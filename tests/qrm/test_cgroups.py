@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from qrm import QrmError
+from qrm import Pod, QrmError
 from qrm.cgroups import CgroupFinder, container_cgroups, hierarchies, processes, walk
 
 UID = "0f5e7a2c-4b1d-4c3e-9a8f-1b2c3d4e5f60"
@@ -82,6 +82,22 @@ def test_only_new_containers_make_the_finder_walk(tmp_path: Path, monkeypatch: p
     assert finder.find([container(1), container(2)]) == {container(1): first, container(2): second}
     monkeypatch.setattr("qrm.cgroups.walk", lambda _: pytest.fail("walked without a reason"))
     assert finder.find([container(2)]) == {container(2): second}
+
+
+@pytest.mark.parametrize("layout", [layout for layout in LAYOUTS.values() if ".slice:" not in layout])
+def test_the_other_cgroups_of_a_pod_are_found_in_every_layout(layout: str, tmp_path: Path) -> None:
+    listed, sandbox = (make(tmp_path / layout.format(container(number))) for number in (1, 2))
+    make(Path(listed).with_name(f"crio-conmon-{container(1)}.scope"))
+    finder = CgroupFinder(str(tmp_path))
+    finder.find([container(1)])
+    assert finder.unlisted(Pod("shop", "web", UID, {}, {"main": container(1)})) == [os.path.dirname(listed), sandbox]
+
+
+def test_a_container_cannot_imitate_the_cgroup_of_another_pod(tmp_path: Path) -> None:
+    make(tmp_path / f"kubepods/pod{HASH}/{container(1)}/pod{UID}/sandbox")
+    finder = CgroupFinder(str(tmp_path))
+    finder.find([container(1)])
+    assert finder.unlisted(Pod("shop", "web", UID)) == []
 
 
 def test_a_cgroup_that_cannot_be_read_is_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,8 +9,11 @@ from typing import Any
 
 import pytest
 
-from qrm.oom import cgroup_ids
+from qrm import Pod
+from qrm.oom import cgroup_ids, running
 from qrm.oom.cgroup_ids import CgroupIds
+from qrm.oom.syncer import Syncer
+from tests.qrm.bpf.test_syncer import MemoryMap, OneMap
 
 UID = "0a1b2c3d-0000-4000-8000-00000000000a"
 FIRST, SECOND = "a" * 64, "b" * 64
@@ -91,3 +94,16 @@ def test_all_cgroups_are_known_only_from_the_root_of_the_hierarchy(root: Path) -
     whole = CgroupIds(str(root.parent)).of_pod(UID).all
     if os.stat(root.parent).st_ino == 1:  # not in a cgroup namespace
         assert container in whole
+
+
+@pytest.mark.parametrize(("score_adj", "has_entry"), [(900, True), (-998, False)], ids=["sandbox", "pause"])
+def test_a_cgroup_that_the_status_does_not_list_has_an_entry_unless_it_is_that_of_pause(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, score_adj: int, has_entry: bool
+) -> None:
+    listed, other = make(tmp_path, f"kubepods/pod{UID}/{FIRST}", f"kubepods/pod{UID}/{SECOND}")
+    (tmp_path / f"kubepods/pod{UID}/{SECOND}/cgroup.procs").write_text("7\n")
+    monkeypatch.setattr(running, "_score_adj", lambda _: score_adj)
+    monkeypatch.setattr(cgroup_ids._libc, "name_to_handle_at", lambda *_: -1)
+    priorities = MemoryMap()
+    Syncer(OneMap(priorities), CgroupIds(str(tmp_path))).sync([Pod("shop", "web", UID, {}, {"main": FIRST})])
+    assert priorities.content.keys() == ({listed, other} if has_entry else {listed})

@@ -72,6 +72,9 @@ class Node:
     def find(self, containers: Collection[str]) -> dict[str, int]:
         return {name: self._all()[name] for name in containers if name in self._all()} if self.visible else {}
 
+    def unlisted(self, pod: Pod) -> list[int]:
+        return []
+
     def of_pod(self, uid: str) -> PodCgroups:
         return PodCgroups(frozenset(self.running.get(uid, {}).values()), frozenset([1, *self._all().values()]))
 

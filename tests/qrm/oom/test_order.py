@@ -2,11 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from qrm.oom.order import EXEMPT, Container, adjustments, kubelet_score_adj, points, process_adjustments
+from qrm.oom.order import (
+    EXEMPT,
+    GUARANTEED,
+    Container,
+    adjustments,
+    kubelet_score_adj,
+    next_victims,
+    points,
+    process_adjustments,
+)
 from qrm.qos import IGNORED, LAST
 
 GIB = 1 << 30
@@ -130,24 +141,78 @@ def test_the_next_victim_always_has_the_lowest_priority(pods: list[tuple[int, in
         assert killed.priority == min(container.priority for container in values)
 
 
+@st.composite
+def nodes(draw: st.DrawFn) -> list[Container]:
+    """Pods as the kubelet starts them, with at least two priorities, whose processes have chosen any higher values."""
+    containers = []
+    for uid, priority in enumerate([0, 50, *draw(st.lists(st.sampled_from([0, 50, 150]), max_size=2))]):
+        natives = st.just(GUARANTEED) if draw(st.booleans()) else st.integers(3, 1000)
+        for name, native in enumerate(draw(st.lists(natives, min_size=1, max_size=2))):
+            raised = draw(st.frozensets(st.integers(native, 1000), max_size=5)) - {native}
+            containers.append(Container(f"{uid}/{name}", priority, native, uid=str(uid), raised=raised))
+    return containers
+
+
+def process_values(containers: list[Container]) -> dict[Container, dict[int, int]]:
+    victims = next_victims(containers)
+    return {
+        each: process_adjustments({each.native, *each.raised}, value, 1000 if each in victims else 0)
+        for each, value in adjustments(containers).items()
+    }
+
+
+@settings(max_examples=40)
+@given(nodes())
+def test_whatever_tenants_choose_one_victim_has_all_its_processes_above_all_other_pods(node: list[Container]) -> None:
+    values, victims = process_values(node), next_victims(node)
+    protected = max(max(values[each].values()) for each in node if each not in victims)
+    assert max(min(values[each].values()) for each in victims) - protected >= 997
+    assert all(GUARANTEED <= value <= 1000 for each in node for value in values[each].values())
+
+
+@settings(max_examples=40)
+@given(nodes(), st.sampled_from([GUARANTEED, 0]))
+def test_the_victims_and_the_containers_of_each_pod_keep_their_distances(node: list[Container], floor: int) -> None:
+    values, victims = adjustments(node, floor=floor), next_victims(node)
+    for group in (victims, *([each for each in node if each.uid == one.uid] for one in node)):
+        assert len({values[each] - each.native for each in group}) == 1
+    assert all(values[each] >= min(each.native, floor) for each in node)
+
+
+@settings(max_examples=40)
+@given(nodes())
+def test_the_processes_of_a_protected_pod_keep_their_distances_up_to_997(node: list[Container]) -> None:
+    node = [replace(each, raised=frozenset()) if each.native == GUARANTEED else each for each in node]
+    values = process_values(node)
+    for each in set(node) - next_victims(node):
+        assert len({value - native for native, value in values[each].items()}) == 1
+
+
+@pytest.mark.parametrize(
+    ("protected", "floor", "expected"),
+    [
+        pytest.param([900], GUARANTEED, [100, -900], id="room"),
+        pytest.param([200, 900], GUARANTEED, [703, -997, -297], id="the other pod needs its own"),
+        pytest.param([900], 0, [1000, 0], id="without CAP_SYS_RESOURCE"),
+    ],
+)
+def test_the_other_pods_make_room_for_the_values_that_a_victim_has_chosen(
+    protected: list[int], floor: int, expected: list[int]
+) -> None:
+    node = [Container("low", 0, 50, raised=frozenset([950])), *(Container("high", 50, each) for each in protected)]
+    values = adjustments(node, floor=floor)
+    assert [values[each] for each in node] == expected
+
+
 @pytest.mark.parametrize(
     ("natives", "value", "expected"),
     [
         pytest.param([900, 900], 0, [0, 0], id="equal values stay equal"),
-        pytest.param([-997, 0], 1000, [3, 1000], id="raised"),
-        pytest.param([900, 1000], 0, [-100, 0], id="protected"),
-        pytest.param([-997, 0, 500, 1000], 0, [-997, -996, -500, 0], id="too far apart"),
-        pytest.param([-999, 900], 0, [-999, 0], id="already below a Guaranteed pod"),
+        pytest.param([-997, 0], 3, [3, 1000], id="room"),
+        pytest.param([0, 1000], 1000, [999, 1000], id="no room"),
+        pytest.param([0, 1, 2, 3, 4], 1000, [997, 997, 998, 999, 1000], id="many values"),
     ],
 )
-def test_processes_keep_their_distance_from_the_highest(natives: list[int], value: int, expected: list[int]) -> None:
+def test_processes_keep_their_distance_from_the_lowest(natives: list[int], value: int, expected: list[int]) -> None:
     values = process_adjustments(natives, value)
     assert [values[native] for native in natives] == expected
-
-
-@given(st.sets(st.integers(-999, 1000), min_size=1), st.integers(0, 1000))
-def test_the_processes_of_a_container_keep_their_order(natives: set[int], value: int) -> None:
-    values = [new for _, new in sorted(process_adjustments(natives, value).items())]
-    assert values == sorted(set(values))
-    assert values[-1] == value
-    assert values[0] >= min(*natives, -997)

@@ -6,7 +6,8 @@ import contextlib
 import os
 import signal
 import subprocess
-from collections.abc import Iterator
+import uuid
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,7 @@ from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 from qrm.oom import running, score_adj
 from qrm.oom.order import EXEMPT, Container
 from qrm.oom.running import ContainerTracker, stored_natives
-from qrm.oom.score_adj import ScoreAdjuster
+from qrm.oom.score_adj import ScoreAdjuster, _set_score_adj
 from qrm.qos import IGNORED
 
 CAP_SYS_RESOURCE = 24
@@ -30,6 +31,7 @@ class Node:
     def __init__(self, root: str) -> None:
         self.root = root
         self.started: list[subprocess.Popen[bytes]] = []
+        self.written: dict[int, int] = {}  # see `privileged`
 
     def pod(self, name: str, priority: int, *native: int) -> Pod:
         """A pod with one container, which has a process for each value in `native`."""
@@ -52,7 +54,7 @@ class Node:
     def values(self, *pods: Pod) -> list[int]:
         """The `oom_score_adj` of every process of these pods."""
         pids = [pid for pod in pods for pid in processes(self.cgroup(pod))]
-        return [int(Path(f"/proc/{pid}/oom_score_adj").read_text()) for pid in pids]
+        return [self.written.get(pid, int(Path(f"/proc/{pid}/oom_score_adj").read_text())) for pid in pids]
 
     def kill(self, pid: int) -> None:
         """Kill a process as the kernel does, and wait until it is gone."""
@@ -66,7 +68,9 @@ def set_value(pid: int, value: int) -> None:
 
 
 @pytest.fixture
-def node() -> Iterator[Node]:
+def node(monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
+    """A node on which the agent cannot write negative values, whether or not the tests have CAP_SYS_RESOURCE."""
+    monkeypatch.setattr(score_adj, "_set_score_adj", lambda pid, value: value >= 0 and _set_score_adj(pid, value))
     try:
         sandbox = Sandbox(64 * MIB)
     except QrmError as error:
@@ -76,6 +80,15 @@ def node() -> Iterator[Node]:
         stack.callback(lambda: [process.wait() for process in node.started])
         stack.callback(lambda: [process.kill() for process in node.started])
         yield node
+
+
+@pytest.fixture
+def privileged(node: Node, monkeypatch: pytest.MonkeyPatch) -> Node:
+    """A node on which the agent can write any value. They go to `written`, because the tests may lack the right."""
+    read = running._score_adj
+    monkeypatch.setattr(running, "_score_adj", lambda pid: node.written[pid] if pid in node.written else read(pid))
+    monkeypatch.setattr(score_adj, "_set_score_adj", lambda pid, value: node.written.update({pid: value}) or True)
+    return node
 
 
 def test_the_lowest_priority_is_raised_and_all_others_are_protected(node: Node) -> None:
@@ -158,7 +171,7 @@ def test_a_kill_does_not_wait_while_sync_reads_and_is_not_undone_by_it(
     adjuster.sync(pods)
 
     def read_then_kill(*args: Any, **kwargs: Any) -> list[Container]:
-        monkeypatch.undo()
+        monkeypatch.setattr(score_adj, "running_containers", running.running_containers)
         found = running.running_containers(*args, **kwargs)
         adjuster.on_kills(processes(node.cgroup(low)))
         return found
@@ -194,7 +207,7 @@ def test_a_new_process_with_the_id_of_a_victim_counts(node: Node, monkeypatch: p
     adjuster.sync(pods)
     adjuster.on_kills(processes(node.cgroup(pods[0])))
     assert [container.name for container in adjuster.containers] == ["default/high"]
-    monkeypatch.setattr(score_adj, "start_time", lambda _: 1)
+    monkeypatch.setattr(score_adj, "start_time", lambda _: 1 << 60)
     adjuster.sync(pods)
     assert [container.name for container in adjuster.containers] == ["default/low", "default/high"]
 
@@ -298,8 +311,8 @@ def test_the_kernel_refuses_a_value_below_the_lowest_one_without_the_capability(
     if int(capabilities, 16) >> CAP_SYS_RESOURCE & 1:
         pytest.skip("this process has CAP_SYS_RESOURCE")
     pid = node.start(node.pod("a", 0).containers["main"])
-    assert not score_adj._set_score_adj(pid, -10)
-    assert score_adj._set_score_adj(pid, 10)
+    assert not _set_score_adj(pid, -10)
+    assert _set_score_adj(pid, 10)
 
 
 def test_processes_that_the_kernel_never_kills_are_left_alone(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -382,7 +395,8 @@ def test_a_container_that_cannot_be_restored_does_not_harm_the_others(
     assert node.values(low, middle, high) == [300, 500, 700]
 
 
-def test_processes_keep_their_differences_across_restarts_and_get_them_back(node: Node) -> None:
+def test_processes_keep_their_differences_across_restarts_and_get_them_back(privileged: Node) -> None:
+    node = privileged
     low, high = node.pod("low", -50, 100, 400), node.pod("high", 150, 0)
     ScoreAdjuster(node.root).sync([low, high])  # and is killed
     assert node.values(low) == [700, 1000]
@@ -395,34 +409,129 @@ def test_processes_keep_their_differences_across_restarts_and_get_them_back(node
     assert node.values(low) == [100, 400, 100, 100]
 
 
-def test_a_value_that_a_process_chooses_later_becomes_its_native_one(node: Node) -> None:
-    low, high = node.pod("low", -50, 100, 100), node.pod("high", 150, 0)
+def test_a_value_that_a_process_chooses_later_becomes_its_native_one(privileged: Node) -> None:
+    node = privileged
+    low, high = node.pod("low", -50, 0), node.pod("high", 150, 100, 100)
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, high])
-    set_value(processes(node.cgroup(low))[1], 400)
+    node.written[processes(node.cgroup(high))[1]] = 400
     for _ in range(2):
         adjuster.sync([low, high])
-        assert node.values(low) == [700, 1000]
+        assert node.values(high) == [-300, 0]
     adjuster.close()
-    assert node.values(low) == [100, 400]
+    assert node.values(high) == [100, 400]
 
 
-def test_after_the_kill_of_a_worker_its_supervisor_is_next(node: Node) -> None:
-    low, high = node.pod("low", -50, 0, 900), node.pod("high", 150, 0)
+def test_a_protected_process_cannot_claim_a_lower_native_value_than_it_was_granted(node: Node) -> None:
+    low, high = node.pod("low", -50, 0), node.pod("high", 150, 900)
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, high])
-    supervisor, worker = processes(node.cgroup(low))
-    adjuster.on_kills([worker])
-    assert running.score_adjs([supervisor]) == {supervisor: 1000}
+    set_value(*processes(node.cgroup(high)), 1)
+    adjuster.sync([low, high])
+    adjuster.close()
+    assert node.values(high) == [900]
 
 
-def test_a_protected_container_is_not_flattened_with_or_without_cap_sys_resource(node: Node) -> None:
-    low, high = node.pod("low", -50, 0), node.pod("high", 150, 0, 900)
+@pytest.mark.parametrize(("kind", "expected"), [("node", [999, 1000, 1000, 0]), ("privileged", [100, 1000, 100, -900])])
+def test_a_decoy_does_not_keep_its_container_or_an_equal_one_from_being_next(
+    request: pytest.FixtureRequest, kind: str, expected: list[int]
+) -> None:
+    node = request.getfixturevalue(kind)
+    pods = [node.pod("decoy", -50, 100, 1000), node.pod("equal", -50, 100), node.pod("high", 150, 100)]
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync(pods)
+    assert node.values(*pods) == expected
+    adjuster.close()
+    assert node.values(*pods) == [100, 1000, 100, 100]
+
+
+def test_a_victim_that_has_raised_itself_is_written_to_once_so_that_it_cannot_go_back(privileged: Node) -> None:
+    node = privileged
+    pods = [node.pod("low", -50, 1000), node.pod("high", 150, 0)]
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync(pods)
+    assert node.written.pop(*processes(node.cgroup(pods[0]))) == 1000
+    adjuster.sync(pods)
+    assert node.written == {}
+
+
+def test_a_protected_container_is_not_flattened_without_cap_sys_resource(node: Node) -> None:
+    low, high = node.pod("low", -50, 0), node.pod("high", 150, 700, 900)
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, high])
-    assert node.values(high) == ([0, 900] if adjuster.refused else [-900, 0])
+    assert (node.values(high), adjuster.refused) == ([0, 200], {"default/high"})
     adjuster.close()
-    assert node.values(high) == [0, 900]
+    assert node.values(high) == [700, 900]
+
+
+def test_a_process_that_the_runtime_adds_gets_the_value_of_its_container(node: Node) -> None:
+    low, high = node.pod("low", -50, 0), node.pod("high", 150, 900)
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync([low, high])
+    for value in (900, 1000):  # the second has already chosen its own
+        node.start(high.containers["main"], value)
+    adjuster.on_entered({node.cgroup(high)})
+    assert node.values(high) == [0, 0, 1000]
+
+
+@pytest.mark.parametrize("sandbox", ["", "/kata_sandbox", f"/{'b' * 64}/nested"])
+def test_processes_in_no_listed_container_follow_their_pod_but_pause_does_not(privileged: Node, sandbox: str) -> None:
+    node, uid = privileged, str(uuid.uuid4())
+    for path in (sandbox, f"/{'c' * 64}"):
+        os.makedirs(f"{node.root}/pod{uid}{path}", exist_ok=True)
+    try:
+        process = node.start(f"pod{uid}{sandbox}", 900)
+    except OSError:
+        pytest.skip("on cgroup v2, only the innermost cgroups have processes")
+    pause = node.start(f"pod{uid}/{'c' * 64}")
+    node.written[pause] = -998
+    low = Pod("default", "low", uid, annotations_for(-50), {"main": "a" * 64})  # which has no cgroup
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync([low, node.pod("high", 150, 0)])
+    assert node.written == {process: 1000, pause: -998}
+    assert [container.name for container in adjuster.containers] == ["default/low", "default/high"]
+
+
+@pytest.mark.parametrize(
+    ("crowded", "oom_group"), [(0, "0"), (0, "1"), (1, "0")], ids=["victim", "killed as a group", "next victim"]
+)
+def test_the_work_after_a_kill_does_not_grow_with_the_processes_of_a_tenant(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, crowded: int, oom_group: str
+) -> None:
+    values, calls, attributes = dict[int, int](), list[int](), dict[str, dict[int, int]]()
+
+    def counted(result: Callable[..., object]) -> Callable[..., object]:
+        def call(pid: int, *arguments: object) -> object:
+            calls.append(pid)
+            return result(pid, *arguments)
+
+        return call
+
+    monkeypatch.setattr(running, "_proc", counted(lambda *_: ""))
+    monkeypatch.setattr(running, "_score_adj", counted(lambda pid: values.get(pid, 0)))
+    monkeypatch.setattr(score_adj, "_set_score_adj", counted(lambda pid, value: values.update({pid: value}) or True))
+    monkeypatch.setattr(score_adj, "_store_natives", attributes.__setitem__)
+    for module in (running, score_adj):
+        monkeypatch.setattr(module, "stored_natives", lambda path: attributes.get(path, {}))
+    pods = []
+    for number in range(3):
+        cgroup, first = tmp_path / f"{number:064x}", 1000 * (number + 1)
+        cgroup.mkdir()
+        pids = range(first, first + (500 if number == crowded else 1))
+        (cgroup / "cgroup.procs").write_text("\n".join(map(str, pids)))
+        (cgroup / "memory.oom.group").write_text(oom_group)
+        pods.append(Pod("default", str(number), str(number), annotations_for(number), {"main": cgroup.name}))
+    adjuster = ScoreAdjuster(str(tmp_path))
+    adjuster.sync(pods)
+    calls.clear()
+    adjuster.on_kills([1000])
+    assert len(calls) < 70
+    if crowded:
+        assert values[2000] == 1000
+        adjuster.sync(pods[1:])
+        assert {values[pid] for pid in range(2000, 2500)} == {1000}
+        adjuster.close()
+        assert {values[pid] for pid in range(2000, 2500)} == {0}
 
 
 @pytest.mark.parametrize(

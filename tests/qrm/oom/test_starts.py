@@ -8,13 +8,14 @@ import secrets
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from qrm import Pod, QrmError
 from qrm.cgroups import CgroupFinder, processes
 from qrm.demo.sandbox import MIB, Sandbox
-from qrm.oom import running
+from qrm.oom import running, starts
 from qrm.oom.starts import StartWatcher
 
 UID = "0f3c2a1e-5b7d-4c9a-8e21-6d4f0b9a7c35"
@@ -104,6 +105,24 @@ def test_the_pause_container_does_not_count(root: str, watcher: StartWatcher, mo
         assert not watcher.wait(0)
 
 
+@pytest.mark.parametrize("inside", ["", "/container"], ids=["runc", "crun"])
+def test_a_process_that_enters_a_container_is_reported_for_a_while(
+    root: str, watcher: StartWatcher, monkeypatch: pytest.MonkeyPatch, inside: str
+) -> None:
+    now = 0.0
+    monkeypatch.setattr(starts, "time", SimpleNamespace(monotonic=lambda: now))
+    _, cgroup = create(root)
+    os.makedirs(cgroup + inside, exist_ok=True)
+    watcher.wait(0)
+    assert watcher.entered() == set()
+    with process_in(cgroup + inside):
+        watcher.wait(0)
+    reports = []
+    for now in (0, 0, 0.05, 2, 4):  # noqa: B007 - the clock reads it
+        reports.append(watcher.entered())
+    assert reports == [{cgroup}, set(), {cgroup}, {cgroup}, set()]
+
+
 def test_the_watches_of_removed_pods_are_freed(root: str, watcher: StartWatcher) -> None:
     _, cgroup = create(root)
     counts = []
@@ -112,4 +131,4 @@ def test_the_watches_of_removed_pods_are_freed(root: str, watcher: StartWatcher)
             os.rmdir(path)
         watcher.wait(0)
         counts.append(Path(f"/proc/self/fdinfo/{watcher._fd}").read_text().count("inotify wd:"))
-    assert counts == [4, 3]
+    assert counts == [5, 3]

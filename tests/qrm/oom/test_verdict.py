@@ -56,6 +56,12 @@ def test_a_limit_that_pods_share_is_not_their_own() -> None:
     assert judge(kill(1, limit="/shared"), [first, second]).spared == second
 
 
+def test_a_container_is_preferred_to_the_cgroup_of_its_pod() -> None:
+    shim = Container("shop/web", 150, 500, uid="u1", cgroup="/kubepods/pod1")
+    assert judge(kill(cgroup=WEB.cgroup), [shim, WEB]).victim == WEB
+    assert judge(kill(cgroup=shim.cgroup), [shim, WEB]).victim == shim
+
+
 def test_a_process_outside_all_pods_is_named() -> None:
     assert judge(kill(7, command="java"), EVERYONE).text == (
         "the kernel killed java (process 7), which belongs to no pod"
