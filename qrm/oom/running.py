@@ -104,9 +104,10 @@ def stored_natives(cgroup: str) -> dict[int, int]:
     """Return the content of the attribute `NATIVE`; nothing if the cgroup has none, or an invalid one."""
     try:
         stored = json.loads(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
-        return {int(value): int(native) for value, native in stored.items() if GUARANTEED <= native <= HIGHEST}
-    except (OSError, ValueError, TypeError, AttributeError, RecursionError):
+        natives = {int(value): int(native) for value, native in stored.items()}
+    except (OSError, ValueError, TypeError, AttributeError, OverflowError, RecursionError):
         return {}
+    return natives if all(GUARANTEED <= each <= HIGHEST for each in (*natives, *natives.values())) else {}
 
 
 def start_time(pid: int) -> int:

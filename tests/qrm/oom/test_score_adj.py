@@ -535,7 +535,16 @@ def test_the_work_after_a_kill_does_not_grow_with_the_processes_of_a_tenant(
 
 
 @pytest.mark.parametrize(
-    "content", [b"300", b"{", b'{"0": "x"}', b'{"0": -1000}', pytest.param(b"[" * 60_000, id="deep")]
+    "content",
+    [
+        b"300",
+        b"{",
+        b'{"0": "x"}',
+        b'{"0": -1000}',
+        b'{"-1000": 0}',
+        b'{"0": 1e999}',
+        pytest.param(b"[" * 60_000, id="deep"),
+    ],
 )
 def test_an_invalid_attribute_counts_as_missing(node: Node, content: bytes) -> None:
     cgroup = node.cgroup(node.pod("low", -50))
