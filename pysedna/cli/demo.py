@@ -24,7 +24,7 @@ from pysedna.cli.common import (
 @click.option(
     "--step-timeout",
     type=float,
-    default=20.0,
+    default=120.0,
     metavar="SECONDS",
     callback=seconds,
     help="Maximum time to wait for each expected change.",

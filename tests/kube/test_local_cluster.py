@@ -70,7 +70,7 @@ def test_etcd_and_process_nodes_refuse_clients_without_the_certificate(real: Loc
 @pytest.mark.kube
 @pytest.mark.usefixtures("control_plane")
 def test_the_whole_demo_passes() -> None:
-    done = subprocess.run([*PYSEDNA, "demo", REAL, "--step-timeout=60"], stdout=subprocess.PIPE, text=True)
+    done = subprocess.run([*PYSEDNA, "demo", REAL], stdout=subprocess.PIPE, text=True)
     assert done.returncode == 0, done.stdout
     assert "cluster: https://" in done.stdout
     assert "All 9 steps passed" in done.stdout

@@ -9,7 +9,7 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
-from informers import Client, NotFoundError, Object, ObjectKey
+from informers import Client, Object, ObjectKey
 from pysedna.sedna.demo.errors import StepFailed
 from pysedna.testing.control_plane.process import Server
 
@@ -49,6 +49,7 @@ class Replicas:
             f"manager-{name}": Server(f"manager-{name}", directory=directory, temporary=False) for name in names
         }
         self._killed: set[str] = set()
+        self._lock = threading.Lock()  # a replica is not killed and restarted at the same time
         self._stopping = threading.Event()
         self._restarter = threading.Thread(target=self._restart_exited, name="demo-replicas", daemon=True)
 
@@ -72,13 +73,6 @@ class Replicas:
         for server in self._servers.values():
             server.stop(STOP_SECONDS)
 
-    def holder(self) -> str:
-        """Return the identity in the Lease, or "" if there is no Lease or no holder."""
-        try:
-            return _holder(self._leases.get(self._key))
-        except NotFoundError:
-            return ""
-
     def wait_for_other_holder(self, identity: str, timeout: float) -> str:
         """Wait until a replica other than `identity` holds the Lease. Raises StepFailed after `timeout` seconds."""
         try:
@@ -88,14 +82,12 @@ class Replicas:
         return _holder(lease)
 
     def kill(self, identity: str) -> None:
-        """Kill the replica with that identity. Raises StepFailed if it is not running, or if no other one is."""
-        server = self._servers.get(identity)
-        if server is None or not server.running:
-            raise StepFailed(f"the holder of the Lease, {identity!r}, is not a running replica of this demo")
-        if not any(other.running for name, other in self._servers.items() if name != identity):
-            raise StepFailed(f"{identity} is the only running replica")
-        self._killed.add(identity)
-        server.kill()
+        """Kill the replica with that identity, which may have just exited. Raises StepFailed if there is none."""
+        if identity not in self._servers:
+            raise StepFailed(f"the holder of the Lease, {identity!r}, is not a replica of this demo")
+        with self._lock:
+            self._killed.add(identity)
+            self._servers[identity].kill()
 
     @property
     def names(self) -> Sequence[str]:
@@ -105,8 +97,9 @@ class Replicas:
     def _restart_exited(self) -> None:
         while not self._stopping.wait(RESTART_SECONDS):
             for name, server in self._servers.items():
-                if not server.running and name not in self._killed:  # in this order: `kill` notes the name first
-                    server.start(self._command(name))
+                with self._lock:
+                    if not server.running and name not in self._killed:
+                        server.start(self._command(name))
 
     def _command(self, name: str) -> list[str]:
         options = {

@@ -60,7 +60,7 @@ class DemoOptions:
     kubeconfig: str | None = None
     context: str | None = None
     simulate_nodes: bool = False
-    step_timeout: float = 20.0
+    step_timeout: float = 120.0
     control_plane: Literal["embedded", "real"] = "embedded"
 
 

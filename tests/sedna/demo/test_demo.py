@@ -27,7 +27,7 @@ def demo(*words: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.slow
 def test_every_step_of_the_story_holds() -> None:
-    result = demo("--step-timeout", "60")  # the managers start slowly if all cores are busy
+    result = demo()
     assert result.returncode == 0, result.stdout + result.stderr
     table = result.stdout[result.stdout.index("step  ") :]
     assert max(map(len, result.stdout.splitlines())) <= 80

@@ -38,7 +38,8 @@ def traces(client: Client) -> list[str]:
     found = [
         obj for kind in (DEFINITION, ("v1", "Namespace"), ("v1", "Node")) for obj in client.resource(kind).list().items
     ]
-    return sorted(obj.name for obj in found if "sedna" in obj.name)
+    # Another test deletes pysedna-system without waiting, so on a shared cluster it can vanish at any time.
+    return sorted(obj.name for obj in found if "sedna" in obj.name and obj.name != "pysedna-system")
 
 
 def managers(cluster: LocalCluster) -> list[int]:
@@ -50,7 +51,7 @@ def managers(cluster: LocalCluster) -> list[int]:
 
 @pytest.mark.slow
 def test_it_passes_on_the_nodes_of_a_cluster_and_leaves_no_trace(with_nodes: LocalCluster) -> None:
-    with start("--kubeconfig", with_nodes.kubeconfig, "--step-timeout", "60") as demo:
+    with start("--kubeconfig", with_nodes.kubeconfig) as demo:
         output, _ = demo.communicate()
     assert demo.returncode == 0, output
     assert traces(with_nodes.client) == []
@@ -64,7 +65,7 @@ def test_it_brings_its_nodes_where_there_are_none_and_takes_them_away(cluster: C
             definitions.delete(definition["metadata"]["name"])
         definitions.wait_until(definition["metadata"]["name"], lambda one: one is None, 60)
     before = traces(cluster.client)
-    with start("--kubeconfig", cluster.kubeconfig, "--simulate-nodes", "--step-timeout", "60") as demo:
+    with start("--kubeconfig", cluster.kubeconfig, "--simulate-nodes") as demo:
         output, _ = demo.communicate(timeout=240)
     assert demo.returncode == 0, output
     assert "All 7 steps passed" in output
@@ -75,7 +76,7 @@ def test_it_brings_its_nodes_where_there_are_none_and_takes_them_away(cluster: C
 @pytest.mark.kube
 def test_its_nodes_stay_until_the_pods_of_a_stopped_demo_are_gone(control_plane: Cluster) -> None:
     before = traces(control_plane.client)
-    with start("--kubeconfig", control_plane.kubeconfig, "--simulate-nodes", "--step-timeout", "60") as demo:
+    with start("--kubeconfig", control_plane.kubeconfig, "--simulate-nodes") as demo:
         assert demo.stdout is not None
         assert any("2. Delete" in line for line in demo.stdout)
         demo.send_signal(signal.SIGINT)

@@ -22,7 +22,7 @@ NOBODY = "65534"
 @pytest.mark.slow
 def test_a_model_is_trained_despite_the_deletion_of_a_trainer_and_then_answers_hard_questions() -> None:
     output = io.StringIO()
-    code = run_demo(DemoOptions(step_timeout=120), Console(file=output), steps=learning.STEPS)
+    code = run_demo(DemoOptions(), Console(file=output), steps=learning.STEPS)
     assert code == 0, output.getvalue()
 
 
@@ -51,6 +51,6 @@ def ordinary_python() -> Iterator[list[str]]:
 
 @pytest.mark.slow
 def test_an_ordinary_user_can_run_the_demo(ordinary_python: list[str]) -> None:
-    command = [*ordinary_python, "-m", "pysedna", "demo", "--step-timeout", "120"]
+    command = [*ordinary_python, "-m", "pysedna", "demo"]
     done = subprocess.run(command, cwd="/", capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.sedna.demo import replicas
+from pysedna.sedna.demo import StepFailed, replicas
 from pysedna.testing import FakeClient
 from tests.support.waiting import eventually
 
@@ -62,3 +62,10 @@ def test_a_manager_that_exits_is_restarted_and_a_killed_one_only_on_request(
     assert not servers["manager-a"].running
     managers.revive()
     eventually(lambda: servers["manager-a"].running)
+
+
+def test_a_manager_can_be_killed_when_all_have_just_exited(managers: replicas.Replicas) -> None:
+    managers.stop()
+    managers.kill("manager-a")
+    with pytest.raises(StepFailed, match="'stranger', is not a replica"):
+        managers.kill("stranger")
