@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import json
 import secrets
-import time
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -114,8 +114,8 @@ def test_a_webhook_behind_a_service_without_endpoints_is_not_called(
     configurations.create(webhook_configuration(own_namespace, metadata))
     try:
         config_maps = control_plane.client.resource("v1", "ConfigMap")
-        refused = eventually_raises(lambda: config_maps.create({"metadata": metadata}, dry_run=True))
-        assert 'no endpoints available for service "hook"' in str(refused)
+        create = partial(config_maps.create, {"metadata": metadata}, dry_run=True)
+        eventually(lambda: 'no endpoints available for service "hook"' in refusal(create))
     finally:
         configurations.delete(own_namespace)
 
@@ -163,30 +163,28 @@ def test_a_webhook_of_a_service_is_served_by_the_test(
     try:
         config_map = {"metadata": {"generateName": "a-", "namespace": own_namespace}}
         resource = control_plane.client.resource("v1", "ConfigMap")
-        refused = eventually_raises(lambda: resource.create(config_map))
-        assert "not through /check" in str(refused)
+        eventually(lambda: "not through /check" in refusal(lambda: resource.create(config_map)))
     finally:
         kind.delete(own_namespace)
 
 
-def eventually_raises(call: Callable[[], object]) -> ApiError:
-    deadline = time.monotonic() + WAIT
-    while time.monotonic() < deadline:
-        try:
-            call()
-        except ApiError as error:
-            return error
-    raise AssertionError("it was never refused")
+def refusal(call: Callable[[], object]) -> str:
+    """Return why the server refuses a request, or ""."""
+    try:
+        call()
+    except ApiError as error:
+        return str(error)
+    return ""
 
 
 def test_a_frozen_server_keeps_connections_and_does_not_answer(plane: ControlPlane) -> None:
     for _ in range(20):
-        assert plane.client.raw("GET", "/readyz") == b"ok"
+        assert plane.client.raw("GET", "/livez/ping") == b"ok"  # /readyz fails if etcd takes 2 s
         plane.freeze()
         with pytest.raises(RequestTimeout):
-            plane.client.raw("GET", "/readyz", timeout=0.05)
+            plane.client.raw("GET", "/livez/ping", timeout=0.05)
         plane.thaw()
-    assert plane.client.raw("GET", "/readyz", timeout=WAIT) == b"ok"
+    assert plane.client.raw("GET", "/livez/ping", timeout=WAIT) == b"ok"
 
 
 def test_a_killed_server_refuses_connections_and_comes_back_with_its_data(plane: ControlPlane) -> None:

@@ -97,9 +97,7 @@ def take_port() -> Iterator[Callable[[int], None]]:
     with ExitStack() as stack:
 
         def take(port: int) -> None:
-            listener = stack.enter_context(socket.socket())
-            listener.bind(("127.0.0.1", port))
-            listener.listen()
+            stack.enter_context(socket.create_server(("127.0.0.1", port)))  # even if it is in TIME_WAIT
 
         yield take
 

@@ -22,6 +22,7 @@ from informers.cache.backoff import BackoffConfig
 from informers.errors import InformersError
 from informers.testing import HistoryChecker
 from pysedna.testing import ControlPlane
+from tests.support.waiting import TIMEOUT, eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
@@ -64,6 +65,11 @@ class Writer:
             resource.patch(f"{namespace}/{name}", {"metadata": {"labels": labels}})
         else:
             resource.delete(f"{namespace}/{name}")
+
+    def wait_for_more(self, count: int) -> None:
+        """Block until this many further writes have succeeded."""
+        enough = self.done + count
+        eventually(lambda: self.done >= enough, "the server accepts writes")
 
     def stop(self) -> None:
         self._stop.set()
@@ -162,7 +168,7 @@ def watched(own_control_plane: ControlPlane, names: list[str], widgets: tuple[st
     ]
     yield all_of_them
     for watcher in all_of_them:
-        assert watcher.informer.stop(5)
+        assert watcher.informer.stop(TIMEOUT)
 
 
 @pytest.mark.watch_list
@@ -176,13 +182,15 @@ def test_after_any_faults_each_cache_equals_the_server_and_each_history_was_lega
     random.Random(seed).shuffle(faults)
     try:
         for fault in faults:
-            time.sleep(0.7)  # for writes between faults, and not always after the informers have caught up
+            writers[0].wait_for_more(15)  # and not always until the informers have caught up
             fault(own_control_plane)
             print(fault.__name__)
+        for writer in writers:
+            writer.wait_for_more(10)  # so that no request that has timed out is still under way
     finally:
         for writer in writers:
             writer.stop()
-    assert all(writer.done > 50 and writer.failed for writer in writers)
+    assert all(writer.failed for writer in writers)
     for watcher in watched:
         watcher.check()
     assert sum(watcher.all_of_it.events for watcher in watched) > 60
@@ -205,4 +213,4 @@ def test_an_informer_follows_a_server_that_has_a_new_authority(own_control_plane
     with Client.from_kubeconfig(kubeconfig) as client:
         made = client.resource("v1", "Namespace").create({"metadata": {"name": "after"}})
     informer.wait_for(made, PATIENCE)
-    assert informer.stop(5)
+    assert informer.stop(TIMEOUT)

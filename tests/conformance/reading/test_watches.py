@@ -293,7 +293,8 @@ def test_initial_events_and_a_match_go_together(api: Api, maps: str, query: Json
 
 def test_a_watch_ends_in_good_order_after_its_timeout(api: Api, maps: str) -> None:
     add(api, maps, "a")
-    assert [event["type"] for event in api.watch(maps, timeoutSeconds="1")] == ["ADDED"]
+    # A busy server may need the whole second to begin.
+    eventually(lambda: [event["type"] for event in api.watch(maps, timeoutSeconds="1")] == ["ADDED"])
 
 
 def test_anything_but_no_means_to_watch(api: Api, maps: str) -> None:

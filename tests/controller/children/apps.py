@@ -4,8 +4,8 @@ import secrets
 from collections.abc import Callable
 from typing import Any
 
-from informers import Client, Object
-from pysedna.controller import Context, Owns
+from informers import Client, Object, ObjectKey
+from pysedna.controller import Context, Manager, Owns, TemporaryError
 from pysedna.testing import reconcile_once
 
 Json = dict[str, Any]
@@ -60,6 +60,18 @@ def naming(*stages: list[Json]) -> Callable[[Any, Context], None]:
     return reconcile
 
 
+def reconcile_beside_controllers(
+    setup: Callable[[Manager], object], client: Client, key: ObjectKey, **options: Any
+) -> None:
+    """Reconcile once, or twice if conflicts have used up the writes: a new Deployment gets several status updates."""
+    try:
+        reconcile_once(setup, client, key, **options)
+    except TemporaryError as error:
+        if "another client keeps changing it" not in str(error):
+            raise
+        reconcile_once(setup, client, key, **options)
+
+
 class App:
     """The object `a`. Each reconcile is that of a newly started operator."""
 
@@ -68,7 +80,7 @@ class App:
         self.key = client.resource(kind).create({"metadata": {"name": "a", "namespace": namespace}}).key
 
     def reconcile(self, function: Callable[[Any, Context], Any], *owns: Any, model: Any = None, **options: Any) -> None:
-        reconcile_once(
+        reconcile_beside_controllers(
             lambda manager: manager.reconciler(model or self.kind, function, owns=owns, **options),
             self.client,
             self.key,

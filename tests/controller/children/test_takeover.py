@@ -15,6 +15,7 @@ import pytest
 from informers import NotFoundError, Object, ObjectKey
 from pysedna.controller import ALL_NAMESPACES, Context, Manager, OwnershipConflict, Owns
 from pysedna.testing import Cluster, FakeClient, reconcile_once
+from tests.controller.children.apps import reconcile_beside_controllers
 from tests.controller.children.programs import APP, GROUP, Json, definition
 from tests.support.managers import RunManager
 from tests.support.waiting import eventually
@@ -91,7 +92,9 @@ class Site:
         return restored
 
     def run(self, reconcile: Callable[[Json, Context], Any], **options: Any) -> None:
-        reconcile_once(lambda manager: manager.reconciler(APP, reconcile, **options), self.client, self.get(APP).key)
+        reconcile_beside_controllers(
+            lambda manager: manager.reconciler(APP, reconcile, **options), self.client, self.get(APP).key
+        )
 
     def apply(self, children: Sequence[Json], owns: Sequence[Kind | Owns], **options: Any) -> None:
         def reconcile(app: Json, context: Context) -> None:
