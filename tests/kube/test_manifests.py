@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from informers.private_files import write_private
 from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from tests.support.kubectl import Kubectl
+from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.kube
 
@@ -65,12 +67,13 @@ def test_a_shard_of_a_new_project_works_with_its_arguments_and_roles(
             plans.wait_until("default/database", is_starting, timeout=60)
             plans.patch("default/database", {"spec": {"volume": ""}})  # the server refuses such a Deployment
             plans.wait_until("default/database", lambda plan: "ReconcileFailed" in str(plan["status"]), timeout=60)
+            selector = "involvedObject.kind=BackupPlan,involvedObject.name=database"
+            events = partial(client.resource("v1", "Event").list, namespace="default", field_selector=selector)
+            eventually(lambda: events().items, "the event follows the status")
         finally:
-            controller.terminate()  # it writes its events first
-    selector = "involvedObject.kind=BackupPlan,involvedObject.name=database"
-    events = client.resource("v1", "Event").list(namespace="default", field_selector=selector)
-    assert {(event["reason"], event["type"]) for event in events.items} == {("ReconcileFailed", "Warning")}
-    assert all("claimName" in event["message"] for event in events.items)
+            controller.terminate()
+    assert {(event["reason"], event["type"]) for event in events().items} == {("ReconcileFailed", "Warning")}
+    assert all("claimName" in event["message"] for event in events().items)
     plans.delete("default/database")
     kubectl("delete", "--wait=false", "-f", str(project / "manifests/deployment.yaml"))
 

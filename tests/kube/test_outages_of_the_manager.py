@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Iterator
 from functools import partial
+from pathlib import Path
 
 import pytest
 
@@ -156,20 +157,26 @@ class Job:
 
 
 @pytest.fixture
-def lonely(plane: ControlPlane) -> Iterator[subprocess.Popen[str]]:
-    """A process that leads on a Lease of its own."""
+def lonely(plane: ControlPlane, tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
+    """A process that leads on a Lease of its own. It logs to a file, because a full pipe would block it."""
     words = ["manager", "--kubeconfig", plane.kubeconfig, "--namespace", "default", "--http", ""]
     words += ["--lease-name", "lonely", "--lease-duration", "8", "--renew-deadline", "5", "--retry-period", "0.5"]
-    with subprocess.Popen(
-        [sys.executable, "-m", "pysedna", *words], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True
-    ) as process:
+    with (
+        (tmp_path / "lonely.log").open("w") as log,
+        subprocess.Popen([sys.executable, "-m", "pysedna", *words], stdout=subprocess.DEVNULL, stderr=log) as process,
+    ):
         yield process
         process.kill()
 
 
+def has_renewed(lease: Object) -> bool:
+    """Whether the holder knows that it leads. The response to its first write may never have reached it."""
+    return bool(lease["spec"].get("renewTime") != lease["spec"].get("acquireTime"))
+
+
 @pytest.mark.usefixtures("nodes")
 def test_through_every_outage_one_leads_at_most_and_the_job_becomes_whole_again(
-    plane: ControlPlane, pair: Pair, lonely: subprocess.Popen[str]
+    plane: ControlPlane, pair: Pair, lonely: subprocess.Popen[bytes], tmp_path: Path
 ) -> None:
     job = Job(plane.client)
     before = job.whole()
@@ -186,7 +193,7 @@ def test_through_every_outage_one_leads_at_most_and_the_job_becomes_whole_again(
     job.has_back(lost)
 
     leases = plane.client.resource("coordination.k8s.io/v1", "Lease")
-    until(lambda: leases.get("default/lonely")["spec"].get("holderIdentity"), "the process leads")
+    until(lambda: lonely.poll() or has_renewed(leases.get("default/lonely")), "the process leads, or has lost already")
     (leader,) = until(pair.leaders, "one leads")
     ended = len(leader.ends)
     lost = job.lose(0)
@@ -196,8 +203,7 @@ def test_through_every_outage_one_leads_at_most_and_the_job_becomes_whole_again(
     until(lambda: len(leader.ends) > ended, "the manager ends")
     assert isinstance(leader.ends[ended], LeadershipLost)
     assert lonely.wait(WAIT) == 1
-    assert lonely.stderr is not None
-    assert "lost the lease" in lonely.stderr.read()
+    assert "lost the lease" in (tmp_path / "lonely.log").read_text()
     time.sleep(max(0.0, frozen + CONFIG.lease_duration + 1 - time.monotonic()))
     assert pair.leaders() == [], "nobody can lead without a server"
     plane.thaw()

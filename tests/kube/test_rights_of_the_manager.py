@@ -253,13 +253,14 @@ def other_kinds_come_and_go(told: demo.Story) -> str:
     return "their workers ran"
 
 
-def open_status_page(client: Client) -> None:
+def open_status_page(client: Client, audit: Audit) -> None:
     """Let a manager with this client show the nodes."""
     manager = Manager(client, name="page", namespaces=[NAMESPACE], http=None)
     view = ManagerView(manager, namespaces=[NAMESPACE], links=None)
     manager.add(view, needs_leadership=False)
     with RunningManager(manager):
         eventually(lambda: view.snapshot().nodes)
+        eventually(lambda: ("watch", "", "nodes") in dict(audit.requests()), "the watch follows the list", interval=0.1)
 
 
 def reason(job: Object) -> str:
@@ -290,7 +291,7 @@ def test_the_story_is_played_without_one_refusal_and_every_right_is_needed(
             last,
         ):
             play(told)
-        open_status_page(itself)
+        open_status_page(itself, audit)
     finally:
         edge.stop()
         replicas.stop()

@@ -140,7 +140,7 @@ def test_installing_again_ends_a_stuck_uninstall(operator: Operator) -> None:
     operator.close()
     operator.follow("kubectl delete -k manifests --wait=false")
     eventually(lambda: not operator.exists("namespace", f"{operator.name}-system"), interval=0.5)
-    assert operator.backup().deletion_timestamp
+    eventually(lambda: operator.backup().deletion_timestamp)
     install, rest = REINSTALL.split("&&", 1)
     operator.follow(install)
     operator.start()

@@ -52,8 +52,8 @@ class Kubectl:
         return done.stdout + done.stderr
 
     def wait_for_crd(self, name: str) -> None:
-        """Wait until a CRD is established. ``kubectl wait`` fails at once while its conditions are still null."""
-        eventually(lambda: self.run("wait", "--for=condition=Established", f"crd/{name}").returncode == 0)
+        """Wait until the objects of a CRD can be listed. Discovery shows them only after it is established."""
+        eventually(lambda: self.run("get", name).returncode == 0)
 
     def run(self, *arguments: str, stdin: object = None, **variables: str) -> subprocess.CompletedProcess[str]:
         """Run a command, whatever its exit code.

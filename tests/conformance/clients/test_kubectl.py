@@ -15,6 +15,7 @@ from informers.objects.views import Json
 from pysedna.testing import Cluster
 from tests.conformance.manifests import unscheduled_pod
 from tests.support.kubectl import Kubectl, require_kubectl
+from tests.support.waiting import eventually
 
 pytestmark = [
     pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH"),
@@ -259,7 +260,7 @@ def test_definitions_and_their_objects(
     kubectl("scale", f"widgets.{group}", "w", "--replicas=5")
     assert "widgets" in kubectl("api-resources", f"--api-group={group}")
     kubectl("delete", "crd", f"widgets.{group}")
-    kubectl("get", f"widgets.{group}", fails=True)
+    eventually(lambda: kubectl.run("get", f"widgets.{group}").returncode != 0)
 
 
 def test_an_unknown_kind_is_named(kubectl: Kubectl) -> None:

@@ -144,7 +144,7 @@ def test_a_node_forgets_a_dataset_whose_deletion_the_watch_has_missed(start_site
             site.delete("Dataset", "data")
             site.client.compact()
         node.wait_for_objects()
-    assert missed == [True]
+        assert eventually(lambda: missed) == [True]
 
 
 @pytest.mark.parametrize("error", [ServiceUnavailableError("away"), KindNotFoundError("not served")])
@@ -288,6 +288,7 @@ def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: Ca
     with LocalController(site.url, "edge-0", samples={"/more.txt": 1}) as node:
         assert site.status("Dataset", "more")["numberOfSamples"] == 1
         node.wait_for_objects(data)
+    eventually(lambda: ("get", "Secret") in {(action.verb, action.kind) for action in site.client.actions})
     point_service(site.client, replica(site.client, "leader"))
     ours = [action for action in site.client.actions if (action.verb, action.kind) not in CREATED_BY_THE_TEST]
     used = {

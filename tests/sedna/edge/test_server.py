@@ -47,7 +47,7 @@ def test_a_node_gets_what_is_claimed_and_reports_on_it(start_edge: StartEdge) ->
         node.wait_for_objects(DATA, JOB)
         edge.claims.claim(JOB, {})
         node.wait_for_objects(DATA)
-    assert edge.reports(1) == [Report(DATA, {"numberOfSamples": 7})]
+        assert edge.reports(1) == [Report(DATA, {"numberOfSamples": 7})]
 
 
 def test_a_node_that_restarts_gets_everything_again(start_edge: StartEdge) -> None:
@@ -153,7 +153,7 @@ def test_a_report_about_an_object_of_another_node_is_ignored(start_edge: StartEd
     with edge.node("edge-0"), edge.node("edge-1", samples={"/data": 1}) as other:
         other.report(JOB, {"phase": "stolen"})
         other.wait_for_objects(DATA)
-    assert [report.key for report in edge.reports(1)] == [DATA]
+        assert [report.key for report in edge.reports(1)] == [DATA]
 
 
 @pytest.mark.parametrize("frame", ["{", "x" * (MAX_FRAME + 1)], ids=["damaged", "giant"])

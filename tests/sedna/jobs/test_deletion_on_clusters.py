@@ -18,6 +18,7 @@ from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import Cluster
 from tests.sedna.jobs import make
 from tests.support.managers import RunningManager
+from tests.support.waiting import eventually
 
 SEDNA = "sedna.io/v1alpha1"
 FL, JI = (SEDNA, "FederatedLearningJob"), (SEDNA, "JointInferenceService")
@@ -132,6 +133,8 @@ def test_a_job_takes_its_children_along_or_leaves_them_as_it_is_told(
                     client.resource(child.api_version, child.kind).wait_until(
                         child.key, lambda live, uid=child.uid: live is None or live.uid != uid, WAIT
                     )
+        waited = [each for owner in made if owner.name.endswith("foreground") for each in (owner, *owned[owner.uid])]
+        eventually(lambda: all(each.uid in gone for each in waited), "the informers have seen the deletions")
     for owner in made:
         left = children(client, namespace, owner.name)
         if owner.name.endswith("orphan"):

@@ -24,6 +24,7 @@ def test_a_node_is_not_sent_locations_that_would_crash_it(site: Site) -> None:
     site.until(lambda: "not counted" in str(site.status("Dataset", "public")))
     site.until(lambda: "the file of the Dataset" in str(job.conditions()))
     site.edit("Model", "deployed", url="s3://store/model.pb")
+    site.until(lambda: "'observedGeneration': 2" in str(site.status("Model", "deployed")), "the manager sees that")
     site.edit(job.kind, "job", outputDir="/output")
     site.until(lambda: "spec.deploySpec.model: a local controller needs spec.credentialName" in str(job.conditions()))
     job.node.wait_for_objects(Key("dataset", "default", "samples"))
