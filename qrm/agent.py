@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Protocol
 
 from qrm.bpf import Kill
+from qrm.ceilings import MIRROR_KEY
 from qrm.errors import QrmError
 from qrm.oom.order import Container
 from qrm.pod_sources import PodSource
@@ -148,6 +149,7 @@ class Agent:
             self._problems[STARTS] = ""
         self._has_pods = False
         self._count = 0
+        self._applied: Collection[Pod] = ()
         self._synced_at = self._clock.now()
         self._stopping = threading.Event()
         self._threads: list[threading.Thread] = []
@@ -239,10 +241,24 @@ class Agent:
             self._count = len(pods)
             self._reports.update(pods)
         if not self._problems[PODS]:
+            if pods:
+                pods = self._applied = [*pods, *self._deleted_but_running(pods)]
             for name, backend in self._backends.items():
                 with self._record_failure(name), self._lock:
                     backend.sync(pods)
         self._synced_at = self._clock.now()
+
+    def _deleted_but_running(self, listed: Collection[Pod]) -> list[Pod]:
+        """Return the pods that were deleted by force and still have processes, so that they keep their priority.
+
+        A mirror pod is left out: it comes back with another UID and the same containers.
+        """
+        uids = {container.uid for container in self._tracker.containers} - {pod.uid for pod in listed}
+        return [
+            replace(pod, starting=False)
+            for pod in self._applied
+            if pod.uid in uids and MIRROR_KEY not in pod.annotations
+        ]
 
     @contextmanager
     def _record_failure(self, name: str) -> Iterator[None]:

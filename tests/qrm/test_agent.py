@@ -14,6 +14,7 @@ import pytest
 from qrm import Pod, QrmError
 from qrm.agent import SETTLE_SECONDS, SYNC_SECONDS, Agent
 from qrm.bpf import Kill
+from qrm.ceilings import MIRROR_KEY
 from qrm.oom.order import Container
 from qrm.reports import Reports
 from workqueue.testing import FakeClock
@@ -334,3 +335,20 @@ def test_an_agent_whose_synchronization_hangs_is_not_alive(setup: Setup) -> None
     with pytest.raises(QrmError, match="61 s ago"):
         setup.agent.check_alive()
     blocked.set()
+
+
+@pytest.mark.parametrize("mirror", [False, True])
+def test_a_deleted_pod_keeps_its_priority_while_it_has_processes_unless_it_is_a_mirror(
+    setup: Setup, mirror: bool
+) -> None:
+    web, other = replace(WEB, annotations={MIRROR_KEY: "1"} if mirror else {}), Pod("shop", "other", "uid-other")
+    setup.pods.answer = [other, web]
+    setup.agent.start()
+    assert setup.second.next() == ("sync", [other, web])
+    setup.pods.answer = [other]
+    for _ in range(2):
+        setup.pods.changed()
+        assert setup.second.next() == ("sync", [other] if mirror else [other, web])
+    setup.second.containers = []
+    setup.pods.changed()
+    assert setup.second.next() == ("sync", [other])
