@@ -149,7 +149,7 @@ def children(cgroup: str) -> list[str]:
 
 
 class CgroupFinder:
-    """Finds the cgroups of containers, and walks through all cgroups only if there are new containers.
+    """Finds the cgroups of containers, and walks through all cgroups only if there are new containers or pods.
 
     :param root: where their hierarchy is mounted; also available as the attribute `root`
     """
@@ -158,6 +158,7 @@ class CgroupFinder:
         self.root = root
         self._found: dict[str, str] = {}
         self._pods: dict[str, str] = {}
+        self._walked = False  # since the last call of `find` began
 
     def find(self, containers: Iterable[str]) -> dict[str, str]:
         """Return the cgroups of `containers`, which are all containers of interest, as {container ID: path}.
@@ -165,12 +166,9 @@ class CgroupFinder:
         Containers without a cgroup are missing: they have ended, or are just starting.
         """
         wanted = set(containers)
+        self._walked = False
         if not wanted <= self._found.keys():
-            paths = list(walk(self.root))
-            self._found |= container_cgroups(paths)
-            self._pods = {  # a container may imitate the cgroup of another pod inside its own
-                uid: path for path in paths if (uid := pod_uid(path)) and not any(map(pod_uid, path.split("/")[:-1]))
-            }
+            self._found |= container_cgroups(self._walk())
         self._found = {container: self._found[container] for container in wanted & self._found.keys()}
         return dict(self._found)
 
@@ -179,9 +177,19 @@ class CgroupFinder:
 
         A runtime's monitor (conmon) is left out.
         """
+        if pod.starting and pod.uid not in self._pods and not self._walked:
+            self._walk()  # the status names no container for as long as a postStart hook runs
         listed = {self._found[container] for container in pod.containers.values() if container in self._found}
         parents = (parent for path in listed if pod_uid(parent := os.path.dirname(path)))  # as for a static pod
         own = self._pods.get(pod.uid) or next(parents, None)
         if own is None:
             return []
         return [own, *(path for path in children(own) if path not in listed and "conmon" not in path[len(own) :])]
+
+    def _walk(self) -> list[str]:
+        """Return all cgroups, and remember those of pods."""
+        paths, self._walked = list(walk(self.root)), True
+        self._pods = {  # a container may imitate the cgroup of another pod inside its own
+            uid: path for path in paths if (uid := pod_uid(path)) and not any(map(pod_uid, path.split("/")[:-1]))
+        }
+        return paths

@@ -93,6 +93,17 @@ def test_the_other_cgroups_of_a_pod_are_found_in_every_layout(layout: str, tmp_p
     assert finder.unlisted(Pod("shop", "web", UID, {}, {"main": container(1)})) == [os.path.dirname(listed), sandbox]
 
 
+def test_a_starting_pod_is_found_without_a_container_and_by_at_most_one_walk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    finder = CgroupFinder(str(tmp_path))
+    sandbox = make(tmp_path / f"kubepods/pod{UID}/kata_{container(1)}")
+    finder.find([])
+    assert finder.unlisted(Pod("shop", "web", UID, starting=True)) == [os.path.dirname(sandbox), sandbox]
+    monkeypatch.setattr("qrm.cgroups.walk", lambda _: pytest.fail("walked again"))
+    assert finder.unlisted(Pod("shop", "pending", HASH, starting=True)) == []
+
+
 def test_a_container_cannot_imitate_the_cgroup_of_another_pod(tmp_path: Path) -> None:
     make(tmp_path / f"kubepods/pod{HASH}/{container(1)}/pod{UID}/sandbox")
     finder = CgroupFinder(str(tmp_path))
