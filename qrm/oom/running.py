@@ -5,7 +5,9 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import signal
 import threading
+import time
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -19,6 +21,7 @@ __all__ = [
     "ContainerTracker",
     "NATIVE",
     "is_init",
+    "is_killed",
     "machine_memory",
     "measure_memory",
     "namespace_ids",
@@ -27,6 +30,7 @@ __all__ = [
     "score_adjs",
     "start_time",
     "stored_natives",
+    "uptime",
 ]
 
 NATIVE = "user.qrm.oom_score_adj"
@@ -110,26 +114,37 @@ def stored_natives(cgroup: str) -> dict[int, int]:
     return natives if all(GUARANTEED <= each <= HIGHEST for each in (*natives, *natives.values())) else {}
 
 
-def start_time(pid: int) -> int:
-    """Return when a process started, in clock ticks since the boot; 0 if it has ended."""
+def uptime() -> float:
+    """Return the seconds since the boot."""
+    return time.clock_gettime(time.CLOCK_BOOTTIME)  # type: ignore[attr-defined,unused-ignore]  # Linux only
+
+
+def start_time(pid: int) -> float:
+    """Return the `uptime` at which a process started; 0 if it has ended."""
     fields = _proc(pid, "stat").rpartition(")")[2].split()
-    return int(fields[19]) if fields else 0
+    return int(fields[19]) / os.sysconf("SC_CLK_TCK") if fields else 0
 
 
 def is_init(pid: int, others: Iterable[int]) -> bool:
     """Return whether a process is the init process of a container, whose `others` end with it.
 
-    That of a nested container is not: other processes are outside its PID namespace.
+    That of a nested container is not: it is deeper, or other processes are outside its PID namespace.
     """
     inside = namespace_ids(pid)
-    if len(inside) < 2 or inside[-1] != "1":
+    if len(inside) != 2 or inside[-1] != "1":
         return False
     return all(len(ids) >= len(inside) for other in others if (ids := namespace_ids(other)))
 
 
+def is_killed(pid: int) -> bool:
+    """Return whether a process has received SIGKILL, and has not ended yet."""
+    pending = int("".join(_status(pid, "ShdPnd")) or "0", 16)
+    return bool(pending & 1 << (signal.SIGKILL - 1))
+
+
 def namespace_ids(pid: int) -> list[str]:
     """Return the IDs of a process in its PID namespaces, the innermost last; none if it has ended."""
-    return _proc(pid, "status").partition("\nNSpid:")[2].partition("\n")[0].split()
+    return _status(pid, "NSpid")
 
 
 def measure_memory(container: Container) -> Container:
@@ -155,6 +170,10 @@ def _proc(pid: int, name: str) -> str:
         return Path(f"/proc/{pid}/{name}").read_text(errors="replace")
     except (FileNotFoundError, ProcessLookupError):
         return ""
+
+
+def _status(pid: int, field: str) -> list[str]:
+    return _proc(pid, "status").partition(f"\n{field}:")[2].partition("\n")[0].split()
 
 
 def _used(pid: int) -> int:

@@ -6,7 +6,6 @@ import json
 import logging
 import os
 import threading
-import time
 from collections.abc import Collection, Iterable, Mapping
 
 from qrm.cgroups import CgroupFinder, check_found, processes
@@ -15,11 +14,13 @@ from qrm.oom.order import GUARANTEED, HIGHEST, Container, adjustments, next_vict
 from qrm.oom.running import (
     NATIVE,
     is_init,
+    is_killed,
     native_values,
     running_containers,
     score_adjs,
     start_time,
     stored_natives,
+    uptime,
 )
 from qrm.pods import Pod
 
@@ -28,6 +29,9 @@ __all__ = ["ScoreAdjuster"]
 logger = logging.getLogger(__name__)
 
 _PASSES = 5
+
+_DYING_SECONDS = 2.0
+"""How long a process counts as dying without having received SIGKILL, because its container seems to end."""
 
 _AT_ONCE = 32
 """How many processes per container are read or changed after a kill or an `exec`. `sync` handles the rest."""
@@ -60,7 +64,7 @@ class ScoreAdjuster:
         self._pinned: set[Container] = set()  # victims whose processes have all been written to
         self._floor = GUARANTEED  # 0 once the kernel has refused a value
         self._starting: dict[str, int] = {}  # the priorities of pods that may start a container, by UID
-        self._dying: dict[int, float] = {}  # killed processes that may still be listed, and when, in clock ticks
+        self._dying: dict[int, float] = {}  # killed processes that may still be listed, and when, by `uptime`
 
     def sync(self, pods: Collection[Pod]) -> None:
         """Apply the priorities of `pods`, which are all pods on this node. An empty collection changes nothing.
@@ -141,7 +145,8 @@ class ScoreAdjuster:
 
     def _read(self, pods: Collection[Pod]) -> tuple[Container, ...]:
         for pid, killed in self._dying.copy().items():
-            if not 0 < start_time(pid) <= killed:  # it has ended, and a later process may have its ID
+            ended = not 0 < start_time(pid) <= killed  # a later process may have its ID
+            if ended or (uptime() - killed >= _DYING_SECONDS and not is_killed(pid)):
                 del self._dying[pid]
         found = tuple(running_containers(pods, self._finder, dying=self._dying.copy()))
         if not found:
@@ -190,8 +195,7 @@ class ScoreAdjuster:
         return len(left) <= _AT_ONCE and not any(score_adjs([pid]) for pid in left)
 
     def _remember_dying(self, pids: Iterable[int]) -> None:
-        now = time.clock_gettime(time.CLOCK_BOOTTIME)  # type: ignore[attr-defined,unused-ignore]  # Linux only
-        self._dying |= dict.fromkeys(pids, now * os.sysconf("SC_CLK_TCK"))
+        self._dying |= dict.fromkeys(pids, uptime())
 
     def _path(self, container: Container) -> str:
         return self._finder.root + container.cgroup

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import signal
 import subprocess
@@ -71,6 +72,7 @@ def set_value(pid: int, value: int) -> None:
 def node(monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
     """A node on which the agent cannot write negative values, whether or not the tests have CAP_SYS_RESOURCE."""
     monkeypatch.setattr(score_adj, "_set_score_adj", lambda pid, value: value >= 0 and _set_score_adj(pid, value))
+    monkeypatch.setattr(score_adj, "_DYING_SECONDS", math.inf)  # the tests report kills of processes that live on
     try:
         sandbox = Sandbox(64 * MIB)
     except QrmError as error:
@@ -210,6 +212,35 @@ def test_a_new_process_with_the_id_of_a_victim_counts(node: Node, monkeypatch: p
     monkeypatch.setattr(score_adj, "start_time", lambda _: 1 << 60)
     adjuster.sync(pods)
     assert [container.name for container in adjuster.containers] == ["default/low", "default/high"]
+
+
+def test_a_process_that_outlives_the_supposed_end_of_its_container_counts_again(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pods = low, middle, high = node.pod("low", -50, 0, 0), node.pod("middle", 0, 0), node.pod("high", 150, 0)
+    monkeypatch.setattr(score_adj, "is_init", lambda *_: True)  # as for a helper of gVisor, in its own PID namespace
+    adjuster = ScoreAdjuster(node.root)
+    adjuster.sync(pods)
+    node.kill(helper := processes(node.cgroup(low))[0])
+    adjuster.on_kills([helper])
+    adjuster.sync(pods)
+    assert node.values(middle, high) == [1000, 0]
+    monkeypatch.setattr(score_adj, "_DYING_SECONDS", 0)
+    adjuster.sync(pods)
+    assert node.values(low, middle, high) == [1000, 0, 0]
+
+
+def test_a_process_counts_as_killed_from_the_signal_until_it_is_gone() -> None:
+    with subprocess.Popen(["sleep", "300"]) as process:
+        before = running.is_killed(process.pid)
+        process.kill()
+        assert (before, running.is_killed(process.pid)) == (False, True)
+    assert not running.is_killed(process.pid)
+
+
+def test_a_nested_init_process_is_recognized_without_seeing_the_outer_one(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(running, "namespace_ids", {7: ["7", "30", "1"], 8: ["8", "31", "2"]}.get)
+    assert not running.is_init(7, [7, 8])
 
 
 def test_a_container_ends_with_its_init_process(node: Node) -> None:
