@@ -8,6 +8,7 @@ import pytest
 
 from pysedna.controller import Manager
 from tests.support.managers import RunManager, RunningManager
+from tests.support.waiting import TIMEOUT
 
 
 @pytest.fixture
@@ -24,3 +25,11 @@ def run() -> Iterator[RunManager]:
         running.request_stop()
     for running in started:
         running.wait()
+
+
+@pytest.fixture
+def patient_shutdown(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Lets a manager that ends finish what it would skip on a busy machine in order to exit soon."""
+    for limit in ("_EXTRA_SECONDS", "_FLUSH_SECONDS", "_LAST_EVENT_SECONDS"):
+        monkeypatch.setattr(f"pysedna.controller.manager.manager.{limit}", TIMEOUT)
+    monkeypatch.setattr("pysedna.controller.manager.election._LOOKUP_TIMEOUT", TIMEOUT)

@@ -82,6 +82,7 @@ S = TypeVar("S")
 _log = logging.getLogger(__name__)
 _POLL = 0.05
 _ASYNC_WORKERS = 16
+_EXTRA_SECONDS = 2.0  # for the caches and the election to stop, beyond the graceful time
 _FLUSH_SECONDS = 5.0
 _LAST_EVENT_SECONDS = 0.25  # to record that the lease was lost
 
@@ -854,7 +855,7 @@ class Manager:
         self._abandoned.set()  # for the reconciles that are still running
         self._requests.close(wait=not stuck)
         # The other parts stop within a second, so they get a little time even if none is left.
-        extra = 2.0 if wait else 0.0
+        extra = _EXTRA_SECONDS if wait else 0.0
         self.informers.stop(extra)
         if self._http is not None:
             self._http.stop()

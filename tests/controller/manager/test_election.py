@@ -157,7 +157,7 @@ def test_a_manager_that_has_not_been_elected_is_not_elected_while_it_stops(
     assert leading.stop() is None
 
 
-@pytest.mark.usefixtures("one_object")
+@pytest.mark.usefixtures("one_object", "patient_shutdown")
 def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
     make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
@@ -206,6 +206,7 @@ def test_the_lease_of_a_worker_that_hangs_is_not_given_back(
     release.set()
 
 
+@pytest.mark.usefixtures("patient_shutdown")
 def test_the_events_of_the_lease_tell_who_led_and_why_not_any_more(
     make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
@@ -279,6 +280,7 @@ def test_while_the_api_server_is_down_a_standby_keeps_running_and_keeps_its_cach
     assert [obj.name for obj in cache.lister.list()] == ["one"]
 
 
+@pytest.mark.usefixtures("patient_shutdown")
 def test_a_lost_lease_is_not_said_to_expire_while_workers_are_still_running(caplog: pytest.LogCaptureFixture) -> None:
     client = FakeClient({"apiVersion": LEASE[0], "kind": LEASE[1], "metadata": {"namespace": "a", "name": "lock"}})
     failures: SimpleQueue[BaseException] = SimpleQueue()

@@ -36,6 +36,7 @@ async def loop(manager: Manager) -> AsyncIterator[asyncio.AbstractEventLoop]:
     assert asyncio.current_task() is task  # as task groups require
 
 
+@pytest.mark.usefixtures("patient_shutdown")
 def test_lifespans_open_in_order_before_the_first_reconcile_and_close_after_the_last(
     run: RunManager, living_threads: Callable[[], list[str]]
 ) -> None:

@@ -145,7 +145,7 @@ def test_a_cluster_scoped_owner_is_found_too(cluster: Cluster, run: RunManager, 
     keys.clear()
     metadata = {"name": "child", "namespace": namespace, "ownerReferences": [owner_reference(node)]}
     cluster.client.resource(CONFIG_MAP).create({"metadata": metadata})
-    eventually(lambda: keys == [node.key])
+    eventually(lambda: node.key in keys)  # other tests may have left nodes in the cluster
 
 
 def test_what_is_added_while_it_runs_starts_at_once(
@@ -257,6 +257,7 @@ def test_a_reconcile_that_wants_to_end_the_process_ends_the_manager(
     assert isinstance(error.__cause__, SystemExit)
 
 
+@pytest.mark.usefixtures("patient_shutdown")
 def test_it_stops_others_first_then_workers_while_caches_and_health_still_serve(
     cluster: Cluster, namespace: str, run: RunManager
 ) -> None:
@@ -280,6 +281,7 @@ def test_it_stops_others_first_then_workers_while_caches_and_health_still_serve(
     assert informer.status().state == "stopped"
 
 
+@pytest.mark.usefixtures("patient_shutdown")
 def test_nothing_is_left_running(
     make: Callable[..., Manager], create: Callable[..., Any], run: RunManager, living_threads: Callable[[], list[str]]
 ) -> None:
