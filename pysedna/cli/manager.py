@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from pysedna.sedna.edge import HostPaths
 
 _log = logging.getLogger(__name__)
+_HINT_SECONDS = 2.0  # for which the start may wait to find out whether the CRDs are installed
 GROUP = "pysedna.controllers"
 Setup = Callable[..., object]
 
@@ -164,7 +165,7 @@ def _warn_without_crds(client: "Client") -> None:
     from pysedna.sedna.api import API_VERSION
 
     try:
-        client.resource(API_VERSION, "Model").info(timeout=2.0)
+        client.resource(API_VERSION, "Model").info(timeout=_HINT_SECONDS)
     except KindNotFoundError:
         _log.warning("waiting for the Sedna kinds, which are not installed; run: pysedna crds | kubectl apply -f -")
     except InformersError:

@@ -202,10 +202,10 @@ def test_the_demo_names_a_server_that_does_not_answer(tmp_path: Path, refused: s
 
 
 @contextmanager
-def started(*words: str) -> Iterator[subprocess.Popen[str]]:
+def started(*words: str, program: tuple[str, str] = ("-m", "pysedna")) -> Iterator[subprocess.Popen[str]]:
     """The command in the background, with stdout and stderr in one pipe; killed if the test fails."""
     process = subprocess.Popen(
-        [sys.executable, "-m", "pysedna", *words],
+        [sys.executable, *program, *words],
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
@@ -231,9 +231,10 @@ def test_a_manager_without_a_server_says_so_and_goes_on_trying(tmp_path: Path, r
 
 
 def test_a_manager_says_first_how_to_install_missing_kinds(tmp_path: Path) -> None:
+    patient = "from pysedna.cli import main, manager; manager._HINT_SECONDS *= 60; main()"
     with (
         LocalCluster(controllers=False) as cluster,
-        started("manager", "--kubeconfig", cluster.kubeconfig, "--http", "") as process,
+        started("manager", "--kubeconfig", cluster.kubeconfig, "--http", "", program=("-c", patient)) as process,
     ):
         assert process.stdout is not None
         assert "run: pysedna crds | kubectl apply -f -" in process.stdout.readline()

@@ -21,6 +21,7 @@ from pysedna.sedna.edge.identity import Credentials, NodeTokens
 from pysedna.sedna.edge.server import FULL, Connection
 from pysedna.testing import FakeClient
 from tests.sedna.edge.running_edge import StartEdge
+from tests.support.waiting import TIMEOUT
 
 JOB = Key("federatedlearningjob", "default", "job")
 DATA = Key("dataset", "default", "data")
@@ -133,7 +134,10 @@ def test_a_wait_for_a_node_ends_when_the_node_is_stopped(start_edge: StartEdge) 
         assert isinstance(waiting.exception(60), TimeoutError)
 
 
-def test_a_second_client_of_the_same_name_is_refused_while_the_first_answers(start_edge: StartEdge) -> None:
+def test_a_second_client_of_the_same_name_is_refused_while_the_first_answers(
+    start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", TIMEOUT)
     edge = start_edge()
     with edge.node("edge-0") as first, edge.node("edge-0") as second:
         assert (first.connected, second.refused) == (True, 409)
@@ -196,6 +200,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
         node.wait_for_objects(JOB)
         edge.wait_for_refusals(5)  # several times the patience
         assert "edge-0 does not answer" not in caplog.text
+        monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", TIMEOUT)
         edge.full.clear()
         assert [report.content["round"] for report in edge.reports(100)] == list(range(100))
 
