@@ -66,19 +66,20 @@ def test_nothing_is_left_behind(number: signal.Signals) -> None:
         assert demo.stdout
         while b"Four programs" not in demo.stdout.readline():
             assert demo.poll() is None
-        (child,) = (
-            group
-            for group in memory.glob("qrm-sandbox-*")
-            if any(parent(pid) == demo.pid for pids in group.glob("*/cgroup.procs") for pid in pids.read_text().split())
-        )
+        (child,) = eventually(lambda: [group for group in memory.glob("qrm-sandbox-*") if demo.pid in parents(group)])
         demo.send_signal(number)
         demo.communicate()
     assert demo.returncode != 0
     eventually(lambda: not child.exists())
 
 
-def parent(pid: str) -> int:
-    return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
+def parents(group: Path) -> set[int]:
+    """The parents of the processes in a sandbox; none if it changes meanwhile, as those of other tests do."""
+    try:
+        pids = [pid for file in group.glob("*/cgroup.procs") for pid in file.read_text().split()]
+        return {int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1]) for pid in pids}
+    except OSError:
+        return set()
 
 
 def test_the_picture_shows_who_uses_the_memory_and_who_was_killed(capsys: pytest.CaptureFixture[str]) -> None:

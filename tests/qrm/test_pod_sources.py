@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import queue
-import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -15,6 +14,7 @@ from qrm import QrmError
 from qrm.pod_sources import ApiPods
 from qrm.qos import ENHANCEMENT_KEY
 from tests.support import objects
+from tests.support.waiting import eventually
 
 WAIT = 30.0
 
@@ -40,11 +40,12 @@ def source(client: FakeClient, changes: queue.Queue[None]) -> Iterator[ApiPods]:
         source.pods()
     source.start(lambda: changes.put(None))
     changes.get(timeout=WAIT)
+    source._informer.wait_for_sync(WAIT)  # handlers may get the first list a moment earlier
     yield source
     source.stop()
 
 
-def test_the_pods_of_the_node_are_known_after_the_first_change(source: ApiPods) -> None:
+def test_the_pods_of_the_node_are_known_after_the_first_list(source: ApiPods) -> None:
     assert [str(pod) for pod in source.pods()] == ["default/web"]
 
 
@@ -53,8 +54,7 @@ def test_only_changes_that_matter_for_priorities_are_passed_on(
 ) -> None:
     pods = client.resource("v1", "Pod")
     pods.patch("default/web", {"metadata": {"labels": {"a": "b"}, "annotations": {"a": "b"}}})
-    while source._informer.status().handlers[0].delivered < 2:
-        time.sleep(0.01)  # pytest's time limit ends this
+    eventually(lambda: (handler := source._informer.status().handlers[0]).delivered == 2 and not handler.pending)
     assert changes.empty()
     pods.patch("default/web", {"metadata": {"annotations": {ENHANCEMENT_KEY: '{"oom_priority": 7}'}}})
     changes.get(timeout=WAIT)
@@ -71,8 +71,7 @@ def test_the_last_known_pods_are_used_while_the_api_server_is_away_and_it_is_sai
     for verb in ("list", "watch"):
         client.fail_next(verb, "Pod", ConnectionRefused("the API server is away"), times=1000)
     client.drop_watches()
-    while "the API server is away" not in source.problem():
-        time.sleep(0.01)  # pytest's time limit ends this
+    eventually(lambda: "the API server is away" in source.problem())
     assert [str(pod) for pod in source.pods()] == ["default/web"]
 
 
