@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
@@ -189,11 +188,15 @@ def test_the_socket_comes_back_if_a_manager_replaces_its_folder(
 ) -> None:
     plugin = start()
     managers().scan()
-    shutil.rmtree(folder)
+    folder.rename(folder.with_name("old"))  # in one step, or the new socket could keep the folder from being removed
     eventually((folder / SOCKET).exists)
     assert not plugin.status().registered
-    managers().scan()
-    assert plugin.status().registered
+
+    def scan() -> bool:
+        managers().scan()
+        return plugin.status().registered
+
+    eventually(scan, retry_on=(grpc.RpcError,))  # a socket exists before it listens
 
 
 def test_a_refused_plugin_says_so_and_offers_its_socket_again(
