@@ -6,7 +6,8 @@ resources:
 components:
   # - eviction # evict the least important pod before the kubelet chooses another one
   # - webhook # reject pods with a priority that is not allowed
-  # - map # also write the priorities to a pinned BPF map
+  # - map # use a BPF map where the kernel has the hook for it
+  # - hook-module # with map, if a kernel module provides the hook; grants CAP_SYS_ADMIN
 configMapGenerator:
   - name: pysedna-qrm
     namespace: kube-system

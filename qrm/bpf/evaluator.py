@@ -3,14 +3,17 @@
 ByteDance's kernels call `bpf_oom_evaluate_task(task, oc)` for each process that could be killed. A program that is
 attached there says whether the process replaces the one that was chosen so far. This one chooses the process whose
 container has the lower priority in the map, and among equal ones the one that the kernel would choose. So 300 comes
-after all other pods, and processes without an entry come last. Linux as released has no such hook.
+after all other pods, and processes without an entry come last. Linux as released has no such hook, but a module
+may add it.
 """
 
 from __future__ import annotations
 
+import ctypes
 import errno
 import mmap
 import struct
+from contextlib import suppress
 from pathlib import Path
 
 from qrm.bpf.libbpf import call
@@ -29,6 +32,7 @@ CONSTANTS = struct.pack("Q", mmap.PAGESIZE)
 _OBJECT = Path(__file__).with_name("evaluator.bpf.o")
 _NAME = "oom_evaluator"
 _BPF_MODIFY_RETURN = 26
+_BTF = Path("/sys/kernel/btf")
 
 
 def attach_evaluator(priorities: HashMap) -> BpfObject:
@@ -57,14 +61,10 @@ def attach_policy(path: Path, priorities: HashMap) -> BpfObject:
 def load_evaluator(priorities: HashMap) -> BpfObject:
     """Load the evaluator without attaching it.
 
-    :raises BpfError: the kernel has no hook or refuses the program
+    :raises BpfError: the kernel has no hook or refuses the program, or the hook is in a module and this process lacks
+        CAP_SYS_ADMIN
     """
-    try:  # loading would fail too, but with a message that hides this most common reason
-        call("libbpf_find_vmlinux_btf_id", HOOK.encode(), _BPF_MODIFY_RETURN, attempt=f"find {HOOK}")
-    except BpfError as error:
-        if error.errno == errno.ENOENT:
-            raise BpfError(errno.EOPNOTSUPP, f"this kernel has no {HOOK}") from None
-        raise
+    _check_hook()  # loading would fail too, but with a message that hides the most common reasons
     return BpfObject(_OBJECT, maps={MAP: priorities}, constants=CONSTANTS)
 
 
@@ -76,3 +76,24 @@ def users(priorities: HashMap) -> list[str]:
         if error.errno != errno.EPERM:  # listing needs CAP_SYS_ADMIN, attaching does not
             raise
         return []
+
+
+def _check_hook() -> None:
+    try:
+        call("libbpf_find_vmlinux_btf_id", HOOK.encode(), _BPF_MODIFY_RETURN, attempt=f"find {HOOK}")
+    except BpfError as error:
+        if error.errno != errno.ENOENT:
+            raise
+        if (module := _module_with_hook()) is None:
+            raise BpfError(errno.EOPNOTSUPP, f"this kernel has no {HOOK}") from None
+        # Any process can read a module's types, but libbpf needs their ID to load a program.
+        attempt, remedies = f"use {HOOK} of the module {module}", {errno.EPERM: "this needs CAP_SYS_ADMIN"}
+        call("bpf_btf_get_next_id", 0, ctypes.byref(ctypes.c_uint32()), attempt=attempt, remedies=remedies)
+
+
+def _module_with_hook() -> str | None:
+    for path in _BTF.glob("*"):
+        with suppress(OSError):  # the module has just been unloaded
+            if path.name != "vmlinux" and f"\0{HOOK}\0".encode() in path.read_bytes():
+                return path.name
+    return None

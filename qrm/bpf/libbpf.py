@@ -30,6 +30,7 @@ _LOG_LINES = 8  # the verifier's log ends with the reason
 
 # {name: (result, *arguments)}. All exist since libbpf 1.0.
 _FUNCTIONS: dict[str, tuple[Any, ...]] = {
+    "bpf_btf_get_next_id": (c_int, c_uint32, c_void_p),
     "bpf_link__destroy": (c_int, c_void_p),
     "bpf_map__fd": (c_int, c_void_p),
     "bpf_map__key_size": (c_uint32, c_void_p),

@@ -1,4 +1,5 @@
-# Makes the agent also write the priorities to the BPF map at /sys/fs/bpf/oom_priority on each node.
+# Lets the agent use the BPF map at /sys/fs/bpf/oom_priority instead of oom_score_adj, on nodes whose kernel has the hook
+# bpf_oom_evaluate_task. To fill the map on other nodes too, add the argument --backend=both.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:
@@ -17,6 +18,3 @@ patches:
       - op: add
         path: /spec/template/spec/containers/0/args/-
         value: --oom-priority-pinned-bpf-map-path=/host/bpf/oom_priority
-      - op: add
-        path: /spec/template/spec/containers/0/args/-
-        value: --backend=both

@@ -1,7 +1,7 @@
 """The evaluator runs in the kernel, without its hook: the kernel's test run calls it for each process in turn.
 
 Most tests give it structures that harness.bpf.c makes up, so that a table can have every case. The last one gives it
-real processes. Only the attachment to the hook is not tested, because released kernels have no such hook.
+real processes. Released kernels have no such hook, so only tests/e2e/test_map.py attaches it.
 """
 
 from __future__ import annotations
@@ -230,6 +230,16 @@ def test_the_shipped_object_needs_the_hook_and_takes_the_map_and_the_constants(
     monkeypatch.setattr(evaluator, "HOOK", "out_of_memory")  # which every kernel has, so that loading is tried
     with pytest.raises(BpfError, match=r"^load evaluator\.bpf\.o: "):
         evaluator.load_evaluator(kernel.priorities)
+
+
+def test_a_hook_in_a_module_is_found(kernel: Kernel, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setattr(evaluator, "_BTF", tmp_path)
+    (tmp_path / "similar").write_text(f"\0{HOOK}_count\0my_{HOOK}\0")
+    with pytest.raises(BpfError, match="this kernel has no"):
+        evaluator.load_evaluator(kernel.priorities)
+    (tmp_path / "vendor").write_text(f"\0task\0{HOOK}\0")
+    with pytest.raises(BpfError, match=r"^load evaluator|of the module vendor: .* needs CAP_SYS_ADMIN"):
+        evaluator.load_evaluator(kernel.priorities)  # the kernel itself knows no such module
 
 
 def test_the_evaluator_gives_way_to_another_program_that_uses_the_map(kernel: Kernel) -> None:
