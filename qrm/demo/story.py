@@ -24,6 +24,9 @@ _MARGIN = 4
 """MiB: the sizes of the programs are not exact."""
 _PROGRAMS = {_SHOP: (150, 50), "search": (50, 45), "report": (-20, 40), "backup": (-80, 30)}
 """{name: (priority, MiB)}"""
+_BACKEND = """\
+The demo used the backend oom-score-adj, which works on every kernel. The
+backend map needs a kernel with a BPF hook, and affects the whole machine."""
 _ORDINALS = ("first", "second", "third", "last")
 _FRAME = 0.1
 _TIMEOUT = 60.0
@@ -53,7 +56,7 @@ _DAYS = (
         ending="The shop is closed on its busiest day.",
     ),
     _Day(
-        "2. The priorities count",
+        "2. The priorities count, through oom_score_adj",
         priorities=True,
         beginning="The same programs, but now each has a priority.",
         reason="which had the lowest priority",
@@ -80,6 +83,7 @@ def run(console: Console, *, seconds: float = 20.0) -> int:
                 console.print(f"The demo failed: {error}", style="red", markup=False, highlight=False, soft_wrap=True)
                 return 1
             console.print()
+    console.print(f"{_BACKEND}\n", highlight=False)
     console.print("On Kubernetes, annotations give a pod its priority, such as that of the backup:\n", highlight=False)
     console.print("metadata:\n  annotations:", style="cyan", highlight=False)
     for key, value in annotations_for(_PROGRAMS["backup"][0]).items():

@@ -34,6 +34,7 @@ def test_the_story_happens_as_told(capsys: pytest.CaptureFixture[str]) -> None:
     told = capsys.readouterr().out
     positions = [told.index(f"killed the {name}") for name in ("web shop", "backup", "report")]
     assert positions == sorted(positions)
+    assert "used the backend oom-score-adj" in told
 
 
 @pytest.mark.slow
