@@ -1,5 +1,6 @@
-"""One node for all tests. Each test removes what it has created, and a failure shows the state of the node."""
+"""One node for all tests of a process. Each test removes what it has created, and a failure shows the node's state."""
 
+import sys
 from collections.abc import Generator, Iterator
 
 import pytest
@@ -8,8 +9,12 @@ from tests.e2e.disk import build_disk, what_is_missing
 from tests.e2e.hogs import Hogs
 from tests.e2e.node import Node, running_node
 
+SECOND_GUEST = ("test_map", "test_new_project", "test_sedna")
+"""A guest uses one core, so `make test-e2e` runs two. These modules take about as long as all others."""
+
 
 def pytest_itemcollected(item: pytest.Item) -> None:
+    item.add_marker(pytest.mark.xdist_group("second" if item.path.stem in SECOND_GUEST else "first"))
     item.add_marker(pytest.mark.e2e)
     item.add_marker(pytest.mark.timeout(3600))  # the first test also builds the disk
 
@@ -21,7 +26,7 @@ def node(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) 
 
     def report(message: str) -> None:
         with pytestconfig.pluginmanager.getplugin("capturemanager").global_and_fixture_disabled():
-            print(f"\n{message} ", end="", flush=True)
+            print(f"\n{message} ", end="", file=sys.stderr, flush=True)  # xdist discards a worker's stdout
 
     disk, folder = build_disk(report), tmp_path_factory.mktemp("node")
     report(f"booting; the logs are in {folder}")

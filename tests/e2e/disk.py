@@ -1,11 +1,12 @@
 """Builds the guest's disk: Debian with a kubelet, containerd, and the images of this checkout.
 
-Debian and the base images are built once. A change of the checkout repeats only the last step, which builds
+Debian, a compiler and the base images are built once. A change of the checkout repeats only the last step, which builds
 deploy/Dockerfile and writes the disk. No image is pulled: Debian's Python stands in for ``python:3.13-slim``.
 """
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import os
 import platform
@@ -40,6 +41,8 @@ HOST_PACKAGES = {
 BASE_PACKAGES = "apt ca-certificates catatonit libstdc++6 python-is-python3 python3-pip python3-venv"
 NODE_PACKAGES = """apparmor bpftool containerd containernetworking-plugins curl dbus iproute2 iptables kmod
     linux-image-cloud-amd64 mount openssh-server procps runc systemd-sysv tiny-initramfs tinyproxy-bin udev"""
+COMPILER_PACKAGES = "kmod make pahole"
+"""What builds guest/oom_hook.c, besides the headers of the node's kernel. None of it gets onto the disk."""
 CONDA_PACKAGES = (
     Package(
         "coredns",
@@ -88,10 +91,18 @@ def build_disk(report: Callable[[str], None]) -> Disk:
     """Bring the disk in `CACHE` up to date. `report` is told about each step that is not cached."""
     make_trusted_directory(CACHE)
     programs = install_packages(CONDA_PACKAGES, CACHE / f"bin-{KUBERNETES_VERSION}")
+    with (CACHE / "lock").open("a") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # the process of the other guest waits here
+        _build_outdated(programs, report)
+    return Disk(CACHE / "disk/disk.img", CACHE / f"node/boot/vmlinuz-{_kernel_release()}", programs)
+
+
+def _build_outdated(programs: Path, report: Callable[[str], None]) -> None:
     recipe = ""
     for name, inputs, build in (
         ("base", BASE_PACKAGES, _build_base_images),
         ("node", NODE_PACKAGES, partial(_bootstrap, packages=NODE_PACKAGES)),
+        ("compiler", COMPILER_PACKAGES, _bootstrap_compiler),
         ("disk", f"{programs} {_digest_of_sources()}", partial(_write_disk, programs=programs)),
     ):
         recipe += inputs  # each step may depend on those before it
@@ -103,7 +114,10 @@ def build_disk(report: Callable[[str], None]) -> Disk:
             folder.mkdir()
             build(folder)
             stamp.write_text(recipe)
-    return Disk(CACHE / "disk/disk.img", next(CACHE.glob("node/boot/vmlinuz-*")), programs)
+
+
+def _kernel_release() -> str:
+    return next(CACHE.glob("node/boot/vmlinuz-*")).name.removeprefix("vmlinuz-")
 
 
 def _digest_of_sources() -> str:
@@ -121,6 +135,10 @@ def _bootstrap(folder: Path, packages: str) -> None:
     options = [f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "locale", "man")]
     options += ["--dpkgopt=force-unsafe-io", f"--include={','.join(packages.split())}"]
     _run("mmdebstrap", "--variant=essential", *options, "trixie", folder)
+
+
+def _bootstrap_compiler(folder: Path) -> None:
+    _bootstrap(folder, f"{COMPILER_PACKAGES} linux-headers-{_kernel_release()}")
 
 
 def _build_base_images(folder: Path) -> None:
@@ -149,11 +167,19 @@ def _write_disk(folder: Path, programs: Path) -> None:
         _buildah("push", image, f"docker-archive:{archive}:{image}")
     _buildah("rmi", "--prune")
     shutil.copytree(programs, node / "usr/local/bin", dirs_exist_ok=True)
-    chroot = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", f"--root={node}"]
-    _run(*chroot, "/bin/bash", "-c", (GUEST / "provision.sh").read_text())
+    shutil.copy(_build_hook(), node)
+    _run_in(node, (GUEST / "provision.sh").read_text())
     _run(
         "mke2fs", "-t", "ext4", "-O", "^has_journal", "-E", "lazy_itable_init=0", "-d", node, folder / "disk.img", "8G"
     )
+
+
+def _build_hook() -> Path:
+    """Compile the kernel module with the hook for the map backend, and return its file."""
+    compiler = CACHE / "compiler"
+    shutil.copy(GUEST / "oom_hook.c", compiler / "mnt")
+    _run_in(compiler, f"echo obj-m=oom_hook.o >/mnt/Kbuild; make -C /usr/src/linux-headers-{_kernel_release()} M=/mnt")
+    return compiler / "mnt/oom_hook.ko"
 
 
 def _build_local_controller() -> None:
@@ -173,6 +199,10 @@ def _build_image(tag: str, context: Path, *dockerfile: str) -> None:
 def _buildah(*arguments: str | Path, stdin: str = "") -> None:
     storage = [f"--root={CACHE / 'base/images'}", f"--runroot={CACHE / 'base/run'}", "--storage-driver=overlay"]
     _run("buildah", *storage, *arguments, stdin=stdin)
+
+
+def _run_in(root: Path, script: str) -> None:
+    _run("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", f"--root={root}", "/bin/bash", "-c", script)
 
 
 def _run(*command: str | Path, stdin: str = "", cwd: str | None = None) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, Literal
 
@@ -16,8 +17,18 @@ UNLIMITED = 9999
 RESERVED = 600
 """MiB of ``kubeReserved`` that make the pods reach their common limit before the node runs out of memory."""
 
+BURSTABLE = 966
+"""The `oom_score_adj` that the kubelet gives to a Burstable hog."""
+
 LEAK = 4
 """The speed of a leak, in MiB per second. The kubelet looks every 10 s, and evicts when 100 MiB are left."""
+
+DECOY = """
+    syscall 58;  # vfork: only the child returns
+    open my $file, '>', '/proc/self/oom_score_adj' or die $!;
+    syswrite $file, 1000
+"""
+"""A `Hog.helper` that parks a child with the highest value between vfork and exec. The kernel never chooses it."""
 
 _END = re.compile(r"Killed process \d+ \((?:hog:)?(?P<killed>.*?)\)|sig=15 .* comm=hog:(?P<evicted>\S+)")
 
@@ -30,9 +41,12 @@ class Hog:
     qos_class: Literal["BestEffort", "Burstable", "Guaranteed"] = "Burstable"
     mib: int = 0
     """Its size after the start."""
+    helper: str = ""
+    """Perl code that runs in a second process of its container, under the same name."""
+    owner: dict[str, Any] | None = None
 
     def manifest(self) -> dict[str, Any]:
-        level = ("reclaimed", "shared", "dedicated", "system")[self.priority // 100 + 1]
+        level = ("reclaimed", "shared", "dedicated", "system")[min(self.priority // 100 + 1, 3)]
         annotations = {
             "katalyst.kubewharf.io/qos_level": f"{level}_cores",
             "katalyst.kubewharf.io/memory_enhancement": json.dumps({"oom_priority": self.priority}),
@@ -43,7 +57,12 @@ class Hog:
             "Guaranteed": {"limits": {"cpu": "200m", "memory": f"{self.mib + 20}Mi"}},
         }
         metadata = {"name": self.name, "namespace": NAMESPACE, "labels": {"app": "hog"}, "annotations": annotations}
+        if self.owner:
+            metadata["ownerReferences"] = [self.owner]
         spec = pod_spec(self.name, resources=resources[self.qos_class])
+        if self.helper:
+            start = f"if (!fork) {{ $0 = 'hog:{self.name}'; {self.helper}; sleep }} exec 'perl', '/hog.pl'"
+            spec["containers"][0]["command"] = ["perl", "-e", start]
         spec |= {"restartPolicy": "Never", "hostNetwork": True}  # a pod network takes seconds under emulation
         return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
@@ -84,6 +103,9 @@ class Hogs:
         for hog in hogs:
             self.create(hog.manifest())
         self._node.wait(f"--namespace {NAMESPACE} --for condition=Ready pod {' '.join(hog.name for hog in hogs)}")
+        self.wait_for_sizes()
+
+    def wait_for_sizes(self) -> None:
         self._node.guest('while [ "$(ls /hogs)" ]; do sleep 0.5; done')
 
     def start_unlimited(self, hog: Hog) -> None:
@@ -111,8 +133,30 @@ class Hogs:
         values = {name: int(value) for name, value, *_ in map(str.split, lines)}
         return min(int(limit) - int(used) + values["inactive_file"], values["MemAvailable:"] * 1024) >> 20
 
+    def set_priority(self, name: str, priority: int) -> None:
+        annotations = Hog(name, priority).manifest()["metadata"]["annotations"]
+        self._node.client.resource("v1", "Pod").patch(f"{NAMESPACE}/{name}", {"metadata": {"annotations": annotations}})
+
+    def move_to_sandbox(self, name: str) -> None:
+        """Move a Burstable hog into the cgroup of its pod's sandbox, where gVisor and Kata run all containers.
+
+        It gets the kubelet's value back, because the agent may have changed it in the cgroup of the container.
+        """
+        self._node.guest(f"""
+            pid=$(pgrep -xo hog:{name}); own=/sys/fs/cgroup$(cut -d: -f3 /proc/$pid/cgroup)
+            sandbox=$(ls -d $(dirname $own)/*.scope | grep -vxF $own)
+            echo $pid >$sandbox/cgroup.procs; echo {BURSTABLE} >/proc/$pid/oom_score_adj
+        """)
+
     def oom_score_adj(self, *names: str) -> list[int]:
-        script = "; ".join(f"cat /proc/$(pgrep -x hog:{name})/oom_score_adj" for name in names)
+        return self._read("oom_score_adj", names)
+
+    def next_victim_of_kernel(self, *names: str) -> str:
+        """The hog with the most points by the kernel's own rule, which does not know about the BPF map."""
+        return max(zip(self._read("oom_score", names), names, strict=True))[1]
+
+    def _read(self, file: str, names: Iterable[str]) -> list[int]:
+        script = "; ".join(f"cat /proc/$(pgrep -xo hog:{name})/{file}" for name in names)
         return [int(value) for value in self._node.guest(script).split()]
 
     def running(self) -> set[str]:

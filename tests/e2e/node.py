@@ -210,4 +210,5 @@ def _qemu(disk: Disk, folder: Path, *, ssh_port: int, api_port: int | None) -> l
         "-device": "nvme,drive=disk,serial=disk",
         "-nic": ",".join(network),
     }
-    return ["qemu-system-x86_64", "-nodefaults", *(word for option in options.items() for word in option)]
+    product = ["-smbios", "type=1,product=pysedna-e2e"]  # guest/oom_hook.c refuses to load on any other machine
+    return ["qemu-system-x86_64", "-nodefaults", *product, *(word for option in options.items() for word in option)]

@@ -68,11 +68,3 @@ def test_an_eviction_by_the_kubelet_out_of_order_is_reported(node: Node, hogs: H
     hogs.grow("web", hogs.available() - 50)
     assert next(iter(hogs.ends_until("web").items())) == ("web", "evicted")
     assert "although default/report" in until(lambda: hogs.reports("web"), "the eviction is reported")[0]
-
-
-def test_the_agent_evicts_a_leaking_pod_before_the_kubelet_evicts_a_more_important_one(node: Node, hogs: Hogs) -> None:
-    node.reserve(RESERVED)
-    install_agent(node, "eviction")
-    hogs.start(Hog("web", 150, mib=420), report := Hog("report", -80))
-    hogs.leak(report)
-    assert hogs.ends_until("report") == {"report": "evicted"}

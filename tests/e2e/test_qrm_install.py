@@ -29,20 +29,12 @@ def test_the_agent_survives_sigkill_and_restores_the_values_when_it_is_removed(n
     hogs.start(Hog("guaranteed", -80, "Guaranteed"), Hog("besteffort", -10, "BestEffort"))
     wait_for(1000, 0)
     node.guest("pkill -KILL -x pysedna")
-    node.host(f"kubectl annotate --overwrite pod/besteffort {annotation(-90)}")
+    hogs.set_priority("besteffort", -90)
     wait_for(-997, 1000)
-    node.host(f"kubectl annotate --overwrite pod/besteffort {annotation(-10)}")
+    hogs.set_priority("besteffort", -10)
     wait_for(1000, 0)
     node.host("kubectl delete -k deploy/qrm")
     wait_for(-997, 1000)
-
-
-def test_the_agent_fills_the_pinned_map_under_apparmor(node: Node, hogs: Hogs) -> None:
-    hogs.start(Hog("report", -80))
-    install_agent(node, "map")
-    assert "(enforce)" in node.guest("cat /proc/$(pgrep -xo pysedna)/attr/current")
-    value = (-80).to_bytes(8, "little", signed=True).hex(" ")
-    until(lambda: value in node.guest("bpftool map dump pinned /sys/fs/bpf/oom_priority"), "the map has -80")
 
 
 def test_the_webhook_rejects_an_invalid_priority_also_with_a_new_certificate(node: Node) -> None:

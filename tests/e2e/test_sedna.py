@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.e2e.agent import remove_agent
 from tests.e2e.disk import ROOT
 from tests.e2e.hogs import RESERVED, Hogs, pod_spec
 from tests.e2e.node import Node, documented, until
@@ -122,7 +123,7 @@ def test_a_job_is_not_training_while_its_trainer_keeps_crashing(node: Node) -> N
 
 
 def test_an_evicted_trainer_fails_its_job_although_it_exits_with_0(node: Node, hogs: Hogs) -> None:
-    node.host("kubectl delete --namespace kube-system daemonset/pysedna-qrm --ignore-not-found")  # it might evict first
+    remove_agent(node)  # it might evict first
     node.reserve(RESERVED)
     start_job(node, "evicted")
     node.wait("federatedlearningjob/evicted --for condition=Training")

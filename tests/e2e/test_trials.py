@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import os
 import random
+import sys
 from dataclasses import dataclass, replace
 
 import pytest
@@ -60,7 +61,7 @@ def in_order(node: Node) -> dict[str, bool]:
     return {}
 
 
-@pytest.mark.parametrize("trial", sorted(map(draw, SEEDS), key=lambda trial: trial.reserved), ids=str)
+@pytest.mark.parametrize("trial", sorted(map(draw, SEEDS), key=lambda trial: -trial.reserved), ids=str)
 def test_a_trial_ends_in_order_or_is_reported(
     trial: Trial, node: Node, hogs: Hogs, in_order: dict[str, bool], capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -81,7 +82,8 @@ def test_a_trial_ends_in_order_or_is_reported(
     assert {pod.name for pod in pods} - hogs.running() <= ends.keys(), "a pod has ended for another reason"
     wrong = out_of_order(list(ends), pods)
     with capsys.disabled():
-        print(f"({', '.join(map(' '.join, ends.items()))}: {'OUT OF ORDER' if wrong else 'in order'}) ", end="")
+        verdict = "OUT OF ORDER" if wrong else "in order"
+        print(f"({', '.join(map(' '.join, ends.items()))}: {verdict}) ", end="", file=sys.stderr, flush=True)
     in_order[str(trial)] = not wrong
     if wrong:
         until(lambda: "although" in str(hogs.reports(wrong[0])), f"{wrong[0]} is reported as out of order")
