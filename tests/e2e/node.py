@@ -56,7 +56,6 @@ class Node:
         self.client = plane.client
         self.folder = folder
         self._environment = {**os.environ, "KUBECONFIG": plane.kubeconfig, "KUBECACHEDIR": str(folder / "cache")}
-        self._reserved = 0
 
     def host(self, script: str, *, stdin: str = "") -> str:
         """Run a shell script in `folder`, with the administrator's kubeconfig. Return its output."""
@@ -79,16 +78,21 @@ class Node:
     def pods(self, namespace: str, selector: str | None = None) -> list[dict[str, Any]]:
         return list(self.client.resource("v1", "Pod").list(namespace=namespace, label_selector=selector).items)
 
-    def reserve(self, mib: int) -> None:
-        """Set ``kubeReserved``, as production nodes do. The rest of the memory is then the limit of all pods."""
-        if mib != self._reserved:
-            config = {"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration"}
-            reserved = json.dumps(config | {"kubeReserved": {"memory": f"{mib}Mi"}})
-            self.guest("cat >/etc/kubelet.d/reserved.conf; systemctl restart kubelet", stdin=reserved)
-            until(
-                lambda: self._unallocatable() == mib + 100, "the kubelet has restarted"
-            )  # 100: its eviction threshold
-            self._reserved = mib
+    def reserve(self, mib: int, *, evict: bool = True) -> None:
+        """Set ``kubeReserved``, as production nodes do. The rest of the memory is then the limit of all pods.
+
+        :param evict: whether the kubelet evicts. It looks every 10 s, so it may get into a series of kills by chance.
+        """
+        unallocatable = mib + (100 if evict else 0)
+        if self._unallocatable() != unallocatable:
+            config = {
+                "apiVersion": "kubelet.config.k8s.io/v1beta1",
+                "kind": "KubeletConfiguration",
+                "kubeReserved": {"memory": f"{mib}Mi"},
+                "evictionHard": {"memory.available": "100Mi" if evict else "0%"},
+            }
+            self.guest("cat >/etc/kubelet.d/reserved.conf; systemctl restart kubelet", stdin=json.dumps(config))
+            until(lambda: self._unallocatable() == unallocatable, "the kubelet has restarted")
 
     def _unallocatable(self) -> int:
         status = self.client.resource("v1", "Node").get("cloud")["status"]

@@ -61,7 +61,7 @@ def test_without_sys_admin_the_agent_names_the_module_and_uses_oom_score_adj(nod
 
 
 def test_the_pin_outlasts_the_agent_and_300_is_killed_last_when_the_node_runs_out(node: Node, hogs: Hogs) -> None:
-    node.reserve(0)
+    node.reserve(0, evict=False)
     install_with_map(node)
     assert "(enforce)" in node.guest("cat /proc/$(pgrep -xo pysedna)/attr/current")  # AppArmor
     pods = Hog("first", -80, "Guaranteed"), Hog("second", 299), Hog("last", 300, "BestEffort")
@@ -84,7 +84,7 @@ def test_the_pin_outlasts_the_agent_and_300_is_killed_last_when_the_node_runs_ou
 
 
 def test_the_map_alone_orders_the_kills_at_the_limit_of_all_pods(node: Node, hogs: Hogs) -> None:
-    node.reserve(RESERVED)
+    node.reserve(RESERVED, evict=False)
     install_with_map(node)
     pods = (
         Hog("decoy", -100, "Guaranteed", helper=DECOY),

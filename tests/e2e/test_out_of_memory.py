@@ -15,7 +15,7 @@ def start_script(node: Node, hogs: Hogs, name: str, script: str, *, limit: str) 
 
 
 def test_small_pods_are_killed_by_priority_against_the_order_of_their_qos_classes(node: Node, hogs: Hogs) -> None:
-    node.reserve(0)
+    node.reserve(0, evict=False)
     install_agent(node)
     small = Hog("first", -80, "Guaranteed", 10), Hog("second", -60, mib=10), Hog("third", -40, "BestEffort", 10)
     hogs.start(*small, Hog("web", 150))
@@ -25,7 +25,7 @@ def test_small_pods_are_killed_by_priority_against_the_order_of_their_qos_classe
 
 
 def test_a_new_pod_that_takes_all_memory_at_once_is_killed_first(node: Node, hogs: Hogs) -> None:
-    node.reserve(RESERVED)
+    node.reserve(RESERVED, evict=False)
     install_agent(node)
     hogs.start(Hog("web", 150, mib=550))
     hogs.start_unlimited(Hog("report", -80))

@@ -15,12 +15,8 @@ DUMP = ["perl", "-e", "$0 = 'hog:database'; push @held, 'x' x (1 << 20) while 1"
 """A command that takes all memory at once."""
 
 
-@pytest.fixture(autouse=True)
-def reserved(node: Node) -> None:
-    node.reserve(RESERVED)
-
-
 def test_decoys_crowds_and_sandboxes_are_killed_in_order(node: Node, hogs: Hogs) -> None:
+    node.reserve(RESERVED, evict=False)
     install_agent(node)
     victims = (
         Hog("decoy", -100, "Guaranteed", 10, helper=DECOY),
@@ -39,6 +35,7 @@ def test_decoys_crowds_and_sandboxes_are_killed_in_order(node: Node, hogs: Hogs)
 
 @pytest.mark.parametrize("way", ["exec", "probe"])
 def test_a_process_that_the_runtime_adds_to_a_container_has_its_priority(node: Node, hogs: Hogs, way: str) -> None:
+    node.reserve(RESERVED, evict=False)
     install_agent(node)
     hogs.start(Hog("batch", -80, mib=10))
     database = Hog("database", 199).manifest()
@@ -53,6 +50,7 @@ def test_a_process_that_the_runtime_adds_to_a_container_has_its_priority(node: N
 
 
 def test_at_the_limit_of_a_protected_pod_the_kernel_kills_the_same_container_as_alone(node: Node, hogs: Hogs) -> None:
+    node.reserve(RESERVED, evict=False)
     install_agent(node)
     hogs.start(Hog("batch", -80))
     pod = Hog("server", 150).manifest()
@@ -71,6 +69,7 @@ def test_at_the_limit_of_a_protected_pod_the_kernel_kills_the_same_container_as_
 
 
 def test_the_agent_evicts_a_leaking_pod_first_although_it_claims_a_daemon_set(node: Node, hogs: Hogs) -> None:
+    node.reserve(RESERVED)
     install_agent(node, "eviction")
     # The garbage collector leaves such a pod alone, because it cannot look up the group.
     owner = {"apiVersion": "nothing.example.com/v1", "kind": "DaemonSet", "name": "x", "uid": "x", "controller": True}
