@@ -308,7 +308,9 @@ class Agent:
             self._tracker.on_kills([kill.pid for kill in kills if source.local_ids])
         finally:
             # The tracker has done only what is urgent. Kills that end no container must not cause a sync each.
-            self._queue.add_after(_SYNC, 0 if len(self._tracker.containers) < len(containers) else RETRY_SECONDS)
+            # The victim must get to exit first: a sync needs memory, and would cause the next kill itself.
+            ended = len(self._tracker.containers) < len(containers)
+            self._queue.add_after(_SYNC, SETTLE_SECONDS if ended else RETRY_SECONDS)
             if not source.local_ids:
                 containers = [replace(container, processes={}) for container in containers]
             self._reports.on_kills(source.complete(kills), containers)

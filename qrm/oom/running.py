@@ -57,7 +57,7 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
         paths = {cgroups[container]: name for name, container in pod.containers.items() if container in cgroups}
         for path in (*paths, *finder.unlisted(pod)):
             name, listed = paths.get(path), processes(path)
-            hidden += name is not None and not listed
+            hidden += name is not None and not listed and os.path.exists(path)  # or else it has just ended
             alive = [pid for pid in listed if pid not in dying]
             scores = score_adjs(alive)
             if not (scores if name is None else alive):
@@ -198,6 +198,7 @@ class ContainerTracker:
         self.containers: tuple[Container, ...] = ()
         self._finder = CgroupFinder(root)
         self._lock = threading.Lock()  # `on_kills` may be called while another method runs
+        self._dying: set[int] = set()  # killed processes, which stay in their cgroup until they get to run
 
     def sync(self, pods: Collection[Pod]) -> None:
         """Find the containers of all pods on the node. An empty collection changes nothing.
@@ -207,7 +208,8 @@ class ContainerTracker:
         if not pods:
             return
         with self._lock:
-            self.containers = tuple(running_containers(pods, self._finder))
+            self._dying = set(filter(start_time, self._dying))
+            self.containers = tuple(running_containers(pods, self._finder, dying=self._dying))
         if not self.containers:
             containers = [container for pod in pods for container in pod.containers.values()]
             check_found(containers, self._finder.find(containers))
@@ -219,11 +221,11 @@ class ContainerTracker:
         """Forget the containers that end with these processes."""
         gone = set(pids)
         with self._lock:
-            self.containers = tuple(
-                container
-                for container in self.containers
-                if (gone.isdisjoint(container.processes) if container.oom_group else container.processes.keys() - gone)
-            )
+            self._dying |= gone
+            for container in self.containers:
+                if container.oom_group and not gone.isdisjoint(container.processes):
+                    self._dying.update(container.processes)
+            self.containers = tuple(each for each in self.containers if each.processes.keys() - self._dying)
 
     def remove(self, uid: str) -> None:
         """Forget the containers of a pod."""

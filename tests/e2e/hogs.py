@@ -138,13 +138,13 @@ class Hogs:
         self._node.client.resource("v1", "Pod").patch(f"{NAMESPACE}/{name}", {"metadata": {"annotations": annotations}})
 
     def move_to_sandbox(self, name: str) -> None:
-        """Move a Burstable hog into the cgroup of its pod's sandbox, where gVisor and Kata run all containers.
+        """Move a Burstable hog to a cgroup of its pod that the status does not name, as gVisor and Kata run containers.
 
         It gets the kubelet's value back, because the agent may have changed it in the cgroup of the container.
         """
         self._node.guest(f"""
-            pid=$(pgrep -xo hog:{name}); own=/sys/fs/cgroup$(cut -d: -f3 /proc/$pid/cgroup)
-            sandbox=$(ls -d $(dirname $own)/*.scope | grep -vxF $own)
+            pid=$(pgrep -xo hog:{name})
+            sandbox=/sys/fs/cgroup$(dirname $(cut -d: -f3 /proc/$pid/cgroup))/kata_sandbox; mkdir $sandbox
             echo $pid >$sandbox/cgroup.procs; echo {BURSTABLE} >/proc/$pid/oom_score_adj
         """)
 

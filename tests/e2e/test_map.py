@@ -80,7 +80,8 @@ def test_the_pin_outlasts_the_agent_and_300_is_killed_last_when_the_node_runs_ou
     assert hogs.oom_score_adj(*priorities) == [-997, BURSTABLE, 1000]
     hogs.grow("last")
     assert list(hogs.ends_until("last").items()) == [(name, "killed") for name in ("control", *priorities)]
-    assert "the node ran out of memory" in until(lambda: hogs.reports("last"), "the kill is reported")[0]
+    (report,) = until(lambda: hogs.reports("last"), "the kill is reported")
+    assert report == "the kernel killed default/last (priority 300); the node ran out of memory"
 
 
 def test_the_map_alone_orders_the_kills_at_the_limit_of_all_pods(node: Node, hogs: Hogs) -> None:

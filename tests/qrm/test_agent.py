@@ -267,11 +267,13 @@ def test_a_process_that_enters_a_container_reaches_the_tracker(setup: Setup) -> 
     assert setup.second.next() == ("entered", ["/pod/web"])
 
 
-def test_a_kill_that_ends_a_container_is_followed_by_a_synchronization(setup: Setup) -> None:
+def test_a_kill_that_ends_a_container_is_followed_by_a_synchronization_after_a_moment(setup: Setup) -> None:
     setup.second.on_kills = lambda pids: setattr(setup.second, "containers", [])  # type: ignore[method-assign]
     setup.agent.start()
     assert setup.second.next()[0] == "sync"
     setup.kills.waiting.put([Kill(7)])
+    assert setup.events.get(timeout=WAIT)[1] == "OOMKilled"
+    setup.clock.advance(SETTLE_SECONDS)
     assert setup.second.next()[0] == "sync"
 
 

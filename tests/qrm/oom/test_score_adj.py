@@ -270,8 +270,11 @@ def test_a_container_that_is_killed_as_a_group_ends_with_any_process(
     (cgroup / "cgroup.procs").write_text(f"{os.getpid()}\n{os.getppid()}\n")
     (cgroup / "memory.oom.group").write_text(f"{oom_group}\n")
     tracker = backend(str(tmp_path))
-    tracker.sync([Pod("default", "web", "web", {}, {"main": cgroup.name})])
+    pods = [Pod("default", "web", "web", {}, {"main": cgroup.name})]
+    tracker.sync(pods)
     tracker.on_kills([os.getpid()])
+    assert len(tracker.containers) == left
+    tracker.sync(pods)  # the processes have not exited yet
     assert len(tracker.containers) == left
 
 
@@ -595,6 +598,17 @@ def test_an_agent_that_cannot_see_the_processes_of_other_containers_says_what_it
         pods.append(Pod("default", str(number), str(number), {}, {"main": container}))
     with pytest.raises(QrmError, match=r"cannot see the processes of 2 containers: .*hostPID"):
         ScoreAdjuster(str(tmp_path)).sync(pods)
+
+
+def test_a_container_that_has_just_ended_is_not_taken_for_a_hidden_one(tmp_path: Path) -> None:
+    pods = [Pod("default", name, name, {}, {"main": name * 64}) for name in "ab"]
+    for name in "ab":
+        (tmp_path / (name * 64)).mkdir()
+    (tmp_path / ("a" * 64) / "cgroup.procs").write_text(f"{os.getpid()}\n")
+    finder = CgroupFinder(str(tmp_path))
+    finder.find(["a" * 64, "b" * 64])
+    (tmp_path / ("b" * 64)).rmdir()
+    assert [container.name for container in running.running_containers(pods, finder)] == ["default/a"]
 
 
 def test_an_empty_list_of_pods_does_not_hide_the_victims_of_kills(node: Node) -> None:
