@@ -1,4 +1,4 @@
-// SPDX-License-Identifier: GPL-2.0-only
+// SPDX-License-Identifier: Apache-2.0 OR GPL-2.0-only
 /*
  * Gives the guest's kernel the hook bpf_oom_evaluate_task, as we read the patch of 2023. Never load it anywhere else:
  * it replaces a function of the OOM killer, and needs an x86-64 processor that does not enforce IBT.
