@@ -17,8 +17,8 @@ from msgspec import Meta
 import informers
 from informers import InvalidError
 from pysedna.controller import CustomResource, Status, crd, rule
-from pysedna.crd import structural_schema
-from pysedna.crd.patterns import matches
+from pysedna.crds import structural_schema
+from pysedna.crds.patterns import matches
 from pysedna.testing import Cluster
 
 

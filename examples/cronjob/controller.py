@@ -9,7 +9,7 @@ from lightkube.models.batch_v1 import Job, JobSpec
 from lightkube.models.meta_v1 import ObjectMeta
 
 from pysedna.controller import AdmissionRequest, Context, CustomResource, Manager, Owns, Result, Status, TerminalError
-from pysedna.crd import crd
+from pysedna.crds import crd
 
 Count = Annotated[int, msgspec.Meta(ge=0)]
 Field = Annotated[str, msgspec.Meta(pattern=r"^[!-~]+$")]  # ASCII without white space

@@ -67,7 +67,7 @@ from pysedna.controller.util.pods import PodControl, is_pod_active, rank_for_del
 from pysedna.controller.webhooks.conversion import Conversion
 from pysedna.controller.webhooks.request import AdmissionRequest
 from pysedna.controller.webhooks.webhook import Webhook
-from pysedna.crd import crd, rule
+from pysedna.crds import crd, rule
 
 __all__ = [
     "ALL_NAMESPACES",

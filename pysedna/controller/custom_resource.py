@@ -12,7 +12,7 @@ import msgspec
 
 from informers import ObjectKey
 from pysedna.controller.util.conditions import set_condition
-from pysedna.crd.formats import FORMATS
+from pysedna.crds.formats import FORMATS
 
 _Time = Annotated[str, msgspec.Meta(extra_json_schema=dict(FORMATS["date-time"]))]
 _REASON = re.compile(r"[A-Za-z]([A-Za-z0-9_,:]{0,1022}[A-Za-z0-9_])?")  # as in metav1.Condition

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from informers.objects.views import Json
 from pysedna.apiserver.registry.schema import INT_OR_STRING
-from pysedna.crd.patterns import SEPARATORS
+from pysedna.crds.patterns import SEPARATORS
 
 Overrides = Mapping[str, st.SearchStrategy[Any]]
 

@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 
 from pysedna.apiserver.registry.schema import StructuralSchema
 from pysedna.controller import CustomResource, Manager, Status, rule
-from pysedna.crd import structural_schema
+from pysedna.crds import structural_schema
 from pysedna.testing import assert_round_trips
 from pysedna.testing.schema_strategies import values
 from tests.support.versions import Timer, TimerSpec, TimerV2, setup, to_v2

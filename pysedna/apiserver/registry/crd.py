@@ -16,7 +16,7 @@ from pysedna.apiserver.registry.rules import definition_problems
 from pysedna.apiserver.registry.schema import INT_OR_STRING, JUNCTORS, PRESERVE, StructuralSchema
 from pysedna.apiserver.store import FieldError, ResourceType, invalid
 from pysedna.apiserver.store.failures import UNSUPPORTED
-from pysedna.crd.patterns import syntax_error
+from pysedna.crds.patterns import syntax_error
 
 CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 NO_CONVERSION = (

@@ -19,7 +19,7 @@ from informers.objects.views import Json
 from pysedna.apiserver.registry.keyed_lists import duplicates
 from pysedna.apiserver.registry.rules import UNCHECKED, Rules
 from pysedna.apiserver.store import FieldError
-from pysedna.crd.patterns import matches
+from pysedna.crds.patterns import matches
 
 PRESERVE = "x-kubernetes-preserve-unknown-fields"
 EMBEDDED = "x-kubernetes-embedded-resource"

@@ -20,8 +20,8 @@ from informers.objects.views import Json
 from pysedna.controller.arguments import expect
 from pysedna.controller.webhooks.configurations import with_path
 from pysedna.controller.webhooks.partial import convert_partial
-from pysedna.crd.definition import without_descriptions
-from pysedna.crd.structural import structural_schema
+from pysedna.crds.definition import without_descriptions
+from pysedna.crds.structural import structural_schema
 
 CONVERSION_PATH = "/convert"
 

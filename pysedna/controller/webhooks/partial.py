@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from informers.objects.views import Json
-from pysedna.crd.definition import without_descriptions
+from pysedna.crds.definition import without_descriptions
 
 _HEADER = ("apiVersion", "kind", "metadata")
 

@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from pysedna.controller import CustomResource
-from pysedna.crd import crd
+from pysedna.crds import crd
 from pysedna.sedna.api.dataset import Dataset
 from pysedna.sedna.api.feature_extraction import FeatureExtractionService
 from pysedna.sedna.api.federated_learning import FederatedLearningJob

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from pysedna.controller import CustomResource
-from pysedna.crd import rule
+from pysedna.crds import rule
 from pysedna.sedna.api.common import (
     API_VERSION,
     Base,

@@ -7,7 +7,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from pysedna.controller import CustomResource
-from pysedna.crd import rule
+from pysedna.crds import rule
 from pysedna.sedna.api.common import (
     API_VERSION,
     MAX_INT32,

@@ -10,7 +10,7 @@ from typing import Annotated, Literal, TypeAlias
 
 from msgspec import Meta
 
-from pysedna.crd import rule
+from pysedna.crds import rule
 from pysedna.sedna.api.common import Base, Condition, DisconnectedNode, Int64, Name, Time, Worker
 
 TimeOfDay: TypeAlias = Annotated[

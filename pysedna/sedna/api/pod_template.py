@@ -12,7 +12,7 @@ from typing import Annotated, Any
 import msgspec
 from msgspec import Meta
 
-from pysedna.crd import structural_schema
+from pysedna.crds import structural_schema
 
 
 class Part(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):

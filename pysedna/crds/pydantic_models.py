@@ -11,9 +11,9 @@ from pydantic.json_schema import GenerateJsonSchema
 from pydantic_core import SchemaValidator, core_schema
 
 from informers.objects.views import Json
-from pysedna.crd.descriptions import field_descriptions
-from pysedna.crd.formats import FORMATS
-from pysedna.crd.patterns import for_server
+from pysedna.crds.descriptions import field_descriptions
+from pysedna.crds.formats import FORMATS
+from pysedna.crds.patterns import for_server
 
 _PROBLEM = "x-problem"  # marks a part that has no schema, until its path is known
 _ENGINE = "x-regex-engine"  # marks a string whose pattern pydantic checks, until its path is known

@@ -15,9 +15,9 @@ import msgspec
 from msgspec import inspect
 
 from informers.objects.views import Json
-from pysedna.crd.descriptions import class_description, field_descriptions
-from pysedna.crd.formats import FORMATS
-from pysedna.crd.patterns import for_server
+from pysedna.crds.descriptions import class_description, field_descriptions
+from pysedna.crds.formats import FORMATS
+from pysedna.crds.patterns import for_server
 
 _Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
 _NO_TUPLES = "a structural schema has no tuples of several types; use a list or a struct"

@@ -13,7 +13,7 @@ from datetime import datetime
 from typing import Any
 
 from informers.objects.views import Json
-from pysedna.crd import msgspec_types, patterns
+from pysedna.crds import msgspec_types, patterns
 
 PRESERVE = "x-kubernetes-preserve-unknown-fields"
 _INT_OR_STRING = "x-kubernetes-int-or-string"
@@ -40,7 +40,7 @@ def json_schema(type_: type) -> Json:
     """Return the JSON Schema, without references, of a pydantic model or a type that msgspec decodes."""
     if not hasattr(type_, "model_json_schema"):
         return msgspec_types.json_schema(type_)
-    from pysedna.crd import pydantic_models
+    from pysedna.crds import pydantic_models
 
     return pydantic_models.json_schema(type_)
 

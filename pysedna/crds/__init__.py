@@ -5,7 +5,7 @@ what the API server accepts, and `definition` adds names, columns and subresourc
 type but never more lenient, so that the objects in a cluster can be decoded.
 """
 
-from pysedna.crd.definition import crd, rule
-from pysedna.crd.structural import structural_schema
+from pysedna.crds.definition import crd, rule
+from pysedna.crds.structural import structural_schema
 
 __all__ = ["crd", "rule", "structural_schema"]

@@ -11,7 +11,7 @@ import msgspec
 
 from informers.objects.views import Json
 from informers.redaction import brief_repr
-from pysedna.crd.structural import PRESERVE, json_schema, to_structural, unobserved_status
+from pysedna.crds.structural import PRESERVE, json_schema, to_structural, unobserved_status
 from pysedna.kinds import plural_of
 
 _ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}
