@@ -3,7 +3,7 @@
 
 import msgspec
 from lightkube.models.core_v1 import ConfigMap
-from pysedna.controller import Context, CustomResource, Manager, Status, crd
+from pysedna import Context, CustomResource, Manager, Status, crd
 
 
 class PageSpec(msgspec.Struct):

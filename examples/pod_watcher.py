@@ -8,7 +8,7 @@ import sys
 import time
 
 from informers import Client, Object, SharedInformerFactory
-from pysedna.localcluster import LocalCluster
+from pysedna.testing import LocalCluster
 
 DEPLOYMENT = {
     "apiVersion": "apps/v1",

@@ -4,8 +4,7 @@ import msgspec
 from lightkube.models.core_v1 import Namespace, Secret
 from lightkube.models.meta_v1 import ObjectMeta
 
-from informers import ObjectKey
-from pysedna.controller import Context, CustomResource, Manager, Status, Watch, crd, every_object, named_by
+from pysedna import Context, CustomResource, Manager, ObjectKey, Status, Watch, crd, every_object, named_by
 
 SOURCE = "shared-secrets"  # the namespace of the originals: no other Secrets are cached or can be copied
 

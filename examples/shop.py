@@ -8,7 +8,7 @@ from lightkube.models.apps_v1 import Deployment, DeploymentSpec, StatefulSet, St
 from lightkube.models.batch_v1 import Job, JobSpec
 from lightkube.models.meta_v1 import LabelSelector, ObjectMeta
 
-from pysedna.controller import Child, Context, CustomResource, Manager, Owns, Status, crd
+from pysedna import Child, Context, CustomResource, Manager, Owns, Status, crd
 
 
 class ShopSpec(msgspec.Struct):

@@ -1,5 +1,100 @@
-"""pysedna: a Kubernetes controller runtime for Python, and the controllers of the Sedna Global Manager.
+"""Kubernetes operators in Python, built the way client-go and controller-runtime do it in Go.
 
-Import from the subpackages: `controller` (the controller runtime), `admission` (webhooks), `testing` (fakes and a real
-control plane), `localcluster` (a test cluster) and `sedna` (the Global Manager).
+An operator imports its everyday names from here, and its tests from `pysedna.testing`. Less common ones are in
+`pysedna.controller` and `informers`. The names are loaded on first use, so that the command line starts fast.
 """
+
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from informers import (
+        AlreadyExistsError,
+        ApiError,
+        Client,
+        ConflictError,
+        Event,
+        InvalidError,
+        NotFoundError,
+        Object,
+        ObjectKey,
+        field_index,
+        to_json,
+    )
+    from pysedna.controller import (
+        AdmissionRequest,
+        CacheOptions,
+        Child,
+        Children,
+        Condition,
+        Context,
+        CustomResource,
+        LeaderElection,
+        Manager,
+        ObjectMeta,
+        Owns,
+        Permission,
+        Readiness,
+        Result,
+        Status,
+        TaskContext,
+        TemporaryError,
+        TerminalError,
+        Watch,
+        crd,
+        every_object,
+        field_changed,
+        generation_changed,
+        named_by,
+        rule,
+    )
+else:
+
+    def __getattr__(name: str) -> object:
+        if name not in __all__:
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        informers = import_module("informers")
+        return getattr(informers if name in informers.__all__ else import_module("pysedna.controller"), name)
+
+    def __dir__() -> list[str]:
+        return [*globals(), *__all__]
+
+
+__all__ = [
+    "AdmissionRequest",
+    "AlreadyExistsError",
+    "ApiError",
+    "CacheOptions",
+    "Child",
+    "Children",
+    "Client",
+    "Condition",
+    "ConflictError",
+    "Context",
+    "CustomResource",
+    "Event",
+    "InvalidError",
+    "LeaderElection",
+    "Manager",
+    "NotFoundError",
+    "Object",
+    "ObjectKey",
+    "ObjectMeta",
+    "Owns",
+    "Permission",
+    "Readiness",
+    "Result",
+    "Status",
+    "TaskContext",
+    "TemporaryError",
+    "TerminalError",
+    "Watch",
+    "crd",
+    "every_object",
+    "field_changed",
+    "field_index",
+    "generation_changed",
+    "named_by",
+    "rule",
+    "to_json",
+]

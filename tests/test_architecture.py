@@ -13,6 +13,8 @@ import pytest
 
 ROOT = Path(__file__).parent.parent
 PACKAGES = ("workqueue", "informers", "leaderelection", "qrm", "pysedna")
+FRONT_DOORS = ("pysedna", "pysedna.testing")
+"""Modules that only offer the names of others, so their imports are not part of the picture."""
 
 
 def modules() -> dict[str, Path]:
@@ -62,8 +64,8 @@ def module_arrows() -> set[tuple[str, str]]:
 
 
 def real_arrows() -> set[tuple[str, str]]:
-    arrows = {(unit(module), unit(target)) for module, target in module_arrows()}
-    return {(a, b) for a, b in arrows if a and b and a != b}
+    arrows = {(unit(module), unit(target)) for module, target in module_arrows() if module not in FRONT_DOORS}
+    return {(a, b) for a, b in arrows if a and b and b not in (a, "pysedna")}
 
 
 def drawn_arrows() -> set[tuple[str, str]]:

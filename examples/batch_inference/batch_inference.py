@@ -17,7 +17,8 @@ from typing import Any
 
 import msgspec
 
-from pysedna.controller import Controller, Manager, crd
+from pysedna import Manager, crd
+from pysedna.controller import Controller
 from pysedna.sedna.api import JobWorker, Reference
 from pysedna.sedna.jobs import (
     Input,

@@ -8,8 +8,7 @@ from cronsim import CronSim, CronSimError
 from lightkube.models.batch_v1 import Job, JobSpec
 from lightkube.models.meta_v1 import ObjectMeta
 
-from pysedna.controller import AdmissionRequest, Context, CustomResource, Manager, Owns, Result, Status, TerminalError
-from pysedna.crds import crd
+from pysedna import AdmissionRequest, Context, CustomResource, Manager, Owns, Result, Status, TerminalError, crd
 
 Count = Annotated[int, msgspec.Meta(ge=0)]
 Field = Annotated[str, msgspec.Meta(pattern=r"^[!-~]+$")]  # ASCII without white space

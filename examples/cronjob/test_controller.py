@@ -8,7 +8,7 @@ import pytest
 from controller import CronJob, last_and_next, setup
 from lightkube.models.batch_v1 import Job
 
-from pysedna.controller import TerminalError
+from pysedna import TerminalError
 from pysedna.testing import FakeClient, assert_converges, assert_round_trips
 
 KIND, KEY = ("example.com/v1", "CronJob"), "default/report"

@@ -28,7 +28,7 @@ from pysedna.localcluster.processes.options import ProcessOptions
 
 if TYPE_CHECKING:
     from pysedna.localcluster.controllers import NodeOptions
-    from pysedna.testing import ControlPlane
+    from pysedna.testing.control_plane.control_plane import ControlPlane
 
 
 class LocalCluster:

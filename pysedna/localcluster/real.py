@@ -10,8 +10,10 @@ from pysedna.apiserver.builtin.addresses import PODS, SERVICES
 from pysedna.localcluster.http.kubelet import serve_kubelet_api
 from pysedna.localcluster.http.pod_access import PodAccess
 from pysedna.localcluster.processes.nodes import ProcessNodes
-from pysedna.testing import ControlPlane, Settings, self_signed
+from pysedna.testing.certificate import self_signed
+from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.servers import CONTROLLERS
+from pysedna.testing.control_plane.settings import Settings
 
 
 def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes: ProcessNodes | None) -> ControlPlane:

@@ -1,8 +1,9 @@
-"""Tools for testing controllers: a fake client, a fake event recorder, and a real control plane.
+"""Tools for testing controllers: a crash test, a fake client and clock, an embedded cluster and a real control plane.
 
 The pytest fixtures are in `pysedna.pytest_plugin`.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING
 
 from informers.extras import needs_extra
@@ -29,18 +30,25 @@ from pysedna.testing.reconcile import reconcile_once
 from pysedna.testing.round_trips import assert_round_trips
 from pysedna.testing.running import running_manager
 from pysedna.testing.webhooks import local_webhooks
+from workqueue.testing import FakeClock
 
 if TYPE_CHECKING:
+    from pysedna.localcluster import LocalCluster, ProcessOptions
     from pysedna.testing.fake_client import Action, FakeClient
 else:
+    # These need an extra, and pytest loads this package in every project.
+    _ON_FIRST_USE = {
+        "Action": "pysedna.testing.fake_client",
+        "FakeClient": "pysedna.testing.fake_client",
+        "LocalCluster": "pysedna.localcluster",
+        "ProcessOptions": "pysedna.localcluster",
+    }
 
     def __getattr__(name: str) -> object:
-        """Import the fake client on first use: it needs an extra, and pytest loads this package in every project."""
-        if name not in ("Action", "FakeClient"):
+        if name not in _ON_FIRST_USE:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        with needs_extra("localcluster", "FakeClient"):
-            from pysedna.testing import fake_client
-        return getattr(fake_client, name)
+        with needs_extra("localcluster", name):
+            return getattr(import_module(_ON_FIRST_USE[name]), name)
 
 
 __all__ = [
@@ -53,8 +61,11 @@ __all__ = [
     "Coverage",
     "ExternalClusterError",
     "FakeClient",
+    "FakeClock",
     "FakeRecorder",
     "InstallError",
+    "LocalCluster",
+    "ProcessOptions",
     "RecordedEvent",
     "ServerNotRunningError",
     "ServerStartError",

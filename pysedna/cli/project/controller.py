@@ -7,7 +7,7 @@ import msgspec
 from lightkube.models import core_v1 as core
 from lightkube.models.apps_v1 import Deployment, DeploymentSpec
 from lightkube.models.meta_v1 import LabelSelector, ObjectMeta
-from pysedna.controller import Context, CustomResource, Manager, Status, crd
+from pysedna import Context, CustomResource, Manager, Status, crd
 
 
 class BackupPlanSpec(msgspec.Struct):

@@ -4,11 +4,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from informers import to_json
 from lightkube.models.apps_v1 import Deployment
-from pysedna.controller import ObjectMeta, Status
-from pysedna.localcluster import LocalCluster
-from pysedna.testing import assert_converges, running_manager
+from pysedna import ObjectMeta, Status, to_json
+from pysedna.testing import LocalCluster, assert_converges, running_manager
 
 from PACKAGE.controller import CRD, BackupPlan, BackupPlanSpec, deployment_of, setup
 
