@@ -25,21 +25,14 @@ ROUND_TRIP_MS, AT_ONCE, ONE_BY_ONE, WARM_UP = 10, 150, 9, 3
 ROWS = (GO, GO_WAVES, OURS, KOPF, CLOUDCOIL)
 
 ABOUT = """
-In a cluster, each write waits for the network and for etcd. Here a proxy adds {delay} ms to each round trip between the
-operator and the API server. The operator is running, with 4 workers, when a Page is created. The time ends when its
-status is written, since no pod starts here. Every child is checked afterwards.
+A proxy adds {delay} ms to each round trip, because writes in a cluster wait for the network and for etcd. The operator
+is running, with 4 workers, when a Page is created. The time ends when its status is written.
 
-- *2 children* are a ConfigMap and a Secret. *10 children* add a ServiceAccount, Role, RoleBinding, Deployment, headless
-  Service, Ingress, PodDisruptionBudget and HorizontalPodAutoscaler. A round is the median of {singles} Pages, one at a
-  time, after {warm_up} that do not count.
-- *Burst* is the time for {count} Pages with ten children each, created as fast as one client can. CPU time and requests
-  are those of the burst. Operator and server share the cores, so it can be limited by the CPU time of both.
-- pysedna gets all children in one list, and writes the ten in two waves: the RoleBinding and the Deployment come
-  after the others.
-- controller-runtime calls `CreateOrUpdate` for one child after the other, as most operators do. The row "side by side"
-  writes pysedna's waves with an `errgroup`. It shows that the gain comes from the waves, and that Go can have it too.
-- kopf and cloudcoil write one child after the other, as their documentation does. cloudcoil reads each child from
-  the server first.
+- *2 children* are a ConfigMap and a Secret. *10 children* are a typical application, with a Deployment and RBAC. A
+  round is the median of {singles} Pages, one at a time, after {warm_up} to warm up.
+- *Burst* is the time for {count} Pages with ten children each. CPU time and requests are those of the burst.
+- pysedna writes the ten children in two waves. The others write one child after the other, as most operators do. The
+  row "side by side" writes pysedna's waves in Go, with an `errgroup`.
 """
 
 

@@ -26,9 +26,8 @@ An informer lists {count:,} running pods of about 7 KB as JSON. The first two ro
 client-go reads protobuf and decodes every pod; pysedna reads JSON, drops managedFields, compresses the rest, and
 decodes a field when it is read. Times start after the imports.
 
-No LIST request means that the list was streamed by a watch (WatchList), which needs etcd 3.4.31, 3.5.13 or newer. The
-server's memory is all that kube-apiserver allocated meanwhile, and so the most that its heap can have grown. It
-collects its garbage before each list, so that no row pays for the one before.
+No LIST request means that a watch streamed the list (WatchList). The server's memory is all that it allocated
+meanwhile.
 """
 ABOUT_MEMORY = """
 The peak of a process whose informer lists no pods, and {count:,} of the same pods as above. Half of their JSON is

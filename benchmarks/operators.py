@@ -37,21 +37,17 @@ FOLDERS = (
 )
 
 ABOUT = """
-With the API server on loopback, only CPU time counts.
-Each of {count:,} Pages gets a ConfigMap, a Secret, and a status with a Ready condition and observedGeneration; all of
-this is checked afterwards. The Pages exist before the operator starts. Every operator has 4 workers, and neither
-leader election, Events nor a rate limit. The programs are in `benchmarks/peers`.
+On loopback, only CPU time counts. Each of {count:,} existing Pages gets a ConfigMap, a Secret and a status, which are
+checked afterwards. Every operator in `benchmarks/peers` has 4 workers, and no leader election, Events or rate limit.
 
-- *Converged* is the time from the first reconcile until all Pages are Ready. CPU time counts from the first reconcile
-  until the operator is idle. The server is kube-apiserver and etcd.
+- *Converged* is the time from the first reconcile until all Pages are Ready.
 - *Requests* are counted by the server, without lists and watches.
-- *Restart* is the time from starting a new process until it has checked every Page, imports and lists included.
+- *Restart* is the time until a new process has checked every Page, imports included.
 - *Repair* is the time from deleting a ConfigMap until a watch shows the new one.
-- controller-runtime uses `CreateOrUpdate`. The row "apply" uses server-side apply, as pysedna does, which costs the
-  server more. It skips children that are up to date. Only pysedna turns off the server's search for duplicate keys.
-- pysedna's operator is that of the README with a second child, started with `pysedna run`.
-- kopf writes with the official client, whose imports are part of its memory and its restart. It needs a second handler
-  to replace deleted children, and does not repair edited ones until it restarts. It runs without uvloop.
+- controller-runtime uses `CreateOrUpdate`. The row "apply" uses server-side apply, as pysedna does. Only pysedna turns
+  off the server's search for duplicate keys.
+- kopf runs without uvloop, and its memory and restart include the imports of the official client. It does not
+  repair edited children until it restarts.
 - cloudcoil uses `ctx.ensure`, as its documentation does, which reads each child from the server.
 """
 

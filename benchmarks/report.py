@@ -40,7 +40,7 @@ class Table:
     """The heading of its part of the chart."""
     goals: list[Goal] = field(default_factory=list)
     builds: dict[str, str] = field(default_factory=dict)
-    """The versions that each row ran with."""
+    """The versions that each row ran with. A row "library, variant" has those of its library."""
     rounds: dict[str, list[Figures]] = field(default_factory=dict)
     missing: dict[str, str] = field(default_factory=dict)
     """Why a row has no figures."""
@@ -70,20 +70,18 @@ class Table:
         return [value / other for value, other in zip(values, self.values(base, column), strict=False)]
 
     def markdown(self) -> str:
-        """Return the section: the description, the medians, the goals, each round and the stamp."""
+        """Return the section: the description, the medians, the builds, the goals and the stamp."""
         parts = [f"## {self.title}", *map(paragraph, self.about.strip().split("\n\n"))]
         columns = [*next(iter(self.rounds.values()), [{}])[0]]
         if self.rounds:
             medians = [[row, *(number(statistics.median(self.values(row, c))) for c in columns)] for row in self.rounds]
             parts.append(_grid(["", *columns], medians))
-        notes = [f"- {row}: {build}" for row, build in self.builds.items() if row in self.rounds]
+        builds = {row.partition(",")[0]: build for row, build in self.builds.items() if row in self.rounds}
+        notes = [f"- {library}: {build}" for library, build in builds.items()]
         notes += [f"- {row}: **not measured**, {reason}" for row, reason in self.missing.items()]
         parts.append("\n".join(notes))
         if self.goals:
             parts.append(_grid(["goal", "limit", "each round", ""], [self._outcome(goal) for goal in self.goals]))
-        if any(len(rounds) > 1 for rounds in self.rounds.values()):
-            each = [[row, *(_series(self.values(row, column)) for column in columns)] for row in self.rounds]
-            parts += ["<details><summary>Each round</summary>", _grid(["", *columns], each), "</details>"]
         return "\n\n".join(part for part in (*parts, paragraph(self.stamp)) if part)
 
     def _outcome(self, goal: Goal) -> list[str]:

@@ -37,15 +37,14 @@ ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 
 INTRODUCTION = """
-`make bench` measures all of this in about 13 minutes on two idle cores, and writes this page; do not edit it. The
-first time, it also installs the other libraries into `~/.cache/pysedna/benchmarks`. To measure only some tables again,
-name them: `make bench BENCH_ARGS="latency lists"`. The others are then taken from `build/benchmarks`, so each table
-states its own date and load.
+`make bench` writes this page in about 13 minutes; do not edit it. It installs the other libraries into
+`~/.cache/pysedna/benchmarks`, and keeps the figures of each round in `build/benchmarks`. To repeat only some tables,
+name them: `make bench BENCH_ARGS="latency lists"`.
 
-Each table has a new kube-apiserver and etcd, on the same machine as the clients, over TLS. Only the first has a network
-delay, and etcd does not wait for the disk. The rows take turns, and a figure is the median of its rounds. Times vary
-from run to run, so compare only within a table. A goal is reached only if it holds in every round. Goals were set
-before measuring, and missed ones stay on the page. MB means MiB.
+Each table has a new kube-apiserver and etcd on the same machine as the clients, over TLS; etcd does not wait for the
+disk. The rows take turns, and a figure is the median of its rounds. Times vary, so compare only within a table. Goals
+were set before measuring, and must hold in every round. [Performance](performance.md#goals-that-are-missed) explains
+the missed ones. MB means MiB.
 """
 TRIAL = "**This is a trial, which only checks that everything works. Its figures mean nothing.**"
 
@@ -90,7 +89,7 @@ def measure(name: str, programs: Programs, *, rounds: int, quick: bool) -> Table
     turns = max(map(len, table.rounds.values()), default=0)
     table.stamp = (
         f"`{name}`: {date}, {turns} round{'s' * (turns != 1)} in {time.monotonic() - began:.0f} s; {servers}. "
-        f"Load average {load:.1f} before and {os.getloadavg()[0]:.1f} after, the benchmark's own included."
+        f"Load average {load:.1f} before and {os.getloadavg()[0]:.1f} after."
     )
     return table
 

@@ -22,10 +22,8 @@ JOB = (SEDNA, "FederatedLearningJob")
 REQUESTS, RECONCILES = "requests per job", "reconciles per job"
 
 ABOUT = """
-`pysedna manager`, on {build}, runs FederatedLearningJobs with an aggregation worker and four training workers each, on
-a simulated node. Its own metrics count requests and reconciles until every job reports five active workers and the
-manager is idle. When jobs are created at once, more of their changes are merged. *Repair* is the time from deleting a
-worker's pod until a watch shows a new one.
+`pysedna manager`, on {build}, runs FederatedLearningJobs with five workers each on a simulated node, until all workers
+are active. *Repair* is the time from deleting a worker's pod until a watch shows a new one.
 """
 
 
