@@ -5,7 +5,7 @@ The reflector calls `next(now)` for the next step, executes it, and reports the 
 list at, where to resume a watch, when a version is no longer usable, and when to wait before a retry.
 
 The rules follow the Kubernetes API concepts ("Efficient detection of changes", "Streaming lists") and client-go's
-reflector; `docs/internals/informers.md` has them as a table. Time and random numbers are passed in.
+reflector; `docs/internals/informers.md` has the main ones. Time and random numbers are passed in.
 """
 
 from __future__ import annotations
