@@ -21,8 +21,10 @@ from pysedna.testing import BinariesMissingError, assert_converges
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 SHOW_AN_EXAMPLE = {"README.md": "pages.py", "docs/sedna/add-a-kind-of-job.md": "batch_inference/batch_inference.py"}
+HOW_TOS = sorted((ROOT / "docs/howto").glob("*.md"))
 WITH_THEIR_OWN_TEST = {
     "docs/howto/admission-webhooks.md",
+    "docs/howto/testing.md",
     "docs/start/coming-from-kopf.md",
     "docs/start/tutorial.md",
     *SHOW_AN_EXAMPLE,
@@ -166,6 +168,29 @@ def test_the_admission_webhooks_pass_the_tests_that_are_shown_with_them(monkeypa
     exec(tests, shown)
     shown["test_a_new_bucket_causes_a_warning"]()
     shown["test_the_cluster_calls_the_webhooks"]()
+
+
+def test_the_testing_guide_shows_tests_that_pass() -> None:
+    shown: dict[str, Any] = {"__name__": "example"}
+    for block in python_blocks((ROOT / "docs/howto/testing.md").read_text()):
+        exec(block, shown)
+    shown["test_the_config_map_has_the_color"]()
+    shown["test_the_app_expires_after_a_minute"]()
+    with LocalCluster() as cluster:
+        shown["test_a_deleted_child_comes_back"](cluster)
+
+
+@pytest.mark.parametrize("page", HOW_TOS, ids=lambda page: page.stem)
+def test_a_how_to_has_at_most_two_sentences_before_its_code(page: Path) -> None:
+    introduction, fence, _ = page.read_text().partition("\n")[2].partition("```")
+    assert fence
+    assert "\n#" not in introduction
+    assert len(re.findall(r"[.:?]\s+(?![a-z\s])", introduction)) <= 2, introduction
+
+
+@pytest.mark.parametrize("page", HOW_TOS, ids=lambda page: page.stem)
+def test_a_how_to_has_fewer_than_800_words(page: Path) -> None:
+    assert len(page.read_text().split()) < 800
 
 
 def test_the_index_function_that_is_shown_reads_pods_as_servers_give_them() -> None:

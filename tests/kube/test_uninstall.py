@@ -1,4 +1,4 @@
-"""The recipes under "Uninstall" in docs/howto/run-in-production.md, for an operator that has the generated roles."""
+"""The recipes of docs/howto/uninstall.md, for an operator that has the generated roles."""
 
 import re
 import shutil
@@ -20,10 +20,8 @@ from tests.support.waiting import TIMEOUT, eventually
 pytestmark = pytest.mark.kube
 
 PYSEDNA = [sys.executable, "-m", "pysedna"]
-PAGE = (Path(__file__).parents[2] / "docs/howto/run-in-production.md").read_text()
-KEEP, DELETE_ALL, DELETE_NAMESPACE, REINSTALL, REMOVE_FINALIZER = re.findall(
-    r"```\n(.*?)```", PAGE.partition("\n## Uninstall\n")[2], re.DOTALL
-)
+PAGE = (Path(__file__).parents[2] / "docs/howto/uninstall.md").read_text()
+KEEP, DELETE_ALL, DELETE_NAMESPACE, REINSTALL, REMOVE_FINALIZER = re.findall(r"```\n(.*?)```", PAGE, re.DOTALL)
 CONTROLLER = """
 from pathlib import Path
 from pysedna.controller import CustomResource, Result, Status, crd
