@@ -29,34 +29,34 @@ from pysedna.cli import (
 from pysedna.cli.common import Failure
 
 SIGNALLED = 130
+SECTIONS = {  # each in the order of use
+    "Write and run an operator": (new.command, models.command, run.command, manifests.command, crds.command),
+    "Test an operator": (localcluster.command, install_kube.command, simulate.command),
+    "Run Sedna jobs": (demo.command, validate.command, manager.command, status.command, tunnel.command),
+    "Set OOM priorities on nodes": (qrm.command, webhook.command),
+}
 
 
-@click.group(context_settings={"help_option_names": ["-h", "--help"], "show_default": True})
+class _GroupWithSections(click.Group):
+    """Lists the commands under the headings of `SECTIONS`, instead of alphabetically."""
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        width = max(map(len, self.commands))  # the same column in all sections
+        for heading, commands in SECTIONS.items():
+            with formatter.section(heading):
+                formatter.write_dl([(f"{each.name:{width}}", each.get_short_help_str()) for each in commands])
+
+
+@click.group(
+    cls=_GroupWithSections,
+    commands=[command for commands in SECTIONS.values() for command in commands],
+    context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
+)
 @click.version_option(package_name="pysedna")
 def cli() -> None:
-    """Write, test and run Kubernetes controllers: your own, those of Sedna, and the agent for OOM priorities."""
+    """Write, test and run Kubernetes operators. Start with `pysedna new NAME`."""
     if sys.platform == "win32":
         raise Failure(f"the command line needs Linux or macOS, but this system is {sys.platform}")
-
-
-for _command in (
-    crds.command,
-    demo.command,
-    install_kube.command,
-    localcluster.command,
-    manager.command,
-    manifests.command,
-    models.command,
-    new.command,
-    qrm.command,
-    run.command,
-    simulate.command,
-    status.command,
-    tunnel.command,
-    validate.command,
-    webhook.command,
-):
-    cli.add_command(_command)
 
 
 def main() -> None:

@@ -6,7 +6,7 @@ from pysedna.cli.common import print_yaml
 from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
 
 
-@click.command("crds")
+@click.command("crds", short_help="Print the CRDs of an operator, or those of Sedna.")
 @click.argument("controller", callback=file_or_module, required=False)
 def command(controller: Source | None) -> None:
     """Print the CRDs that CONTROLLER defines, or by default those that `pysedna manager` needs.

@@ -12,7 +12,7 @@ from pysedna.cli.common import (
 )
 
 
-@click.command("demo")
+@click.command("demo", short_help="Train a model on an embedded cluster.")
 @control_plane_option
 @click.option(
     "--kubeconfig",

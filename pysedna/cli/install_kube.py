@@ -8,7 +8,7 @@ import click
 from pysedna.cli.common import Failure, require_linux
 
 
-@click.command("install-kube")
+@click.command("install-kube", short_help="Download a real control plane and kubectl.")
 @click.option("--channel", default="conda-forge", metavar="NAME|URL", help="The conda channel, or a mirror of it.")
 def command(channel: str) -> None:
     """Install a real control plane and kubectl into the cache, and print their directory.

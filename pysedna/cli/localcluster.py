@@ -24,7 +24,7 @@ from pysedna.cli.common import (
 _ALL = "*"  # the value of --processes without names
 
 
-@click.command("localcluster")
+@click.command("localcluster", short_help="Run a small Kubernetes cluster in this process.")
 @control_plane_option
 @click.option("--host", default="127.0.0.1", metavar="ADDRESS", help="Address to listen on.")
 @click.option("--port", type=click.IntRange(0, 65535), default=0, help="Port to listen on; 0 picks a free one.")

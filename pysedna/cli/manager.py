@@ -53,7 +53,7 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     return values
 
 
-@click.command("manager")
+@click.command("manager", short_help="Run the Sedna controllers and their status page.")
 @manager_options(http="127.0.0.1:8080")
 @click.option("--controllers", default="all", metavar="all|NAME,...", help="Controllers to run.")
 @click.option(

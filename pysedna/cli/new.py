@@ -19,7 +19,7 @@ _FILES = {  # the files of the template, by their directory in the project
 }
 
 
-@click.command("new")
+@click.command("new", short_help="Create a project with a controller, tests and manifests.")
 @click.argument("name")
 def command(name: str) -> None:
     """Write a project with a controller, its tests and its manifests into the new directory NAME."""

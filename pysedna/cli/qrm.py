@@ -74,7 +74,7 @@ _evict_below_option = click.option(
 )
 
 
-@click.group("qrm", invoke_without_command=True)
+@click.group("qrm", invoke_without_command=True, short_help="Have the kernel kill the least important pods first.")
 @config_option
 @click.option(
     "--demo", is_flag=True, is_eager=True, help="Show in 20 seconds what a priority changes, and exit. Needs root."
@@ -144,8 +144,8 @@ def command(
 ) -> None:
     """Have the kernel kill the least important pods first.
 
-    Run this agent on each node. It runs until SIGTERM or Ctrl-C. docs/qrm/oom-priority.md describes the annotation that
-    gives a pod its priority.
+    Run this agent on each node. It runs until SIGTERM or Ctrl-C. An annotation gives a pod its priority: see
+    docs/qrm/oom-priority.md.
     """
     require_linux("pysedna qrm")
     if (subcommand := click_context.invoked_subcommand) is not None:

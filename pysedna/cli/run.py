@@ -49,7 +49,7 @@ class RunOptions(ManagerOptions):
     webhook_cert_dir: Path | None
 
 
-@click.command("run")
+@click.command("run", short_help="Run an operator, on your cluster or an embedded one.")
 @click.argument("controller", callback=file_or_module)
 @click.option("--local", is_flag=True, help="Start a local cluster for the controllers. Implies --install-crds.")
 @control_plane_option

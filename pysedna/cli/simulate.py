@@ -63,7 +63,7 @@ def _match(pattern: str, text: str, expected: str) -> Sequence[str]:
     return match.groups()
 
 
-@click.command("simulate")
+@click.command("simulate", short_help="Simulate a leader election and show who leads when.")
 @click.argument("preset", type=click.Choice(list(_presets())), required=False)
 @click.option("--lease", default=15, metavar="SECONDS", help="Lease duration.")
 @click.option("--renew", default=10, metavar="SECONDS", help="Renew deadline.")

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 INTERVAL = 5.0
 
 
-@click.command("status")
+@click.command("status", short_help="Say why jobs do not run, and what to do.")
 @connection_options
 @click.option(
     "-n",

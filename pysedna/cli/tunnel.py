@@ -9,7 +9,7 @@ from pysedna.cli.common import address, log_level_option, one_line_errors, set_u
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 
-@click.command("tunnel")
+@click.command("tunnel", short_help="Add TLS and a token to a local controller's connections.")
 @click.option("--manager", metavar="HOST:PORT", required=True, callback=address, help="Edge port of the manager.")
 @click.option("--certificate", type=_FILE, required=True, help="PEM file with the manager's own certificate.")
 @click.option("--token", type=_FILE, required=True, help="File with the token of this node. It may be replaced.")

@@ -8,7 +8,7 @@ from pysedna.cli.common import Failure
 from pysedna.cli.manifests import folder
 
 
-@click.command("validate")
+@click.command("validate", short_help="Check manifests, such as jobs, without a cluster.")
 @click.argument("files", metavar="FILE...", type=click.Path(exists=True, allow_dash=True), nargs=-1, required=True)
 def command(files: tuple[str, ...]) -> None:
     """Check manifests without a cluster. `-` reads standard input, and a folder stands for its .yaml files.

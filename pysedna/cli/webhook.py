@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 _M_MMAP_THRESHOLD = -3  # see mallopt(3)
 
 
-@click.command("webhook")
+@click.command("webhook", short_help="Reject pods whose priority is invalid or too high.")
 @click.option(
     "--certificate",
     type=click.Path(exists=True, dir_okay=False),

@@ -1,6 +1,7 @@
 """The `pysedna` command as a user meets it: output, exit codes, and one clear line when something is wrong."""
 
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -18,7 +19,7 @@ import pytest
 from click.testing import CliRunner
 
 from informers import Client, yaml
-from pysedna.cli import cli
+from pysedna.cli import SECTIONS, cli
 from pysedna.cli import manager as manager_command
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
@@ -112,6 +113,24 @@ def test_each_command_explains_itself(command: str) -> None:
     result = CliRunner().invoke(cli, [command, "--help"])
     assert result.exit_code == 0
     assert "usage:" in result.output.lower()
+
+
+@pytest.mark.parametrize("group", [[], ["qrm"]], ids=["pysedna", "qrm"])
+def test_help_describes_each_command_in_one_whole_line_of_80_columns(group: list[str]) -> None:
+    output = CliRunner().invoke(cli, [*group, "--help"], terminal_width=78).output  # click leaves a margin of 2
+    listed = cli.commands[group[0]] if group else cli
+    assert isinstance(listed, click.Group)
+    for name in listed.commands:
+        assert re.search(rf"^  {name} +[A-Z].*\w\.$", output, re.MULTILINE), name
+    assert max(map(len, output.splitlines())) <= 80
+
+
+def test_help_and_reference_have_the_same_sections_and_order() -> None:
+    expected = [line for heading, commands in SECTIONS.items() for line in (heading, *(each.name for each in commands))]
+    output = CliRunner().invoke(cli, ["--help"]).output.partition("Show this message and exit.")[2]
+    assert re.findall(r"^(?:  )?(\w.*?)(?::$|  )", output, re.MULTILINE) == expected
+    page = (Path(__file__).parents[2] / "docs/reference/command-line.rst").read_text()
+    assert re.findall(r"^(?:   :prog: pysedna |(?=.*\n---))(.+)", page, re.MULTILINE) == expected
 
 
 def test_the_command_line_itself_imports_nothing_heavy() -> None:

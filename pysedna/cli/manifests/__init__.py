@@ -27,7 +27,7 @@ _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CERTIFICATE-----")
 
 
-@click.command("manifests")
+@click.command("manifests", short_help="Write an operator's CRDs, RBAC and Deployment.")
 @click.argument("controller", callback=file_or_module)
 @click.option(
     "-o",

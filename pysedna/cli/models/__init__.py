@@ -13,7 +13,7 @@ import click
 from pysedna.cli.common import Failure, connect, connection_options, one_line_errors
 
 
-@click.command("models")
+@click.command("models", short_help="Print typed Python classes for the kinds in CRDs.")
 @click.argument("sources", metavar="CRD...", nargs=-1, required=True)
 @click.option(
     "--api-version",
