@@ -4,9 +4,7 @@ import ast
 import re
 import subprocess
 import sys
-import threading
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -14,13 +12,15 @@ from typing import Any
 import pytest
 
 from informers.testing import FakeListWatch
-from pysedna.controller import Manager
-from pysedna.localcluster import LocalCluster
-from pysedna.testing import BinariesMissingError, assert_converges
+from pysedna.testing import BinariesMissingError
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
-SHOW_AN_EXAMPLE = {"README.md": "pages.py", "docs/sedna/add-a-kind-of-job.md": "batch_inference/batch_inference.py"}
+SHOW_AN_EXAMPLE = {
+    "README.md": "pages.py",
+    "docs/README.md": "pages.py",
+    "docs/sedna/add-a-kind-of-job.md": "batch_inference/batch_inference.py",
+}
 HOW_TOS = sorted((ROOT / "docs/howto").glob("*.md"))
 WITH_THEIR_OWN_TEST = {
     "docs/howto/admission-webhooks.md",
@@ -66,12 +66,12 @@ def test_what_a_page_shows_works(page: str, blocks: list[str]) -> None:
 
 
 def tutorial() -> tuple[str, str, str]:
-    """The controller that the tutorial builds, the same after its optional last section, and the tests."""
-    blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/start/tutorial.md").read_text(), re.DOTALL)
+    """The controller that the tutorial builds before it becomes a package, the bug that it plants, and the tests."""
+    page = (ROOT / "docs/start/tutorial.md").read_text().partition("## Make it a package")[0]
+    blocks = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     tests = [block for block in blocks if "def test_" in block]
-    *program, _bug, finalizer, change = [block for block in blocks if block not in tests]
-    basic = "\n\n".join(program)
-    return basic, basic.replace(change.splitlines(keepends=True)[0], change) + finalizer, "\n\n".join(tests)
+    *program, bug = [block for block in blocks if block not in tests]
+    return "\n\n".join(program), bug, "\n\n".join(tests)
 
 
 @pytest.mark.slow
@@ -97,9 +97,9 @@ def load_tutorial(program: str, monkeypatch: pytest.MonkeyPatch) -> dict[str, An
 @pytest.mark.slow
 def test_the_bug_that_the_tutorial_plants_is_reported_as_shown(monkeypatch: pytest.MonkeyPatch) -> None:
     page = (ROOT / "docs/start/tutorial.md").read_text()
-    *_, bug, _, change = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
-    first_line = change.splitlines()[0]
-    tests = load_tutorial(tutorial()[0].replace(first_line, bug + first_line), monkeypatch)
+    program, bug, _ = tutorial()
+    first_line = "    context.apply_children("
+    tests = load_tutorial(program.replace(first_line, bug + first_line), monkeypatch)
     with pytest.raises(AssertionError) as failure:
         tests["test_the_controller_survives_faults"]()
     line_number = re.compile(r"\.py:\d+")
@@ -107,13 +107,18 @@ def test_the_bug_that_the_tutorial_plants_is_reported_as_shown(monkeypatch: pyte
 
 
 @pytest.mark.slow
-def test_only_an_old_leader_spoils_the_inventory_of_the_tutorial(monkeypatch: pytest.MonkeyPatch) -> None:
-    tests = load_tutorial(tutorial()[1], monkeypatch)
-    metadata = {"name": "backup-inventory", "namespace": "default"}
-    inventory = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
-    with pytest.raises(AssertionError, match=re.escape('pass skip=["old-leader"]')):
-        assert_converges(tests["setup"], tests["PLAN"], objects=[inventory])
-    assert_converges(tests["setup"], tests["PLAN"], objects=[inventory], skip=["old-leader"], budget=1500)
+def test_the_second_stage_of_the_tutorial_passes_the_tests_of_a_new_project(tmp_path: Path) -> None:
+    section = (ROOT / "docs/start/tutorial.md").read_text().partition("## Add a second stage")[2]
+    stages, test = re.findall(r"```python\n(.*?)```", section, re.DOTALL)
+    subprocess.run([sys.executable, "-m", "pysedna", "new", "volume-backups"], cwd=tmp_path, check=True)
+    project = tmp_path / "volume-backups"
+    controller, tests = project / "src/volume_backups/controller.py", project / "tests/test_controller.py"
+    controller.write_text(controller.read_text().partition("def reconcile")[0] + "from pysedna import Owns\n" + stages)
+    tests.write_text(tests.read_text() + "from pysedna.testing import FakeClient, reconcile_once\n" + test)
+    for words in (["pysedna", "manifests", "volume_backups.controller"], ["pytest", "-p", "no:cacheprovider"]):
+        result = subprocess.run([sys.executable, "-m", *words], cwd=project, capture_output=True, text=True)
+        assert result.returncode == 0, result.stdout + result.stderr
+    assert "jobs" in (project / "manifests/rbac.yaml").read_text()
 
 
 def definitions(program: str) -> dict[str, str]:
@@ -130,33 +135,6 @@ def definitions(program: str) -> dict[str, str]:
 def test_the_tutorial_builds_the_controller_that_pysedna_new_writes() -> None:
     built = definitions(tutorial()[0])
     assert built == definitions((ROOT / "pysedna/cli/project/controller.py").read_text())
-
-
-def test_the_finalizer_of_the_tutorial_removes_a_deleted_plan_from_the_inventory() -> None:
-    _, program, _ = tutorial()
-    controller = ModuleType("controller")
-    exec(program, controller.__dict__)
-    inventory = {"metadata": {"name": "backup-inventory", "namespace": "default"}}
-    plan = {"metadata": {"name": "database", "namespace": "default"}, "spec": {"volume": "data"}}
-    stop = threading.Event()
-    with LocalCluster() as cluster, ThreadPoolExecutor(1) as pool:
-        cluster.install_crds([controller.CRD])
-        config_maps, plans = cluster.client.resource("v1", "ConfigMap"), cluster.client.resource(controller.BackupPlan)
-        config_maps.create(inventory)
-        plans.create(plan)
-        manager = Manager(cluster.client, name="test", http=None)
-        controller.setup(manager)
-        running = pool.submit(manager.run, stop)
-        try:
-            config_maps.wait_until(
-                "default/backup-inventory", lambda found: found is not None and bool(found.get("data")), timeout=60
-            )
-            plans.delete("default/database")
-            plans.wait_until("default/database", lambda found: found is None, timeout=60)
-            assert not config_maps.get("default/backup-inventory").get("data")
-        finally:
-            stop.set()
-        running.result()
 
 
 def test_the_admission_webhooks_pass_the_tests_that_are_shown_with_them(monkeypatch: pytest.MonkeyPatch) -> None:
