@@ -4,6 +4,7 @@ import ast
 import re
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
@@ -12,7 +13,7 @@ from typing import Any
 import pytest
 
 from informers.testing import FakeListWatch
-from pysedna.testing import BinariesMissingError
+from pysedna.testing import BinariesMissingError, FakeClient
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
@@ -169,6 +170,31 @@ def test_a_how_to_has_at_most_two_sentences_before_its_code(page: Path) -> None:
 @pytest.mark.parametrize("page", HOW_TOS, ids=lambda page: page.stem)
 def test_a_how_to_has_fewer_than_800_words(page: Path) -> None:
     assert len(page.read_text().split()) < 800
+
+
+def opening_example(page: str) -> dict[str, Any]:
+    """The names that the first Python block of a page in docs/concepts defines."""
+    shown: dict[str, Any] = {"__name__": "example"}
+    exec(next(python_blocks((ROOT / "docs/concepts" / page).read_text())), shown)
+    return shown
+
+
+def test_the_opening_example_of_informers_lists_a_pod(capsys: pytest.CaptureFixture[str]) -> None:
+    client = FakeClient()
+    metadata = {"name": "a", "namespace": "default", "labels": {"app": "web"}}
+    client.resource("v1", "Pod").create({"metadata": metadata, "spec": {"containers": [{"name": "c", "image": "i"}]}})
+    opening_example("informers.md")["show_pods"](client)
+    assert "a runs i" in capsys.readouterr().out
+
+
+def test_the_opening_example_of_leader_election_leads_until_it_is_stopped() -> None:
+    client, stop = FakeClient(), threading.Event()
+    lease = {"metadata": {"namespace": "default", "name": "my-program"}}
+    client.resource("coordination.k8s.io/v1", "Lease").create(lease)  # avoids the wait of the first start
+    shown = opening_example("leader-election.md")
+    shown["print"] = lambda _: stop.set()
+    shown["lead"](client, stop)
+    assert stop.is_set()
 
 
 def test_the_index_function_that_is_shown_reads_pods_as_servers_give_them() -> None:
