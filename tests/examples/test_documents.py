@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from informers.testing import FakeListWatch
-from pysedna.testing import BinariesMissingError, FakeClient
+from pysedna.testing import BinariesMissingError, FakeClient, LocalCluster
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
