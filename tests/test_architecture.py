@@ -90,7 +90,7 @@ def test_the_imports_have_no_cycle(arrows: Callable[[], set[tuple[str, str]]]) -
     graph.prepare()  # raises CycleError, which names the modules
 
 
-def test_nobody_reads_private_parts_of_another_package() -> None:
+def test_no_package_reads_private_parts_of_another_package() -> None:
     wrong = [
         f"{module} takes {'.'.join((target, name))}"
         for module, path in MODULES.items()

@@ -151,7 +151,7 @@ def test_a_pattern_that_allows_no_more_on_the_server_is_kept(pattern: str) -> No
 
 
 @pytest.mark.parametrize("pattern", [r"^\S$", r"^[^\s,]$"])
-def test_the_server_is_told_what_python_counts_as_white_space(pattern: str) -> None:
+def test_the_schema_spells_out_pythons_white_space_characters(pattern: str) -> None:
     converted = pattern_of("msgspec", pattern)
     characters = map(chr, range(0x3001))  # up to the last space
     assert [each for each in characters if matches(converted, each) != bool(re.search(pattern, each))] == []

@@ -62,7 +62,7 @@ def test_the_permissions_are_those_that_the_manager_declares() -> None:
     assert rbac_manifest.FILE.read_text() == rbac_manifest.generate(), f"run: python -m {rbac_manifest.__name__}"
 
 
-def test_the_roles_for_edge_nodes_have_what_the_edge_layer_declares_in_addition() -> None:
+def test_the_roles_for_edge_nodes_add_the_permissions_that_the_edge_layer_declares() -> None:
     manager = rbac_manifest.sedna_manager()
     before = set(manager.permissions())
     options = EdgeOptions(
@@ -250,7 +250,7 @@ def works(python: str, as_user: dict[str, Any]) -> bool:
 
 
 @pytest.mark.slow
-def test_the_steps_of_the_dockerfile_install_what_an_ordinary_user_can_run(empty_folder: Path) -> None:
+def test_the_dockerfile_installs_a_program_that_an_ordinary_user_can_run(empty_folder: Path) -> None:
     """The steps run in an empty folder instead of an image, so no container engine is needed."""
     source, app = empty_folder / "src", empty_folder / "app"
     ignored = shutil.ignore_patterns(".*", "build", "dist", "tests", "__pycache__", "*.egg-info")

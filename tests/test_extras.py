@@ -55,7 +55,7 @@ def test_a_command_names_its_extra(command: str, extra: str, tmp_path: Path) -> 
     assert result.returncode == 1
 
 
-def test_a_controller_that_imports_an_optional_package_is_told_its_extra(tmp_path: Path) -> None:
+def test_importing_a_missing_optional_package_in_a_controller_names_the_extra(tmp_path: Path) -> None:
     (tmp_path / "app.py").write_text("from lightkube.models.core_v1 import Pod")
     result = run_without_extras("import pysedna.cli; pysedna.cli.main()", ["crds", "app.py"], tmp_path)
     assert result.stderr.endswith("run pip install '.[models]' in your checkout of pysedna\n")

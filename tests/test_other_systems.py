@@ -112,7 +112,7 @@ def test_the_commands_for_authors_work_on_macos(command: str, tmp_path: Path) ->
         ("win32", "localcluster"),
     ],
 )
-def test_what_needs_linux_says_so_in_one_line(system: str, command: str, tmp_path: Path) -> None:
+def test_linux_only_features_fail_with_one_line_on_other_systems(system: str, command: str, tmp_path: Path) -> None:
     done = run(system, COMMAND_LINE, *command.split(), folder=tmp_path)
     assert done.returncode == 1
     assert re.fullmatch(rf"error: .* needs Linux.*, but this system is {system}\n", done.stderr)

@@ -155,7 +155,7 @@ def test_spokes_convert_through_the_hub() -> None:
     assert convert(timer("v2", minutes=2), TimerV3.api_version, CONVERSIONS) == timer("v3", duration="120s")
 
 
-def test_an_annotation_keeps_what_the_other_version_has_no_field_for() -> None:
+def test_an_annotation_keeps_fields_that_the_other_version_lacks() -> None:
     obj = timer("v2", minutes=1, seconds=0, zone="CET")
     original = copy.deepcopy(obj)
     stored = convert(obj, Timer.api_version, CONVERSIONS)
@@ -168,7 +168,7 @@ def test_an_annotation_keeps_what_the_other_version_has_no_field_for() -> None:
     [{}, {"spec": None}, {"spec": {"seconds": 0, "zone": "UTC"}}],
     ids=["no spec", "null", "only defaults"],
 )
-def test_what_server_side_apply_leaves_of_an_object_is_converted_without_the_functions(rest: dict[str, Any]) -> None:
+def test_a_partial_object_from_server_side_apply_is_converted_without_the_functions(rest: dict[str, Any]) -> None:
     header = {"kind": "Timer", "metadata": {"name": "tea"}, "status": {"observedGeneration": 3}}
     partial = {"apiVersion": TimerV2.api_version, **header, **rest}
     assert convert(partial, TimerV3.api_version, CONVERSIONS) == {"apiVersion": TimerV3.api_version, **header}

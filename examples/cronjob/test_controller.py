@@ -80,14 +80,14 @@ SCENARIOS: dict[str, list[Step | timedelta]] = {
 }
 
 
-def test_it_survives_edits_and_faults() -> None:
+def test_the_cronjob_controller_survives_edits_and_faults() -> None:
     spec = {"schedule": "0 12 * * *", "job": {"template": {"spec": POD}}}
     example = {"apiVersion": "example.com/v1", "kind": "CronJob", "metadata": {"name": "report"}, "spec": spec}
     assert_converges(setup, example, skip=["unreached"], budget=BUDGET)  # a Job is due only in SCENARIOS
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_it_converges(name: str) -> None:
+def test_the_cronjob_controller_converges(name: str) -> None:
     assert_converges(setup, SCENARIOS[name], workloads=False, skip=CHANGES_HISTORY, budget=BUDGET)
 
 
@@ -99,7 +99,7 @@ def test_a_changed_schedule_does_not_move_the_last_run_back() -> None:
     assert_converges(setup, steps, workloads=False, skip=["*"])
 
 
-def test_it_is_ready_while_a_job_runs_and_after_one_has_failed() -> None:
+def test_a_cronjob_is_ready_while_a_job_runs_and_after_one_has_failed() -> None:
     def is_ready(client: FakeClient) -> None:
         assert client.resource(CronJob).get(KEY).status.is_true("Ready")
 

@@ -237,7 +237,7 @@ def started(*words: str, program: tuple[str, str] = ("-m", "pysedna")) -> Iterat
             process.kill()
 
 
-def test_a_manager_without_a_server_says_so_and_goes_on_trying(tmp_path: Path, refused: str) -> None:
+def test_a_manager_without_a_server_logs_the_error_and_keeps_retrying(tmp_path: Path, refused: str) -> None:
     kubeconfig = write_kubeconfig(tmp_path / "config", refused)
     with started("manager", "--kubeconfig", kubeconfig, "--http", "127.0.0.1:0") as process:
         assert process.stdout is not None

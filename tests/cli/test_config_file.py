@@ -57,9 +57,7 @@ def test_the_configuration_of_sedna_is_understood(tmp_path: Path, caplog: pytest
     ]
 
 
-def test_with_the_configuration_of_sedna_one_more_key_says_who_may_connect(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_sedna_configuration_also_accepts_edge_any_client(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     received = passed(tmp_path, SEDNA + "edgeAnyClient: true\n", monkeypatch=monkeypatch)
     edge = {name: value for name, value in received.items() if name.startswith("edge")}
     assert EdgeOptions(**edge).edge == "0.0.0.0:9000"

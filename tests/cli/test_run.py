@@ -31,7 +31,7 @@ def test_the_tests_and_the_linter_of_a_new_project_pass(project: Path) -> None:
         assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_a_file_without_a_crd_is_told_how_to_define_one(tmp_path: Path) -> None:
+def test_a_file_without_a_crd_gives_an_error_that_explains_how_to_define_one(tmp_path: Path) -> None:
     (tmp_path / "empty.py").touch()
     printed = subprocess.run([*PYSEDNA, "crds", "empty.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert "CRD = crd(MyKind)" in printed.stderr
@@ -72,7 +72,9 @@ def test_a_failing_file_shows_the_traceback_that_python_shows(tmp_path: Path, so
         ("operator.py", "def setup(manager): ...", "rename the file, because 'operator' is also the name of"),
     ],
 )
-def test_a_file_that_cannot_be_run_is_told_what_to_change(tmp_path: Path, name: str, source: str, message: str) -> None:
+def test_a_file_that_cannot_be_run_gives_an_error_with_advice(
+    tmp_path: Path, name: str, source: str, message: str
+) -> None:
     file = tmp_path / name
     file.write_text(source)
     (tmp_path / "config").write_text(

@@ -54,7 +54,7 @@ def cases() -> Iterator[Any]:
 
 
 @pytest.mark.parametrize(("page", "blocks"), list(cases()))
-def test_what_a_page_shows_works(page: str, blocks: list[str]) -> None:
+def test_the_code_on_each_page_works(page: str, blocks: list[str]) -> None:
     shown: dict[str, Any] = {"__name__": "example"}
     for block in blocks:
         program = compile(block, ROOT / page, "exec")

@@ -15,7 +15,7 @@ def test_text_and_key_are_each_others_reverse(text, key):
 
 
 @pytest.mark.parametrize("text", ["", "/", "/name", "ns/", "a/b/c", "a//b", "//"])
-def test_what_is_no_key_is_refused_with_the_text_shown(text):
+def test_an_invalid_key_is_refused_and_quoted_in_the_error(text):
     with pytest.raises(ValueError, match=repr(text)):
         ObjectKey.parse(text)
 

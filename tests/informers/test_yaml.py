@@ -90,7 +90,7 @@ def test_kubectl_agrees_about_short_words_that_resemble_numbers() -> None:
 
 
 @needs_kubectl
-def test_kubectl_reads_what_was_written() -> None:
+def test_kubectl_reads_the_yaml_output() -> None:
     words = [*STRINGS, "y", "N", "on", "", "~", "1e3", "0o17", "0X1f", "089", "a\n---\nb\n", "\x85😀"]
     value = [{word: word for word in words}, 1e-7, 1e22, True, None]
     assert canonical(read_with_kubectl(yaml.dump({"value": value}))) == canonical(value)
@@ -128,6 +128,6 @@ def test_nesting_is_limited(opening: str) -> None:
 @pytest.mark.parametrize(
     "value", [float("nan"), float("-inf"), {None: 1}, {(1, 2): 1}, bytearray(b"a"), memoryview(b"a")]
 )
-def test_what_json_cannot_represent_is_not_written(value: object) -> None:
+def test_values_that_json_cannot_represent_are_not_written(value: object) -> None:
     with pytest.raises((TypeError, ValueError), match="expected a"):
         yaml.dump({"field": value})

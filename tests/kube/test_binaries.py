@@ -39,13 +39,13 @@ def test_a_variable_beats_the_folder_and_the_folder_the_cache(tmp_path: Path) ->
     }
 
 
-def test_what_is_missing_is_named_with_the_way_to_it(settings: Settings) -> None:
+def test_a_missing_binary_is_named_with_instructions_to_get_it(settings: Settings) -> None:
     program(cache_directory(settings) / "etcd")
     with pytest.raises(BinariesMissingError, match=r"^kube-apiserver, .* not found in .*pysedna install-kube"):
         find_binaries(settings)
 
 
-def test_a_variable_that_names_no_program_is_told(settings: Settings, tmp_path: Path) -> None:
+def test_a_variable_that_names_no_program_is_an_error(settings: Settings, tmp_path: Path) -> None:
     (tmp_path / "etcd").write_text("not executable")
     with pytest.raises(BinariesMissingError, match="TEST_ASSET_ETCD="):
         find_binaries(Settings(cache=settings.cache, programs={"etcd": tmp_path / "etcd"}))

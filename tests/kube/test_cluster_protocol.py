@@ -120,7 +120,7 @@ def test_dropped_watches_end(cluster: Cluster, namespace: str) -> None:
                 pass
 
 
-def test_deleting_a_deployment_takes_what_it_owns(cluster: Cluster, namespace: str) -> None:
+def test_deleting_a_deployment_deletes_its_dependents(cluster: Cluster, namespace: str) -> None:
     deployments, pods = (cluster.client.resource(kind) for kind in (("apps/v1", "Deployment"), ("v1", "Pod")))
     labels = {"app": "a"}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": "any"}]}}

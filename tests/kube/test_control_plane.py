@@ -55,13 +55,13 @@ def test_the_server_is_verified_with_the_authority_that_it_made(control_plane: C
     assert json.loads(control_plane.client.raw("GET", "/version"))["major"] == "1"
 
 
-def test_credentials_are_for_nobody_else_to_read(control_plane: ControlPlane) -> None:
+def test_credentials_are_readable_only_by_their_owner(control_plane: ControlPlane) -> None:
     files = [control_plane.folder / name for name in ("kubeconfig", "tokens.csv", "signing.key")]
     assert [oct(file.stat().st_mode & 0o777) for file in files] == ["0o600"] * 3
     assert oct(control_plane.folder.stat().st_mode & 0o777) == "0o700"
 
 
-def test_a_user_may_do_what_the_rules_say_in_the_namespace_and_nothing_else(
+def test_a_user_has_only_the_permissions_of_its_rules_in_the_namespace(
     control_plane: ControlPlane, own_namespace: str
 ) -> None:
     user = control_plane.add_user("reader", rules=[READ_PODS], namespace=own_namespace)

@@ -120,7 +120,7 @@ def test_a_port_that_is_taken_meanwhile_is_changed_for_another(
     assert len(tries) == 2
 
 
-def test_a_wrong_flag_is_told_by_the_end_of_the_log_and_nothing_is_left(tmp_path: Path) -> None:
+def test_a_wrong_flag_is_reported_with_the_log_tail_and_nothing_is_left_behind(tmp_path: Path) -> None:
     with pytest.raises(ServerStartError, match=r"(?s)kube-apiserver exited with status 1.*no-such-flag"):
         ControlPlane(folder=tmp_path, api_server_args=["--no-such-flag"]).start()
     assert processes(tmp_path) == []

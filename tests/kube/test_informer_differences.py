@@ -256,7 +256,7 @@ def test_both_list_again_if_their_version_is_rejected_as_too_large(stage: Stage)
     assert versions(here) == {"ns/a": "101", f"ns/{MARKER}": "102"}
 
 
-def test_both_show_deletions_before_what_is_new(stage: Stage) -> None:
+def test_both_deliver_deletions_before_additions_after_a_relist(stage: Stage) -> None:
     script = Script("case", (FIRST_LIST, LOST, Act(before=("delete b", "write c"))), "ab", client_watch_list=False)
     shown = ["delete b-1@102 unknown", "add c-1@104"]
     _, url = stage.open(script, "here")

@@ -55,7 +55,7 @@ def test_both_end_equal_by_legal_histories(first: int, server: Server, client_go
 @pytest.mark.kube
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("script", RARE, ids=lambda script: script.seed)
-def test_what_is_rare(script: Script, server: Server, client_go: ClientGo) -> None:
+def test_rare_scenarios_match_client_go(script: Script, server: Server, client_go: ClientGo) -> None:
     outcome = play(script, server, client_go)
     assert not outcome.wrong, str(outcome)
 
@@ -122,5 +122,5 @@ def test_the_checker_finds(rule: str) -> None:
     assert rule in checked(WRONG[rule])
 
 
-def test_the_checker_finds_nothing_in_what_is_right() -> None:
+def test_the_checker_accepts_a_correct_history() -> None:
     assert checked(ADDS + "add zz-1@104") == {}

@@ -155,7 +155,7 @@ def test_a_frozen_server_stands_still_and_can_be_stopped(server: Server) -> None
     assert server.exit_status == 128 + signal.SIGTERM
 
 
-def test_a_server_that_ends_early_is_told_with_the_end_of_its_log(server: Server) -> None:
+def test_a_server_that_exits_early_is_reported_with_its_log_tail(server: Server) -> None:
     server.start(("sh", "-c", "seq 100; echo no such flag >&2; exit 3"))
     with pytest.raises(ServerStartError, match=r"program exited with status 3") as caught:
         server.wait_until(lambda: False, timeout=WAIT)
@@ -164,7 +164,7 @@ def test_a_server_that_ends_early_is_told_with_the_end_of_its_log(server: Server
     assert "no such flag" in str(caught.value)
 
 
-def test_a_server_that_is_not_ready_in_time_is_told_with_the_end_of_its_log(server: Server) -> None:
+def test_a_server_that_is_not_ready_in_time_is_reported_with_its_log_tail(server: Server) -> None:
     server.start(("sh", "-c", "echo waiting for a miracle; sleep 600"))
     server.wait_until(lambda: bool(server.log_since_start()), timeout=WAIT)
     with pytest.raises(ServerStartError, match=r"(?s)not ready after 0.1 s.*miracle"):
@@ -188,13 +188,13 @@ def test_the_log_goes_on_over_restarts_and_the_tail_is_of_the_last(server: Serve
     assert server.log_file.read_text() == "first\nsecond\n"
 
 
-def test_a_program_that_cannot_run_is_told(server: Server) -> None:
+def test_a_program_that_cannot_run_is_reported(server: Server) -> None:
     server.start(("/no/such/program",))
     with pytest.raises(ServerStartError, match=r"(?s)exited with status 1.*/no/such/program"):
         server.wait_until(lambda: False, timeout=WAIT)
 
 
-def test_what_is_not_running_cannot_be_frozen(server: Server) -> None:
+def test_a_server_that_is_not_running_cannot_be_frozen(server: Server) -> None:
     with pytest.raises(ServerNotRunningError, match="program is not running"):
         server.freeze()
     server.start(SLEEP)

@@ -67,7 +67,7 @@ def comparisons() -> Iterator[dict[str, Future[None]]]:
 
 
 @pytest.mark.parametrize("history", HISTORIES)
-def test_the_model_does_what_the_real_controllers_do(history: str, comparisons: dict[str, Future[None]]) -> None:
+def test_the_workload_model_matches_the_real_controllers(history: str, comparisons: dict[str, Future[None]]) -> None:
     comparisons[history].result()
 
 

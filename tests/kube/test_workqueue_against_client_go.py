@@ -284,7 +284,7 @@ def test_a_thousand_histories_are_answered_as_client_go_does(
 
 @pytest.mark.kube
 @pytest.mark.timeout(900)
-def test_the_histories_reach_what_they_are_for(histories: list[History], play_there: Play) -> None:
+def test_the_generated_histories_cover_the_intended_cases(histories: list[History], play_there: Play) -> None:
     seen: Counter[str] = Counter()
     for (_, steps), answers in zip(histories, play_there(histories), strict=True):
         seen.update(step.split()[0] for step in steps)

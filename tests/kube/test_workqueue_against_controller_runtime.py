@@ -142,7 +142,7 @@ def test_a_thousand_histories_are_answered_as_controller_runtime_does(
 
 @pytest.mark.kube
 @pytest.mark.timeout(900)
-def test_the_histories_reach_what_they_are_for(histories: list[list[str]], play_there: Play) -> None:
+def test_the_generated_histories_cover_the_intended_cases(histories: list[list[str]], play_there: Play) -> None:
     seen: Counter[str] = Counter()
     there = play_there([(LIMITER, steps) for steps in histories], queue="controller-runtime")
     for steps, answers in zip(histories, there, strict=True):

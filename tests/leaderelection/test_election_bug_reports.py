@@ -38,7 +38,7 @@ ELSEWHERE = {
     "kubernetes#44887, #65090: a request that hangs keeps an old leader alive":
         f"{ELECTOR}.test_a_hung_request_does_not_keep_the_term_alive",
     "kubernetes#23731, #81306, client-go: a leader goes on after it has seen another holder":
-        f"{ELECTOR}.test_whoever_sees_another_holder_stops_at_once",
+        f"{ELECTOR}.test_a_leader_that_sees_another_holder_stops_at_once",
     "kubernetes#67651, fabric8#7160, client-go: the deadline counts from the response, so terms overlap":
         f"{CORE}.test_the_deadline_counts_from_when_the_write_was_sent",
     "client-go#448, java#4913, csharp#1599: expiry is to be judged by renewTime":
@@ -46,7 +46,7 @@ ELSEWHERE = {
     "client-go#762: the API server rejects a release with a lease duration of 0":
         f"{CORE}.test_release_empties_the_holder_and_keeps_the_term",
     "kubernetes#22775, #61151, bootkube#156: replicas with the same identity all lead":
-        f"{CORE}.test_a_record_with_our_identity_that_we_did_not_write_is_somebody_else",
+        f"{CORE}.test_a_record_with_our_identity_that_we_did_not_write_counts_as_another_holder",
     "external-provisioner#690: the identity is the host name": f"{MANAGER}.test_identities_made_up_differ",
     "HAMi#2154: node-1 takes itself for node-10": f"{CORE}.test_identities_are_compared_exactly",
     "controller-runtime#2873: an elector that cannot be created hangs the manager":
@@ -64,14 +64,14 @@ ELSEWHERE = {
     "client-go#1187: OnStoppedLeading is called without a term":
         f"{ELECTOR}.test_a_campaign_ends_soon_after_stop_and_leaves_others_lock_alone",
     "client-go#879, java#714, fabric8#6020, flink#24132: after one term it never competes again":
-        f"{ELECTOR}.test_it_may_run_again_after_a_loss_and_takes_the_next_term",
+        f"{ELECTOR}.test_an_elector_may_run_again_after_a_loss_and_takes_the_next_term",
     "fabric8#7343: callbacks are called twice in a term": f"{ELECTOR}.test_on_new_leader_is_called_once_a_term",
     "fabric8#4616: each renewal counts as a transition":
         f"{ELECTOR}.test_renewals_move_the_deadline_and_count_no_term",
     "fabric8#4246: an exception ends the renewals, and nobody is told":
         f"{ELECTOR}.test_any_error_of_the_lock_is_a_failed_attempt_and_survived",
     "kubernetes_asyncio#387, python#2690: times without microseconds are not understood":
-        f"{LEASE}.test_what_others_left_out_or_wrote_wrongly_counts_as_left_out",
+        f"{LEASE}.test_missing_or_invalid_lease_fields_count_as_unset",
     "python#2075, #1669: the worker has died, but the lease is renewed for ever":
         f"{ELECTOR}.test_a_worker_that_raises_ends_the_term_and_run_raises_worker_failed",
     "noobaa-core#9765, ovn-kubernetes#3959: the durations leave no margin": f"{CONFIG}.test_margin_and_overlap",
@@ -80,7 +80,7 @@ ELSEWHERE = {
     "client-go: a deleted Lease makes any candidate the leader at once":
         f"{CORE}.test_the_creator_of_a_missing_lock_leads_only_after_one_lease_duration",
     "client-go: two renewals within one second look like one":
-        f"{CORE}.test_any_change_of_uid_or_version_begins_the_wait_anew",
+        f"{CORE}.test_any_change_of_uid_or_version_restarts_the_wait",
     "client-go: the lease is released before the worker is told to stop":
         f"{ELECTOR}.test_stopped_the_worker_returns_first_then_the_lock_is_released",
     "client-go: a renewal drops fields that it does not know":
@@ -92,18 +92,18 @@ ELSEWHERE = {
     "python: a live lease that lacks a field is taken at once":
         f"{CORE}.test_a_holder_that_wrote_no_duration_gets_our_own",
     "python: leaseTransitions is never written":
-        f"{LEASE}.test_no_lease_is_no_record_and_create_writes_what_client_go_reads",
+        f"{LEASE}.test_a_missing_lease_gives_no_record_and_create_writes_client_gos_format",
     "python: the worker is not told to stop, and nobody waits for it":
         f"{ELECTOR}.test_stopped_the_worker_returns_first_then_the_lock_is_released",
     "python: a worker that returns keeps the lease":
         f"{ELECTOR}.test_a_worker_that_returns_ends_the_term_and_the_lock_is_released",
     "python: invalid durations end the process":
-        f"{CONFIG}.test_the_elector_refuses_what_validate_refuses_and_an_empty_identity",
+        f"{CONFIG}.test_the_elector_refuses_an_invalid_config_and_an_empty_identity",
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("report", ELSEWHERE)
-def test_the_other_reports_are_where_they_are_said_to_be(report: str) -> None:
+def test_reports_covered_elsewhere_refer_to_existing_tests(report: str) -> None:
     file, name = ELSEWHERE[report].split(".")
     assert re.search(rf"^def {name}\(", (TESTS / f"{file}.py").read_text(), re.MULTILINE), ELSEWHERE[report]
 

@@ -45,7 +45,7 @@ def test_validate_names_the_rule_and_the_numbers(config: Config, message: str) -
     assert message in str(caught.value)
 
 
-def test_the_elector_refuses_what_validate_refuses_and_an_empty_identity() -> None:
+def test_the_elector_refuses_an_invalid_config_and_an_empty_identity() -> None:
     with pytest.raises(ElectionConfigError, match="renew_deadline"):
         LeaderElector(MemoryLock(), "a", Config(15, 20, 2), on_started_leading=lambda leadership: None)
     with pytest.raises(ElectionConfigError, match="identity"):

@@ -89,7 +89,7 @@ def test_a_holder_that_wrote_no_duration_gets_our_own() -> None:
 
 
 @pytest.mark.parametrize("change", [{"version": Version("u1", "2")}, {"version": Version("u2", "1")}])
-def test_any_change_of_uid_or_version_begins_the_wait_anew(change: dict[str, object]) -> None:
+def test_any_change_of_uid_or_version_restarts_the_wait(change: dict[str, object]) -> None:
     me = core()
     record = foreign()
     assert me.on_read(record, 0, WALL) is None
@@ -115,7 +115,7 @@ def test_identities_are_compared_exactly() -> None:
     assert me.on_read(record, 14, WALL) is None
 
 
-def test_a_record_with_our_identity_that_we_did_not_write_is_somebody_else() -> None:
+def test_a_record_with_our_identity_that_we_did_not_write_counts_as_another_holder() -> None:
     me = core()
     record = foreign(holder="me")
     assert me.on_read(record, 0, WALL) is None
@@ -125,7 +125,7 @@ def test_a_record_with_our_identity_that_we_did_not_write_is_somebody_else() -> 
     assert write.record.transitions == 1
 
 
-def test_a_takeover_keeps_what_else_the_lock_holds() -> None:
+def test_a_takeover_keeps_the_other_fields_of_the_lock() -> None:
     me = core()
     origin = object()
     record = foreign(holder="", origin=origin)
@@ -240,7 +240,7 @@ def test_a_candidate_that_starts_after_the_lock_was_deleted_does_not_lead_beside
     assert new.on_read(record, 15.5, WALL) is not None
 
 
-def test_a_leader_whose_lock_was_deleted_makes_it_anew_in_the_same_term() -> None:
+def test_a_leader_recreates_a_deleted_lock_in_the_same_term() -> None:
     me = core()
     lead(me)
     write = me.begin(2, WALL)
@@ -324,7 +324,7 @@ def test_once_the_deadline_has_passed_the_term_is_over_even_if_the_answer_still_
     assert me.on_read(stored(renewal, 11), 12, WALL) is None  # the campaign is over with the term
 
 
-def test_after_a_loss_our_own_record_can_be_taken_anew_with_the_next_term() -> None:
+def test_after_a_loss_our_own_record_can_be_reacquired_with_the_next_term() -> None:
     me = core()
     record = lead(me)
     assert me.expire(10)
@@ -343,7 +343,7 @@ def test_after_a_loss_our_own_record_can_be_taken_anew_with_the_next_term() -> N
         (foreign(11, holder=""), "another process released the lock"),
     ],
 )
-def test_whoever_sees_another_holder_stops_at_once(seen: Record, why: str) -> None:
+def test_a_leader_that_sees_another_holder_stops_at_once(seen: Record, why: str) -> None:
     me = core()
     lead(me)
     assert me.on_read(seen, 1, WALL) is None
@@ -452,7 +452,7 @@ def test_a_read_that_is_behind_ends_nothing_and_moves_nothing_back() -> None:
     assert write.replaces == Version("u1", "11")
 
 
-def test_what_is_remembered_of_writes_is_bounded() -> None:
+def test_the_history_of_writes_is_bounded() -> None:
     me = core()
     record = lead(me)
     for step in range(100):

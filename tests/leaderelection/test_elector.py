@@ -261,7 +261,7 @@ def test_a_renewal_that_fails_now_and_then_loses_nothing(arena: Arena, lock: Mem
     assert one.log == ["started"]
 
 
-def test_whoever_sees_another_holder_stops_at_once(arena: Arena, lock: MemoryLock) -> None:
+def test_a_leader_that_sees_another_holder_stops_at_once(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     arena.let_pass(1)
@@ -286,7 +286,7 @@ def test_a_second_process_with_our_identity_is_another_holder(arena: Arena, lock
     assert "another process holds the lock with the same identity, 'same'" in one.leadership.lost
 
 
-def test_a_deleted_lock_is_made_anew_in_the_same_term(arena: Arena, lock: MemoryLock) -> None:
+def test_a_deleted_lock_is_recreated_in_the_same_term(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     first = one.leadership.token
@@ -339,7 +339,7 @@ def test_of_several_candidates_one_leads_at_a_time_and_all_get_their_turn(arena:
 # -- running again
 
 
-def test_it_may_run_again_after_a_loss_and_takes_the_next_term(arena: Arena, lock: MemoryLock) -> None:
+def test_an_elector_may_run_again_after_a_loss_and_takes_the_next_term(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for verb in ("get", "update"):
@@ -353,7 +353,7 @@ def test_it_may_run_again_after_a_loss_and_takes_the_next_term(arena: Arena, loc
     assert one.log == ["started", "returned", "stopped", "started"]
 
 
-def test_it_runs_once_at_a_time(arena: Arena) -> None:
+def test_an_elector_cannot_run_twice_at_the_same_time(arena: Arena) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     with pytest.raises(AlreadyRunning):

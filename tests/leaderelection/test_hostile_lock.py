@@ -102,7 +102,7 @@ def test_requests_of_a_leader_are_cut_at_its_deadline(arena: Arena) -> None:
     ],
     ids=repr,
 )
-def test_what_cannot_be_a_record_is_refused_when_it_is_made(members: dict[str, Any]) -> None:
+def test_an_invalid_record_is_refused_on_construction(members: dict[str, Any]) -> None:
     with pytest.raises((TypeError, ValueError)):
         Record(**members)
 
@@ -184,7 +184,7 @@ def test_an_identity_is_a_text(lock: MemoryLock, identity: Any) -> None:
 
 @pytest.mark.parametrize("value", [math.nan, -1.0])
 @pytest.mark.parametrize("name", ["drift", "stall", "exit_time"])
-def test_no_margin_is_computed_from_what_is_no_duration(name: str, value: float) -> None:
+def test_no_margin_is_computed_from_an_invalid_duration(name: str, value: float) -> None:
     for bound in (Config().margin, Config().max_overlap, Config().safe):
         with pytest.raises(ValueError, match=name):
             bound(**{name: value})

@@ -46,7 +46,7 @@ def stored_spec(client: FakeClient) -> dict[str, Any]:
     return spec
 
 
-def test_no_lease_is_no_record_and_create_writes_what_client_go_reads() -> None:
+def test_a_missing_lease_gives_no_record_and_create_writes_client_gos_format() -> None:
     client = FakeClient()
     lock = LeaseLock(client, "default/election")
     assert lock.get(LONG) is None
@@ -123,7 +123,7 @@ def test_update_keeps_labels_annotations_and_members_it_does_not_know() -> None:
         ({"holderIdentity": 5, "leaseDurationSeconds": "15"}, Record("5")),
     ],
 )
-def test_what_others_left_out_or_wrote_wrongly_counts_as_left_out(spec: dict[str, Any], expected: Record) -> None:
+def test_missing_or_invalid_lease_fields_count_as_unset(spec: dict[str, Any], expected: Record) -> None:
     # An API server refuses some of these today, and so does a FakeClient.
     leases = SimpleNamespace(get=lambda key, timeout: Object.from_dict(lease(**spec)))
     seen = LeaseLock(SimpleNamespace(resource=lambda *kind: leases), KEY).get(1)
@@ -269,7 +269,7 @@ def test_a_candidate_takes_over_from_a_leader_that_is_silent(
     assert runners[0].leadership.token.term == 4
 
 
-def test_of_two_writers_of_one_version_the_second_is_told(cluster: Cluster, namespace: str) -> None:
+def test_the_second_writer_of_the_same_version_gets_a_conflict(cluster: Cluster, namespace: str) -> None:
     first, second = (LeaseLock(cluster.client, ObjectKey(namespace, "election")) for _ in range(2))
     assert first.get(LONG) is None
     made = first.create(MINE, LONG)

@@ -14,7 +14,9 @@ from pysedna.localcluster import ClusterNotRunningError, LocalCluster, StartErro
 from tests.support.widgets import widget
 
 
-def test_it_starts_serves_and_leaves_nothing_behind(widgets: Json, living_threads: Callable[[], list[str]]) -> None:
+def test_the_cluster_starts_serves_and_leaves_nothing_behind(
+    widgets: Json, living_threads: Callable[[], list[str]]
+) -> None:
     cluster = LocalCluster(controllers=False)
     with cluster:
         assert cluster.address.startswith("http://127.0.0.1:")
@@ -52,14 +54,14 @@ def test_drop_watches_cuts_them() -> None:
                 next(stream)
 
 
-def test_a_taken_port_is_told() -> None:
+def test_a_port_in_use_is_reported() -> None:
     with LocalCluster(controllers=False) as first:
         port = int(first.address.rpartition(":")[2])
         with pytest.raises(StartError, match=f"cannot listen on 127.0.0.1:{port}"):
             LocalCluster(controllers=False, port=port).start()
 
 
-def test_a_damaged_state_file_is_told_and_leaves_no_thread(
+def test_a_damaged_state_file_is_reported_and_leaves_no_thread(
     tmp_path: Path, living_threads: Callable[[], list[str]]
 ) -> None:
     path = tmp_path / "state"

@@ -29,7 +29,7 @@ def _needs_a_memory_limit() -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("_needs_a_memory_limit")
-def test_the_story_happens_as_told(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_demo_runs_as_described(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(Console(), seconds=4) == 0
     told = capsys.readouterr().out
     positions = [told.index(f"killed the {name}") for name in ("web shop", "backup", "report")]
@@ -39,7 +39,9 @@ def test_the_story_happens_as_told(capsys: pytest.CaptureFixture[str]) -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("_needs_a_memory_limit")
-def test_the_exit_code_says_if_it_does_not(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_exit_code_reports_a_failed_demo(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(ScoreAdjuster, "sync", lambda *_: None)
     assert run(Console(), seconds=2) == 1
     assert (
@@ -47,7 +49,7 @@ def test_the_exit_code_says_if_it_does_not(capsys: pytest.CaptureFixture[str], m
     )
 
 
-def test_a_user_without_rights_is_told_what_to_do(
+def test_a_user_without_privileges_gets_instructions(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuse(*_: object) -> None:

@@ -9,7 +9,7 @@ import pytest
 from qrm.enhancement import HandlerRegistry, Phase
 
 
-def test_handlers_run_in_order_with_what_the_plugin_knows() -> None:
+def test_handlers_run_in_order_with_the_plugins_data() -> None:
     handlers, calls = HandlerRegistry(), []
     for key in ("b", "a"):
         handlers.register(Phase.REMOVE_POD, key, lambda *arguments, key=key: calls.append((key, *arguments)))

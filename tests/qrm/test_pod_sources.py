@@ -64,7 +64,7 @@ def test_only_changes_that_matter_for_priorities_are_passed_on(
     assert changes.empty()
 
 
-def test_the_last_known_pods_are_used_while_the_api_server_is_away_and_it_is_said_so(
+def test_the_last_known_pods_are_used_during_an_api_server_outage_and_this_is_reported(
     source: ApiPods, client: FakeClient
 ) -> None:
     assert source.problem() == ""

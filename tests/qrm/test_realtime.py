@@ -49,7 +49,7 @@ def test_memory_is_locked_and_threads_run_first_unless_they_are_excepted() -> No
     assert result["policies"] == ["normal", "real-time"]
 
 
-def test_without_privileges_the_process_continues_and_names_what_it_needs() -> None:
+def test_without_privileges_the_process_continues_and_names_the_missing_ones() -> None:
     result = run("unprivileged")
     assert "CAP_SYS_RESOURCE" in result["problems"]
     assert "CAP_SYS_NICE" in result["problems"]

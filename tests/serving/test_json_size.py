@@ -25,6 +25,6 @@ def test_the_estimate_is_not_too_low_and_of_the_right_order() -> None:
 
 
 @pytest.mark.parametrize("shift", range(4))
-def test_escapes_in_a_long_string_do_not_hide_what_follows(shift: int) -> None:
+def test_escapes_in_a_long_string_do_not_hide_the_rest_of_the_document(shift: int) -> None:
     string = b" " * shift + b'"' + rb"\\\"" * 20_000 + b'"'
     assert decoded_size(string + b",[]") == decoded_size(string) + decoded_size(b",[]")

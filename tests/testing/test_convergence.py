@@ -264,7 +264,7 @@ def test_an_optional_kind_is_absent_and_foreground_deletion_ends() -> None:
     assert assert_converges(setup, steps, skip=only("crash")).faults.total() == 3
 
 
-def test_hypothesis_finds_and_shrinks_what_needs_two_faults() -> None:
+def test_hypothesis_finds_and_shrinks_a_bug_that_needs_two_faults() -> None:
     def tries_twice(app: Json, context: Context) -> None:
         for _ in range(2):
             with suppress(ServiceUnavailableError):

@@ -82,7 +82,7 @@ def test_a_pass_prints_its_runs_faults_and_fields(capsys: pytest.CaptureFixture[
     assert capsys.readouterr().out == f"{coverage}\n"
 
 
-def test_a_small_budget_names_what_it_left_out() -> None:
+def test_a_small_budget_names_the_skipped_scenarios() -> None:
     coverage = assert_converges(operator(copies_the_spec, CONFIG_MAP), EXAMPLE, budget=1)
     assert coverage.fields_left_out == ["spec.image", "spec.disk", "spec.zone"]
     assert f"not played: {coverage.faults_left_out} runs with faults" in str(coverage)

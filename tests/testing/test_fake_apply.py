@@ -42,7 +42,7 @@ def test_two_managers_share_a_deployment() -> None:
     assert managers(forced)["b"] == {"f:spec": {"f:replicas": {}}}
 
 
-def test_a_definition_says_how_the_lists_of_its_kind_are_merged() -> None:
+def test_the_definition_decides_how_the_lists_of_its_kind_are_merged() -> None:
     port = {"type": "object", "properties": {"name": {"type": "string"}, "number": {"type": "integer"}}}
     ports = {"type": "array", "items": port, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"]}
     schema = {"type": "object", "properties": {"spec": {"type": "object", "properties": {"ports": ports}}}}

@@ -49,7 +49,7 @@ CRD = {
 }
 
 
-def test_it_is_a_client():
+def test_the_fake_client_is_a_client():
     with FakeClient() as client:
         assert isinstance(client, Client)
         assert client.raw("GET", "/readyz") == b"ok"
@@ -61,7 +61,7 @@ def test_it_is_a_client():
         FakeClient.from_url("http://127.0.0.1:1")
 
 
-def test_initial_objects_are_there_with_what_a_server_would_have_set():
+def test_initial_objects_get_server_set_fields():
     client = FakeClient(POD, Object.from_dict(FOO))
     pod = client.resource("v1", "Pod").get("ns/p")
     foo = client.resource("x.io/v1", "Foo").get("ns/f")
@@ -73,7 +73,7 @@ def test_initial_objects_are_there_with_what_a_server_would_have_set():
     assert foo["status"] == {"ready": True}
 
 
-def test_what_an_initial_object_says_of_itself_stays():
+def test_initial_objects_keep_their_own_metadata():
     metadata = {**POD["metadata"], "uid": "mine", "resourceVersion": "77", "deletionTimestamp": "2026-01-01T00:00:00Z"}
     client = FakeClient({**POD, "metadata": metadata})
     pods = client.resource("v1", "Pod")
@@ -83,7 +83,7 @@ def test_what_an_initial_object_says_of_itself_stays():
 
 
 @pytest.mark.parametrize("obj", [{"metadata": {"name": "x"}}, {**POD, "metadata": {}}, {**POD, "kind": 5}])
-def test_initial_objects_must_say_what_they_are(obj):
+def test_incomplete_initial_objects_are_refused(obj):
     with pytest.raises(ValueError):
         FakeClient(obj)
 
@@ -285,7 +285,7 @@ def test_a_watch_is_closed_from_another_thread():
     timer.join()
 
 
-def test_it_feeds_informers():
+def test_the_fake_client_feeds_informers():
     client = FakeClient(POD, FOO)
     pods = client.resource("v1", "Pod")
     with SharedInformerFactory(client) as factory:

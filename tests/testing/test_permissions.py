@@ -213,7 +213,7 @@ def test_registering_local_webhooks_needs_no_permission_of_the_manager() -> None
         pass
 
 
-def test_running_manager_raises_what_has_ended_the_manager() -> None:
+def test_running_manager_raises_the_error_that_stopped_the_manager() -> None:
     class Broken:
         def run(self, stop: threading.Event) -> None:
             stops.put(stop)

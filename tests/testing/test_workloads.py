@@ -58,7 +58,7 @@ def test_a_workload_comes_to_rest(history: list[Json], state: str, images: list[
 
 
 @pytest.mark.parametrize(("policy", "left"), [("Retain", ["data-db-0"]), ("Delete", [])])
-def test_claims_outlive_their_stateful_set_unless_it_says_otherwise(policy: str, left: list[str]) -> None:
+def test_claims_outlive_their_stateful_set_unless_its_policy_deletes_them(policy: str, left: list[str]) -> None:
     world = play(stateful_set(persistentVolumeClaimRetentionPolicy={"whenDeleted": policy}))
     world.client.resource("apps/v1", "StatefulSet").delete(KEY)
     settle(world)

@@ -33,7 +33,7 @@ async def cancelled(task: asyncio.Task[Any]) -> None:
 # -- the surface
 
 
-def test_it_has_the_methods_of_the_blocking_queue() -> None:
+def test_the_async_queue_has_the_methods_of_the_blocking_queue() -> None:
     def public(queue: type) -> set[str]:
         return {name for name in dir(queue) if not name.startswith("_")}
 
@@ -122,7 +122,7 @@ def test_get_waits_for_a_delayed_item_and_no_longer() -> None:
     run(main())
 
 
-def test_a_sooner_delay_wakes_whoever_waits() -> None:
+def test_a_shorter_delay_wakes_a_waiting_getter() -> None:
     async def main() -> None:
         clock = FakeClock()
         queue: AsyncWorkQueue[str] = AsyncWorkQueue(clock=clock)
@@ -137,7 +137,7 @@ def test_a_sooner_delay_wakes_whoever_waits() -> None:
     run(main())
 
 
-def test_whoever_leaves_passes_the_time_keeping_on() -> None:
+def test_a_getter_that_leaves_hands_the_timer_to_the_next() -> None:
     async def main() -> None:
         clock = FakeClock()
         queue: AsyncWorkQueue[str] = AsyncWorkQueue(clock=clock)
@@ -196,7 +196,7 @@ def test_get_batch_gives_the_order_of_get_up_to_its_limit() -> None:
     run(main())
 
 
-def test_get_batch_wakes_the_next_for_what_it_left() -> None:
+def test_get_batch_wakes_the_next_getter_for_the_remaining_items() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[int] = AsyncWorkQueue()
         tasks = [start(queue.get_batch(2)) for _ in range(3)]
@@ -209,7 +209,7 @@ def test_get_batch_wakes_the_next_for_what_it_left() -> None:
     run(main())
 
 
-def test_whoever_waits_longest_is_woken_first() -> None:
+def test_the_longest_waiting_getter_is_woken_first() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[int] = AsyncWorkQueue()
         tasks = [start(queue.get()) for _ in range(5)]
@@ -245,7 +245,7 @@ def test_an_item_wakes_one_task_and_no_more() -> None:
 # -- done
 
 
-def test_done_of_what_was_not_handed_out_raises() -> None:
+def test_done_raises_for_an_item_that_is_not_in_process() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[str] = AsyncWorkQueue("q")
         queue.add("a")
@@ -258,7 +258,7 @@ def test_done_of_what_was_not_handed_out_raises() -> None:
     run(main())
 
 
-def test_done_wakes_whoever_waits_for_the_rerun() -> None:
+def test_done_wakes_a_getter_for_the_rerun() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[str] = AsyncWorkQueue()
         queue.add("a")
@@ -325,7 +325,7 @@ def test_the_queue_keeps_no_item_it_has_handed_out() -> None:
 # -- the end
 
 
-def test_shut_down_hands_out_what_is_ready_and_then_raises() -> None:
+def test_shut_down_hands_out_ready_items_and_then_raises() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[str] = AsyncWorkQueue("q")
         queue.add("a")

@@ -21,7 +21,7 @@ LONG = 120.0
 # -- cancellation
 
 
-def test_a_task_cancelled_when_it_was_told_to_look_has_taken_nothing_and_tells_the_next() -> None:
+def test_a_getter_cancelled_after_its_wakeup_takes_nothing_and_wakes_the_next() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[str] = AsyncWorkQueue()
         first, second = start(queue.get()), start(queue.get())

@@ -27,7 +27,7 @@ ELSEWHERE = {
     "kubernetes#101928: shutdown does not wait for what is in process":
         f"{QUEUE}.test_drain_returns_true_when_everything_ready_and_in_process_is_done",
     "kubernetes#131200: is what is queued still handed out after shutdown?":
-        f"{QUEUE}.test_shut_down_hands_out_what_is_ready_and_then_raises",
+        f"{QUEUE}.test_shut_down_hands_out_ready_items_and_then_raises",
     "kubernetes#141079: a drain returns although items are queued":
         f"{QUEUE}.test_drain_returns_true_when_everything_ready_and_in_process_is_done",
     "kubernetes#141079: a drain returns before a re-run": f"{QUEUE}.test_drain_waits_for_a_rerun",
@@ -47,12 +47,12 @@ ELSEWHERE = {
     "kubernetes#68179: depth and time in the queue are wrong":
         "workqueue/test_metrics.test_the_numbers_are_those_of_client_go",
     "controller-runtime#3330: what becomes due stands behind lower priorities":
-        "workqueue/test_upstream_cases.test_what_becomes_due_goes_before_lower_priorities_that_were_ready",
+        "workqueue/test_upstream_cases.test_an_item_that_becomes_due_goes_before_ready_items_of_lower_priority",
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("report", ELSEWHERE)
-def test_the_other_reports_are_where_they_are_said_to_be(report: str) -> None:
+def test_reports_covered_elsewhere_refer_to_existing_tests(report: str) -> None:
     file, name = ELSEWHERE[report].split(".")
     assert re.search(rf"^def {name}\(", (TESTS / f"{file}.py").read_text(), re.MULTILINE), ELSEWHERE[report]
 
@@ -200,7 +200,7 @@ def test_a_wait_is_put_off_by_cancel(clock: FakeClock) -> None:
 # -- priorities
 
 
-def test_what_the_first_list_brought_runs_although_the_queue_is_never_empty(clock: FakeClock) -> None:
+def test_items_of_the_initial_list_run_although_the_queue_is_never_empty(clock: FakeClock) -> None:
     """controller-runtime#3496, miroir#122: three items of priority -100 are never reached, because 101 others come back
     every 30 seconds and the worker cannot keep up."""
     queue: WorkQueue[str] = WorkQueue(clock=clock)

@@ -57,7 +57,7 @@ def test_the_real_clock_waits_in_asyncio() -> None:
     asyncio.run(main())
 
 
-def test_the_fake_clock_only_moves_when_told(clock: FakeClock) -> None:
+def test_the_fake_clock_moves_only_when_advanced(clock: FakeClock) -> None:
     assert FakeClock(start=5).now() == 5
     assert clock.now() == clock.now() == 0
     clock.advance(2.5)
@@ -66,7 +66,7 @@ def test_the_fake_clock_only_moves_when_told(clock: FakeClock) -> None:
         clock.advance(-1)
 
 
-def test_advance_wakes_whoever_is_due_and_nobody_else(clock: FakeClock, background: Background) -> None:
+def test_advance_wakes_only_the_sleepers_that_are_due(clock: FakeClock, background: Background) -> None:
     conditions = [threading.Condition(), threading.Condition()]
     soon = background.start(lambda: waiting(clock, conditions[0], 1))
     late = background.start(lambda: waiting(clock, conditions[1], 2))
@@ -88,7 +88,7 @@ def test_a_notification_ends_a_wait_on_the_fake_clock(clock: FakeClock, backgrou
     assert result() is True
 
 
-def test_a_wait_counts_from_what_the_thread_read_before(clock: FakeClock) -> None:
+def test_a_wait_counts_from_the_time_that_the_thread_last_read(clock: FakeClock) -> None:
     clock.now()
     clock.advance(5)
     assert waiting(clock, threading.Condition(), 5) is False  # would block for ever otherwise
@@ -161,9 +161,7 @@ def test_a_deadline_rejects_nan() -> None:
         Deadline(float("nan"))
 
 
-def test_the_fake_clock_wakes_whoever_waits_until_the_time_that_it_reads(
-    clock: FakeClock, background: Background
-) -> None:
+def test_the_fake_clock_wakes_a_sleeper_whose_deadline_is_exactly_now(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("a", 0.9)
     clock.advance(0.3)
@@ -176,7 +174,7 @@ def test_the_fake_clock_wakes_whoever_waits_until_the_time_that_it_reads(
     assert got() == "a"
 
 
-def test_the_fake_clock_wakes_whoever_waits_for_so_many_seconds_as_it_moves() -> None:
+def test_the_fake_clock_wakes_a_sleeper_when_advanced_by_exactly_its_timeout() -> None:
     clock = FakeClock(1e9)
     assert (1e9 + 0.3) - 1e9 < 0.3
     clock.now()

@@ -121,7 +121,7 @@ def test_not_due_in_process_goes_on_waiting_after_done() -> None:
     assert take(core, 5) == "a"
 
 
-def test_add_in_process_takes_over_what_was_waiting() -> None:
+def test_adding_an_item_in_process_keeps_the_priority_of_its_delayed_add() -> None:
     core = state()
     core.add("a", 0, 0)
     take(core)
@@ -171,7 +171,7 @@ def test_a_rerun_has_the_highest_priority_given_meanwhile_not_that_of_the_run_be
     assert core.priority("a") == 3
 
 
-def test_done_of_what_was_not_handed_out_is_an_error() -> None:
+def test_done_is_an_error_for_an_item_that_is_not_in_process() -> None:
     core = state()
     core.add("a", None, 0)
     with pytest.raises(NotProcessing, match="'a'"):
@@ -321,7 +321,7 @@ def test_cancel_drops_a_waiting_entry() -> None:
     assert drain(core, 10) == []
 
 
-def test_what_is_due_counts_as_added_although_it_is_cancelled_before_anybody_looks() -> None:
+def test_a_due_item_counts_as_added_even_if_it_is_cancelled_before_the_next_get() -> None:
     core = state()
     core.add_after("a", 5, None, 0)
     assert core.cancel("a", 5)
@@ -340,7 +340,7 @@ def test_cancel_drops_a_pending_rerun_but_not_the_run() -> None:
     assert drain(core) == []
 
 
-def test_cancel_drops_what_waits_for_an_item_in_process() -> None:
+def test_cancel_drops_the_pending_add_of_an_item_in_process() -> None:
     core = state()
     core.add("a", None, 0)
     take(core)
@@ -367,7 +367,7 @@ def test_adds_after_shutdown_are_ignored_and_counted() -> None:
     assert core.statistics(0).adds == 1
 
 
-def test_shutdown_keeps_what_is_ready_or_due_and_drops_and_counts_what_waits() -> None:
+def test_shutdown_keeps_ready_and_due_items_and_drops_and_counts_delayed_ones() -> None:
     core = state()
     core.add("ready", None, 0)
     core.add_after("due", 1, None, 0)

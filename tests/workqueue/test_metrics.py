@@ -66,7 +66,7 @@ def test_the_async_queue_reports_how_long_items_waited(clock: FakeClock) -> None
     assert Reader(provider.registry)("queue_duration_seconds_sum") == 6
 
 
-def test_counters_keep_what_all_earlier_queues_of_the_name_counted() -> None:
+def test_counters_include_earlier_queues_of_the_same_name() -> None:
     provider = PrometheusMetricsProvider()
     read = Reader(provider.registry)
     for count in (1, 2, 3):
@@ -140,7 +140,7 @@ def test_a_scrape_may_ask_for_metrics_by_their_names() -> None:
     assert b"workqueue_adds" not in scraped
 
 
-def test_names_that_somebody_else_has_registered_are_refused() -> None:
+def test_metric_names_that_are_already_registered_are_refused() -> None:
     registry = CollectorRegistry()
     Gauge("workqueue_depth", "somebody else's", registry=registry)
     with pytest.raises(ValueError, match="workqueue_depth"):

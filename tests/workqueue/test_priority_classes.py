@@ -36,7 +36,7 @@ def test_only_a_queue_with_two_priorities_at_once_has_classes() -> None:
 
 
 @pytest.mark.parametrize("raised", ["a", "b", "c"])
-def test_a_rise_of_priority_is_what_opens_classes(raised: str) -> None:
+def test_raising_a_priority_moves_the_item_ahead_and_keeps_the_order_of_the_rest(raised: str) -> None:
     core = state()
     for item in "abc":
         core.add(item, 4, 0)
@@ -45,7 +45,7 @@ def test_a_rise_of_priority_is_what_opens_classes(raised: str) -> None:
     assert drain(core) == [raised, *rest]
 
 
-def test_a_batch_is_what_as_many_takes_would_give() -> None:
+def test_a_batch_equals_the_same_number_of_single_takes() -> None:
     def filled() -> QueueState[str]:
         core = state(max_priority_age=10)
         for number in range(30):

@@ -150,7 +150,7 @@ def test_get_batch_gives_the_order_of_get_up_to_its_limit() -> None:
         queue.get_batch(3, timeout=0)
 
 
-def test_done_of_what_was_not_handed_out_raises() -> None:
+def test_done_raises_for_an_item_that_is_not_in_process() -> None:
     queue: WorkQueue[str] = WorkQueue("q")
     queue.add("a")
     with pytest.raises(NotProcessing, match="work queue 'q': item 'a' is not being processed") as caught:
@@ -233,7 +233,7 @@ def test_equal_items_are_one() -> None:
 # -- retries
 
 
-def test_add_rate_limited_waits_as_the_limiter_says(clock: FakeClock) -> None:
+def test_add_rate_limited_waits_for_the_limiters_delay(clock: FakeClock) -> None:
     queue: WorkQueue[str] = WorkQueue(rate_limiter=ItemExponentialFailureRateLimiter(1, 100, clock=clock), clock=clock)
     for failures, delay in enumerate((1, 2, 4, 8)):
         assert queue.num_requeues("a") == failures
@@ -296,7 +296,7 @@ def test_a_limiter_does_not_collect_the_queues_that_are_gone(clock: FakeClock) -
     assert len(limiter._failures._users) <= 1
 
 
-def test_a_getter_is_told_once_however_much_is_added(background: Background) -> None:
+def test_a_getter_is_notified_once_for_many_adds(background: Background) -> None:
     queue: WorkQueue[int] = WorkQueue()
     told: list[int] = []
     notify = queue._available.notify
@@ -320,7 +320,7 @@ def test_a_getter_is_told_once_however_much_is_added(background: Background) -> 
 # -- the end
 
 
-def test_shut_down_hands_out_what_is_ready_and_then_raises() -> None:
+def test_shut_down_hands_out_ready_items_and_then_raises() -> None:
     queue: WorkQueue[str] = WorkQueue("q")
     queue.add("a")
     queue.add_after("late", 100)
@@ -426,7 +426,7 @@ def test_cancel_of_the_last_item_ends_a_drain(clock: FakeClock, background: Back
     assert drained() is True
 
 
-def test_drain_of_an_idle_queue_returns_at_once_and_drops_what_waits() -> None:
+def test_drain_of_an_idle_queue_returns_at_once_and_drops_delayed_items() -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add_after("a", 100)
     assert queue.shut_down_with_drain() is True

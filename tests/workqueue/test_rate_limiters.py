@@ -139,7 +139,7 @@ def test_no_period_has_more_tokens_than_the_burst_and_the_rate_allow(qps: int, b
 
 
 @pytest.mark.parametrize(("qps", "burst"), [(0, 1), (-1, 1), (math.inf, 1), (math.nan, 1), (1, 0)])
-def test_bucket_refuses_what_makes_no_sense(qps: float, burst: int) -> None:
+def test_bucket_refuses_invalid_parameters(qps: float, burst: int) -> None:
     with pytest.raises(ValueError, match="must be"):
         BucketRateLimiter(qps, burst)
 
@@ -184,7 +184,7 @@ def test_entries_idle_for_twice_max_delay_are_dropped(clock: FakeClock) -> None:
     assert limiter.num_requeues("old 0") == 0
 
 
-def test_a_wrapped_limiter_hears_what_is_in_use(clock: FakeClock) -> None:
+def test_a_wrapped_limiter_keeps_the_failures_of_items_in_use(clock: FakeClock) -> None:
     inner: ItemFastSlowRateLimiter[str] = ItemFastSlowRateLimiter(1, 10, 1, clock=clock)
     limiter = MaxOfRateLimiter[str](BucketRateLimiter(10, 10), WithMaxWaitRateLimiter[str](inner, 5))
     queue: WorkQueue[str] = WorkQueue(rate_limiter=limiter, clock=clock)

@@ -56,7 +56,7 @@ ELSEWHERE = {
         "test_core.test_adding_again_at_the_same_or_a_lower_priority_keeps_the_place",
     "retains the lowest after duration": "test_core.test_add_after_of_a_ready_item_does_not_queue_it_twice",
     "Get from priority queue might get stuck when the priority queue is shut down":
-        "test_queue.test_shut_down_hands_out_what_is_ready_and_then_raises",
+        "test_queue.test_shut_down_hands_out_ready_items_and_then_raises",
     "follows FIFO order in the new priority queue when item priority changes":
         "test_core.test_a_rise_of_priority_puts_the_item_at_the_end_of_its_new_class",
     "TestItemIsOnlyReturnedAfterAfterHasPassed":
@@ -71,7 +71,7 @@ ENDINGS = ["shut_down", "shut_down_with_drain"]
 
 
 @pytest.mark.parametrize("case", ELSEWHERE)
-def test_the_other_cases_are_where_they_are_said_to_be(case: str) -> None:
+def test_cases_covered_elsewhere_refer_to_existing_tests(case: str) -> None:
     file, name = ELSEWHERE[case].split(".")
     text = (Path(__file__).parent / f"{file}.py").read_text()
     assert re.search(rf"^def {name}\(", text, re.MULTILINE), ELSEWHERE[case]
@@ -193,7 +193,7 @@ def test_adds_in_process_collapse_to_one_run_that_another_worker_gets_after_done
         queue.get(timeout=0)
 
 
-def test_shut_down_does_not_wait_for_what_is_in_process(queue: WorkQueue[str], background: Background) -> None:
+def test_shut_down_does_not_wait_for_items_in_process(queue: WorkQueue[str], background: Background) -> None:
     """TestNoQueueDrainageUsingShutDown"""
     queue.add("foo")
     queue.add("bar")
@@ -216,7 +216,7 @@ def test_a_delayed_item_comes_once(queue: WorkQueue[str], clock: FakeClock) -> N
     assert len(queue) == 0
 
 
-def test_what_is_added_later_may_be_due_earlier(queue: WorkQueue[str], clock: FakeClock) -> None:
+def test_an_item_added_later_may_be_due_earlier(queue: WorkQueue[str], clock: FakeClock) -> None:
     """TestAddTwoFireEarly"""
     queue.add_after("first", 1.0)
     queue.add_after("second", 0.05)
@@ -293,7 +293,7 @@ def test_a_rise_of_priority_moves_an_item_before_the_others(measured: WorkQueue[
     assert (metrics("depth"), metrics("adds_total")) == (2, 3)
 
 
-def test_len_and_depth_count_what_waits_only_once_it_is_due(
+def test_len_and_depth_count_a_delayed_item_only_once_it_is_due(
     measured: WorkQueue[str], metrics: Metrics, clock: FakeClock
 ) -> None:
     """doesn't include non-ready items in Len(); TestItemsAreInludedInLenAndMetricsOnceTheyAreReady"""
@@ -377,7 +377,7 @@ def test_each_priority_is_handed_out_before_the_lower_ones_in_order(
     assert (metrics("depth"), metrics("adds_total")) == (0, 5000)
 
 
-def test_what_becomes_due_goes_before_lower_priorities_that_were_ready(
+def test_an_item_that_becomes_due_goes_before_ready_items_of_lower_priority(
     measured: WorkQueue[str], metrics: Metrics, clock: FakeClock
 ) -> None:
     """TestHighPriorityItemThatBecameReadyIsReturnedBeforeLowPriorityItem"""
@@ -401,7 +401,7 @@ def test_an_add_of_a_waiting_item_wakes_who_waits_for_it(
     assert (metrics("depth"), metrics("adds_total")) == (0, 1)
 
 
-def test_who_waits_gets_delayed_items_in_the_order_of_their_due_times(
+def test_a_waiting_getter_gets_delayed_items_in_the_order_of_their_due_times(
     measured: WorkQueue[str], clock: FakeClock, background: Background
 ) -> None:
     """TestMultipleItemsWithAfterAreReturnedInCorrectOrder"""

@@ -85,7 +85,7 @@ def _widget(spec: Json) -> Json:
     return {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "w", "uid": "1"}, "spec": spec}
 
 
-def test_an_applier_owns_what_it_sent_except_the_identity_of_the_object() -> None:
+def test_an_applier_owns_the_fields_it_sent_except_the_identity_of_the_object() -> None:
     one = Shared().apply("a", size="1", inner={"a": "1"}, options={"x": "1"}, whole={"x": "1"}, order=["x", "y"])
     assert one.owners == {"a": {"size", "inner.a", "options.x", "whole", "order"}}
 
@@ -132,11 +132,11 @@ def test_force_takes_the_fields_over() -> None:
         pytest.param({"tags": ["a", "b"]}, {"tags": ["b"]}, {"tags": ["b"]}, id="a value of a set"),
     ],
 )
-def test_what_a_manager_no_longer_applies_is_removed(first: Json, second: Json, left: Json) -> None:
+def test_fields_that_a_manager_no_longer_applies_are_removed(first: Json, second: Json, left: Json) -> None:
     assert Shared().apply("a", **first).apply("a", **second).spec == left
 
 
-def test_what_another_manager_owns_too_stays() -> None:
+def test_a_field_shared_with_another_manager_is_kept() -> None:
     shared = Shared().apply("a", size="1", tags=["x", "y"]).apply("b", size="1", tags=["x"]).apply("a", replicas=1)
     assert shared.spec == {"size": "1", "tags": ["x"], "replicas": 1}
     assert shared.owners == {"a": {"replicas"}, "b": {"size", 'tags[="x"]'}}

@@ -57,7 +57,9 @@ def obj(
         ("asked for foreground: goes so", obj("x", "a", finalizers=(FOREGROUND,)), {"a": ABSENT}, Delete("Foreground")),
     ],
 )
-def test_what_becomes_of_a_dependent(rule: str, subject: Object, owners: dict[str, Owner], verdict: Any) -> None:
+def test_the_state_of_its_owners_decides_whether_a_dependent_is_collected(
+    rule: str, subject: Object, owners: dict[str, Owner], verdict: Any
+) -> None:
     assert judge(subject, owners, []) == verdict
 
 

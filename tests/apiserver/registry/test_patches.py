@@ -128,7 +128,7 @@ def test_strategic_merge(target: Any, patch: Any, result: Any) -> None:
     assert strategic_merge(target, patch, schema()) == result
 
 
-def test_what_makes_no_sense_is_refused() -> None:
+def test_a_missing_merge_key_or_an_unknown_patch_directive_is_refused() -> None:
     with pytest.raises(BadRequestError, match="does not contain declared merge key: name"):
         strategic_merge(AB, {"containers": [{"image": "x"}]}, schema())
     with pytest.raises(BadRequestError, match="Unknown patch type"):

@@ -44,7 +44,7 @@ def test_embedded_resources_keep_kind_and_metadata() -> None:
     assert pruned["template"]["metadata"] == {"labels": {"a": "b"}}
 
 
-def test_defaults_fill_what_is_absent_also_inside_lists(schema: Json) -> None:
+def test_defaults_fill_absent_fields_also_inside_lists(schema: Json) -> None:
     filled = StructuralSchema(schema).default(spec(size=1, list=[{"when": "x"}, {"when": "y", "count": 5}]))
     assert filled["spec"] == {"size": 1, "mode": "a", "list": [{"when": "x", "count": 3}, {"when": "y", "count": 5}]}
 
@@ -143,14 +143,14 @@ def test_good_objects_have_no_problems(schema: Json, members: Json) -> None:
         ),
     ],
 )
-def test_a_fault_is_told_in_the_api_servers_words(
+def test_a_schema_violation_has_the_api_servers_message(
     schema: Json, members: Json, field: str, message: str, reason: str
 ) -> None:
     [problem] = StructuralSchema(schema).problems(spec(**members))
     assert (problem.field, problem.message, problem.reason) == (field, message, reason)
 
 
-def test_all_faults_are_told_at_once(schema: Json) -> None:
+def test_all_schema_violations_are_reported_at_once(schema: Json) -> None:
     problems = StructuralSchema(schema).problems(spec(mode="c", port=[], map={"a": "b"}))
     assert [problem.field for problem in problems] == ["spec.map.a", "spec.mode", "spec.port", "spec.size"]
 

@@ -97,7 +97,7 @@ def test_create_sets_identity_time_version_and_kind(store: Store) -> None:
     assert created.version == store.version == 2
 
 
-def test_create_ignores_what_only_the_server_sets(store: Store) -> None:
+def test_create_ignores_server_set_fields(store: Store) -> None:
     metadata = {"uid": "mine", "generation": 7, "deletionTimestamp": "x", "selfLink": "/x"}
     created = add(store, "a", metadata=metadata)
     assert created["metadata"].keys() == {"name", "namespace", "uid", "creationTimestamp", "resourceVersion"}
@@ -194,7 +194,7 @@ def test_an_update_of_another_incarnation_is_a_conflict(store: Store) -> None:
         store.update(CONFIG_MAPS, KEY, {"metadata": {"name": "a", "uid": "other"}})
 
 
-def test_what_only_the_server_sets_is_kept(store: Store) -> None:
+def test_an_update_keeps_server_set_fields(store: Store) -> None:
     old = add(store, "a", PODS, spec={})
     changed = {"generation": 9, "creationTimestamp": None, "deletionTimestamp": None, "labels": {"a": "b"}}
     new = store.update(PODS, KEY, change(old, metadata=changed)).object
@@ -247,7 +247,7 @@ def test_the_generation_moves_with_the_spec_only(store: Store, members: Json, mo
     assert new["metadata"]["generation"] == (2 if moved else 1)
 
 
-def test_annotations_move_the_generation_where_the_type_says_so() -> None:
+def test_annotations_increase_the_generation_only_for_some_types() -> None:
     store = new_store()
     deployments = ResourceType(
         "apps", "v1", "Deployment", "deployments", generation=True, generation_metadata="annotations"

@@ -53,7 +53,7 @@ def test_a_watch_resumes_from_every_version(store: Store) -> None:
 
 
 @pytest.mark.parametrize("version", [None, "", "0"])
-def test_a_watch_without_a_version_begins_with_what_is_there(store: Store, version: str | None) -> None:
+def test_a_watch_without_a_version_begins_with_the_existing_objects(store: Store, version: str | None) -> None:
     add(store, "a")
     watch = store.watch(CONFIG_MAPS, resource_version=version)
     assert seen(watch) == [("ADDED", "a")]

@@ -140,7 +140,7 @@ def test_apply_on_the_server_takes_over_from_apply_on_the_client(kubectl: Kubect
     apply()
 
 
-def test_edit_writes_what_the_editor_left(
+def test_edit_saves_the_edited_object(
     create: Callable[[Json], Any], kubectl: Kubectl, tmp_path: Path, deployment: Json
 ) -> None:
     create(deployment)
@@ -231,7 +231,7 @@ def test_jobs_and_autoscalers_have_their_columns(kubectl: Kubectl, deployment: J
     assert cells[:6] == ["d", "Deployment/d", "cpu:", "<unknown>/80%", "2", "3"]
 
 
-def test_auth_says_who_one_is_and_what_is_allowed(kubectl: Kubectl) -> None:
+def test_auth_reports_the_user_and_the_permissions(kubectl: Kubectl) -> None:
     assert kubectl("auth", "can-i", "create", "pods") == "yes\n"
     assert "*.*" in kubectl("auth", "can-i", "--list")
     assert "Username" in kubectl("auth", "whoami")

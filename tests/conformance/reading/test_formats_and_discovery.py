@@ -24,7 +24,7 @@ def cells(table: Json) -> list[list[Any]]:
     return [row["cells"] for row in table["rows"]]
 
 
-def test_items_of_built_in_lists_leave_out_what_the_list_says(api: Api, namespace: str, maps: str, pods: str) -> None:
+def test_items_of_built_in_lists_omit_kind_and_api_version(api: Api, namespace: str, maps: str, pods: str) -> None:
     api.post(maps, {"metadata": {"name": "a"}})
     api.post(pods, unscheduled_pod("a"))
     for path, kind in [(maps, "ConfigMapList"), (pods, "PodList"), ("/api/v1/namespaces", "NamespaceList")]:
@@ -180,7 +180,7 @@ def test_discovery_tells_groups_and_their_preferred_versions(api: Api, group: st
         ),
     ],
 )
-def test_discovery_tells_what_a_kind_is_called_and_what_it_can(
+def test_discovery_lists_the_names_and_verbs_of_a_kind(
     api: Api, path: str, name: str, kind: str, short: list[str], namespaced: bool
 ) -> None:
     found = resources(api, path)[name]

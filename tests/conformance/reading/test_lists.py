@@ -36,7 +36,7 @@ def test_pages_go_to_the_end_of_one_version_while_writes_go_on(api: Api, maps: s
     assert found == [*"abcde"]
 
 
-def test_what_remains_is_counted_unless_a_selector_makes_it_unknown(api: Api, maps: str) -> None:
+def test_remaining_items_are_counted_unless_there_is_a_selector(api: Api, maps: str) -> None:
     fill(api, maps, *"abcde", on="yes")
     page = api.get(maps, limit=2)
     assert (page.names, page.metadata["remainingItemCount"]) == (["a", "b"], 3)
@@ -291,7 +291,7 @@ def test_a_bad_selector_is_400(api: Api, pods: str, query: Json, message: str) -
         ("/pods/absent/status", 'pods "absent" not found', {"name": "absent", "kind": "pods"}),
     ],
 )
-def test_what_is_not_there_is_404(api: Api, namespace: str, path: str, message: str, details: Json) -> None:
+def test_a_missing_resource_is_404(api: Api, namespace: str, path: str, message: str, details: Json) -> None:
     status = api.get(f"/api/v1/namespaces/{namespace}{path}").refused(404, "NotFound")
     assert (status["message"], status.get("details", {})) == (message, details)
 

@@ -111,7 +111,7 @@ def test_a_pod_is_marked_before_it_is_deleted_even_without_a_wait(api: Api, pods
         assert all(event["object"]["metadata"]["deletionGracePeriodSeconds"] == 0 for event in events)
 
 
-def test_what_changes_nothing_is_no_event(api: Api, maps: str) -> None:
+def test_a_no_op_write_sends_no_event(api: Api, maps: str) -> None:
     stream = api.watch(maps, resourceVersion=add(api, maps, "a"))
     api.patch(f"{maps}/a", {"metadata": {"labels": None}})
     api.put(f"{maps}/a", {"metadata": {"name": "a"}}, dryRun="All")
@@ -233,14 +233,14 @@ def test_the_present_ends_with_an_annotated_bookmark_where_bookmarks_are_allowed
 
 
 @pytest.mark.watch_list
-def test_the_end_of_nothing_is_told_too(api: Api, maps: str) -> None:
+def test_an_empty_watch_list_still_ends_with_a_bookmark(api: Api, maps: str) -> None:
     add(api, maps, "a")
     query = {**LIST_FIRST, "labelSelector": "on=yes", "allowWatchBookmarks": "true"}
     assert api.watch(maps, **query).next()["object"]["metadata"]["annotations"] == END
 
 
 @pytest.mark.watch_list
-def test_the_end_of_the_present_is_not_told_where_bookmarks_are_not_allowed(api: Api, maps: str) -> None:
+def test_a_watch_list_has_no_final_bookmark_unless_bookmarks_are_allowed(api: Api, maps: str) -> None:
     add(api, maps, "a")
     stream = api.watch(maps, **LIST_FIRST)
     assert stream.seen(1) == [("ADDED", "a")]
@@ -340,7 +340,7 @@ def test_a_definition_that_goes_shows_its_objects_deleted_and_ends_their_watches
         assert sorted(event for event in events if event[0] == "DELETED") == [("DELETED", "a"), ("DELETED", "b")]
 
 
-def test_a_definition_that_comes_back_is_watched_anew(
+def test_a_recreated_definition_can_be_watched_again(
     cluster: Cluster, api: Api, group: str, widgets: str, widget: Callable[..., Json]
 ) -> None:
     definition = cluster.client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition").get(f"widgets.{group}")
@@ -358,7 +358,7 @@ def test_a_definition_that_comes_back_is_watched_anew(
     assert int(start(api, widgets)) > int(old)
 
 
-def test_dropped_watches_end_and_may_begin_anew(api: Api, cluster: Cluster, maps: str) -> None:
+def test_dropped_watches_end_and_can_be_restarted(api: Api, cluster: Cluster, maps: str) -> None:
     stream = api.watch(maps, resourceVersion=start(api, maps))
     add(api, maps, "a")
     assert stream.seen(1) == [("ADDED", "a")]
@@ -396,7 +396,7 @@ class TestWithLittlePatience:
             yield cluster
 
     @pytest.mark.slow
-    def test_a_reader_that_stops_reading_slows_nobody_and_is_cut_off(self, api: Api, maps: str) -> None:
+    def test_a_stalled_reader_is_disconnected_and_does_not_slow_others(self, api: Api, maps: str) -> None:
         begin = start(api, maps)
         rounds, size, longer_than_the_patience_of_the_server = 250, 100_000, 4.0
         with connect(api, f"{maps}?watch=true&resourceVersion={begin}") as stuck:

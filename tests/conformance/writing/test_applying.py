@@ -29,7 +29,7 @@ def config(name: str = "a", **data: str) -> Json:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data}
 
 
-def test_an_applier_owns_what_it_applies_and_a_writer_what_it_changes(api: Api, maps: str) -> None:
+def test_an_applier_owns_applied_fields_and_an_updater_owns_changed_fields(api: Api, maps: str) -> None:
     made = api.apply(f"{maps}/a", config(x="1", y="1"))
     assert owners(made) == {"me": {"f:data": {"f:x": {}, "f:y": {}}}}
     patched = api.merge(f"{maps}/a", {"data": {"y": "2", "z": "2"}}, fieldManager="other")
@@ -50,7 +50,7 @@ def test_fields_of_other_managers_are_a_conflict_unless_forced(api: Api, maps: s
     assert owners(forced) == {"me": {"f:data": {"f:y": {}}}, "other": {"f:data": {"f:x": {}}}}
 
 
-def test_what_nobody_applies_any_more_is_removed(api: Api, maps: str) -> None:
+def test_a_field_that_no_manager_applies_any_more_is_removed(api: Api, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1", y="1"))
     api.apply(f"{maps}/a", config(x="1"), "other")
     assert api.apply(f"{maps}/a", config(z="1"))["data"] == {"x": "1", "z": "1"}
@@ -61,7 +61,7 @@ def test_a_repeated_apply_writes_nothing(api: Api, maps: str) -> None:
     assert api.apply(f"{maps}/a", config(x="1")) == first
 
 
-def test_defaults_belong_to_the_writer_and_what_the_server_adds_to_nobody(api: Api, core: str) -> None:
+def test_defaults_belong_to_the_writer_and_server_set_fields_have_no_owner(api: Api, core: str) -> None:
     made = api.create(f"{core}/pods", bound_pod(containers=[{"name": "c", "image": "i:1"}]), fieldManager="me")
     spec = owners(made)["me (update)"]["f:spec"]
     given = {"f:containers", "f:nodeName"}
@@ -96,7 +96,9 @@ def test_a_list_with_keys_has_an_owner_for_each_item(api: Api, apps: str) -> Non
     assert [container["name"] for container in last["spec"]["template"]["spec"]["containers"]] == ["main"]
 
 
-def test_a_schema_says_how_managers_share_a_custom_resource(api: Api, define: Callable[..., str], widget: Make) -> None:
+def test_the_schema_decides_how_managers_share_a_custom_resource(
+    api: Api, define: Callable[..., str], widget: Make
+) -> None:
     rule = {"type": "object", "properties": {"name": TEXT, "port": {"type": "integer", "default": 80}, "to": TEXT}}
     rules = {
         "type": "array",

@@ -30,7 +30,7 @@ def test_the_name_in_the_body_is_that_in_the_url(api: Api, maps: str, made: Json
     assert (elsewhere["code"], elsewhere["reason"]) == (400, "BadRequest")
 
 
-def test_what_is_not_there_cannot_be_replaced(api: Api, maps: str) -> None:
+def test_a_missing_object_cannot_be_replaced(api: Api, maps: str) -> None:
     said = api.replace(f"{maps}/gone", {"metadata": {"name": "gone"}})
     assert (said["code"], said["reason"]) == (404, "NotFound")
     assert said["message"] == 'configmaps "gone" not found'
@@ -89,7 +89,7 @@ def test_another_uid_is_a_conflict(api: Api, maps: str, made: Json) -> None:
     assert said["message"].endswith(f"Precondition failed: UID in precondition: other, UID in object meta: {uid}")
 
 
-def test_what_identifies_an_object_is_kept_whatever_is_sent(api: Api, maps: str, made: Json) -> None:
+def test_an_update_cannot_change_the_identity_of_an_object(api: Api, maps: str, made: Json) -> None:
     version = made["metadata"]["resourceVersion"]
     sent = {"name": "a", "resourceVersion": version, "creationTimestamp": "2001-01-01T00:00:00Z", "generation": 5}
     for metadata in (sent, {"name": "a"}):

@@ -60,7 +60,7 @@ def release(api: Api, maps: str) -> Callable[[str], None]:
     return take
 
 
-def test_what_is_owned_goes_after_its_owner_and_so_do_its_own(
+def test_dependents_are_collected_transitively_after_their_owner(
     api: Api, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     owner = add("owner")
@@ -124,7 +124,9 @@ def test_in_the_foreground_an_owner_waits_for_those_that_block_it(
     release("other")
 
 
-def test_in_the_background_nobody_waits(api: Api, maps: str, add: Family, gone: Callable, release: Callable) -> None:
+def test_background_deletion_does_not_wait_for_dependents(
+    api: Api, maps: str, add: Family, gone: Callable, release: Callable
+) -> None:
     owner = add("owner")
     add("blocking", _reference(owner, blockOwnerDeletion=True), finalizers=[FINALIZER])
     api.delete(f"{maps}/owner")
@@ -133,7 +135,7 @@ def test_in_the_background_nobody_waits(api: Api, maps: str, add: Family, gone: 
     release("blocking")
 
 
-def test_a_child_of_another_kind_or_namespace_is_told_apart(
+def test_dependents_of_another_kind_or_namespace_are_resolved_correctly(
     api: Api, core: str, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     owner = add("owner")

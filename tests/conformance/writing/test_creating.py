@@ -64,7 +64,7 @@ def test_a_name_that_is_taken_is_refused(api: Api, core: str) -> None:
 
 
 @pytest.mark.needs_cluster
-def test_a_namespace_that_is_not_there_is_named_as_what_is_not_found(api: Api) -> None:
+def test_create_in_a_missing_namespace_reports_the_namespace_as_not_found(api: Api) -> None:
     said = api.create("/api/v1/namespaces/no-such-place/configmaps", {"metadata": {"name": "a"}})
     assert (said["code"], said["reason"]) == (404, "NotFound")
     assert said["message"] == 'namespaces "no-such-place" not found'
@@ -144,7 +144,7 @@ def test_an_object_to_be_created_has_no_version_yet(api: Api, core: str) -> None
     assert said["message"] == "resourceVersion should not be set on objects to be created"
 
 
-def test_what_belongs_to_the_status_subresource_is_dropped_at_creation(api: Api, core: str, apps: str) -> None:
+def test_create_drops_the_status_if_it_is_a_subresource(api: Api, core: str, apps: str) -> None:
     made = api.create(f"{core}/pods", {**bound_pod(), "status": {"phase": "Failed", "podIP": "10.0.0.1"}})
     assert made["status"]["phase"] == "Pending"
     assert "podIP" not in made["status"]

@@ -40,7 +40,7 @@ def test_a_delete_answers_with_a_status_or_for_some_kinds_with_the_object(api: A
     assert api.delete(f"{core}/pods/p", gracePeriodSeconds="0")["kind"] == "Pod"
 
 
-def test_what_is_not_there_cannot_be_deleted(api: Api, maps: str) -> None:
+def test_a_missing_object_cannot_be_deleted(api: Api, maps: str) -> None:
     said = api.delete(f"{maps}/a")
     assert (said["code"], said["reason"]) == (404, "NotFound")
     assert said["details"] == {"name": "a", "kind": "configmaps"}

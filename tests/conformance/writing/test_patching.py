@@ -82,7 +82,7 @@ def test_a_json_patch_that_does_not_fit_is_refused_as_a_whole(api: Api, path: st
     assert api.get(path) == before
 
 
-def test_a_merge_patch_takes_away_what_is_null_and_replaces_lists(api: Api, path: str, deployment: str) -> None:
+def test_a_merge_patch_removes_null_fields_and_replaces_lists(api: Api, path: str, deployment: str) -> None:
     patched = api.merge(path, {"data": {"b": None, "d": "3"}, "metadata": {"labels": None}})
     assert patched["data"] == {"c": "2", "d": "3"}
     assert "labels" not in patched["metadata"]
@@ -132,7 +132,7 @@ def test_a_patch_with_an_old_version_is_a_conflict(api: Api, path: str) -> None:
     assert (said["code"], said["reason"]) == (409, "Conflict")
 
 
-def test_what_is_not_there_cannot_be_patched(api: Api, core: str) -> None:
+def test_a_missing_object_cannot_be_patched(api: Api, core: str) -> None:
     said = api.merge(f"{core}/configmaps/none", {"data": {}})
     assert (said["code"], said["reason"]) == (404, "NotFound")
 
@@ -166,7 +166,7 @@ def test_a_strategic_patch_merges_containers_env_and_ports_by_their_keys(api: Ap
     assert patched["main"]["args"] == ["z"]
 
 
-def test_a_strategic_patch_names_what_goes_and_what_comes_instead(api: Api, deployment: str) -> None:
+def test_a_strategic_patch_honors_delete_and_replace_directives(api: Api, deployment: str) -> None:
     patch = _template(containers=[{"name": "side", "$patch": "delete"}])
     assert set(_containers(api.strategic(deployment, patch))) == {"main"}
     main = {"name": "main", "env": [{"$patch": "replace"}, {"name": "Z", "value": "26"}]}
@@ -189,7 +189,7 @@ def test_retained_keys_clear_the_others(api: Api, deployment: str) -> None:
     assert volume.keys() == {"name", "hostPath"}
 
 
-def test_lists_of_plain_values_are_merged_as_sets_where_the_type_says_so(api: Api, path: str) -> None:
+def test_lists_of_scalars_are_merged_as_sets_if_the_type_has_that_strategy(api: Api, path: str) -> None:
     metadata = {"finalizers": ["example.com/a", "example.com/b"]}
     api.merge(path, {"metadata": metadata})
     patched = api.strategic(path, {"metadata": {"finalizers": ["example.com/c", "example.com/a"]}})

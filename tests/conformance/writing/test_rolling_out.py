@@ -157,7 +157,7 @@ def test_a_paused_deployment_is_scaled_and_not_rolled_out(api: Api, apps: str, r
     roll.until(lambda: roll.complete() and roll.replicas() == {"busybox:1": 0, "busybox:2": 2})
 
 
-def test_old_replica_sets_are_kept_as_far_as_the_limit_says(api: Api, apps: str, roll: Workload) -> None:
+def test_old_replica_sets_are_kept_up_to_the_history_limit(api: Api, apps: str, roll: Workload) -> None:
     api.create(f"{apps}/deployments", workload(replicas=0, revisionHistoryLimit=1))
     for number in (1, 2, 3):
         image = f"busybox:{number}"

@@ -105,7 +105,7 @@ def test_absent_fields_get_their_defaults_where_their_parent_is_there(api: Api, 
     assert "spec" not in api.create(widgets, bare)
 
 
-def test_stored_objects_show_what_the_present_schema_says(api: Api, define: Define, widget: Make) -> None:
+def test_stored_objects_are_read_with_the_current_schema(api: Api, define: Define, widget: Make) -> None:
     widgets = define(_object(size=INTEGER, old=INTEGER))
     made = api.create(widgets, widget(size=1, old=2))
     define(_object(size=INTEGER, mode={"type": "string", "default": "a"}))
@@ -537,7 +537,7 @@ def test_a_definition_takes_its_objects_with_it(api: Api, define: Define, widget
     eventually(lambda: api.get(widgets).get("code") == 404)
 
 
-def test_a_stricter_schema_applies_only_to_what_an_update_changes(
+def test_a_stricter_schema_applies_only_to_changed_fields(
     api: Api, define: Callable[..., str], widget: Callable[..., Json]
 ) -> None:
     path = define({"type": "object", "properties": {"a": {"type": "integer"}, "b": {"type": "integer"}}})

@@ -190,7 +190,7 @@ def test_a_match_condition_that_fails_counts_unless_another_is_false(
         )
 
 
-def test_a_webhook_is_told_about_the_request(api: Api, core: str, webhooks: Webhooks, namespace: str) -> None:
+def test_a_webhook_receives_the_details_of_the_request(api: Api, core: str, webhooks: Webhooks, namespace: str) -> None:
     asked: list[Request] = []
 
     def handler(request: Request) -> Response:

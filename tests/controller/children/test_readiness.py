@@ -91,7 +91,7 @@ MESSAGES = {
 
 
 @pytest.mark.parametrize(("label", "message"), MESSAGES.items(), ids=MESSAGES)
-def test_the_message_says_why(label: str, message: str) -> None:
+def test_the_readiness_message_gives_the_reason(label: str, message: str) -> None:
     assert readiness(LABELED[label]).message == message
 
 

@@ -68,7 +68,7 @@ def test_the_same_event_raises_the_count_of_the_one_written() -> None:
     ],
     ids=["message", "reason", "component", "object"],
 )
-def test_what_differs_is_an_event_of_its_own(other: EventRecord) -> None:
+def test_an_occurrence_that_differs_creates_a_new_event(other: EventRecord) -> None:
     record = Recorded()
     record(occurrence())
     write = record(other)
@@ -104,7 +104,7 @@ def test_a_message_repeated_is_not_a_different_one() -> None:
         assert not write.body["message"].startswith(COMBINED)
 
 
-def test_after_ten_quiet_minutes_messages_are_told_apart_again() -> None:
+def test_events_are_no_longer_aggregated_after_ten_quiet_minutes() -> None:
     record = Recorded()
     for n in range(10):
         record(occurrence(f"try {n}"))
@@ -139,7 +139,7 @@ def test_another_source_or_object_is_not_held_back() -> None:
     assert record(occurrence(obj={**POD, "metadata": {**POD["metadata"], "name": "web-1", "uid": "u9"}})) is not None
 
 
-def test_what_is_remembered_is_bounded() -> None:
+def test_the_memory_of_the_correlator_is_bounded() -> None:
     record = Recorded(memory=2)
     for uid in ("a", "b", "c", "a"):
         write = record(occurrence(obj={**POD, "metadata": {**POD["metadata"], "uid": uid}}))
@@ -165,7 +165,7 @@ def test_the_name_of_an_event_is_one_that_an_event_may_have(name: str, stem: str
     assert stem is None or full == f"{stem}.1f"
 
 
-def test_a_long_message_is_cut_to_what_the_server_takes() -> None:
+def test_a_long_message_is_truncated_to_the_servers_limit() -> None:
     write = Recorded()(occurrence("x" * 5000))
     assert write is not None
     assert len(write.body["message"]) == 1024

@@ -47,7 +47,7 @@ def test_events_are_written_and_the_same_one_is_counted(
     assert (about["kind"], about["name"], about["uid"]) == ("ConfigMap", "one", subject.uid)
 
 
-def test_what_was_recorded_is_written_before_the_manager_has_stopped(
+def test_recorded_events_are_written_before_the_manager_stops(
     cluster: Cluster, namespace: str, run: RunManager, subject: Object
 ) -> None:
     manager = Manager(cluster.client, name="m", http=None)
@@ -130,7 +130,9 @@ def test_the_flush_is_bounded_when_the_server_does_not_answer(subject: Object) -
 
 
 @pytest.mark.parametrize(("cause", "level"), [("NamespaceTerminating", "DEBUG"), ("", "WARNING")])
-def test_a_refusal_is_told_unless_the_namespace_goes(cause: str, level: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_refused_event_is_logged_unless_the_namespace_is_terminating(
+    cause: str, level: str, caplog: pytest.LogCaptureFixture
+) -> None:
     caplog.set_level("DEBUG")
     client = FakeClient()
     client.fail_next("create", "Event", ForbiddenError("refused", details={"causes": [{"reason": cause}]}))
@@ -148,7 +150,7 @@ def test_a_type_that_does_not_exist_is_refused(subject: Object) -> None:
         FakeRecorder().event(subject, "Error", "X", "y")
 
 
-def test_the_fake_keeps_what_it_is_told(subject: Object) -> None:
+def test_the_fake_recorder_keeps_recorded_events(subject: Object) -> None:
     recorder = FakeRecorder()
     recorder.event(subject, "Normal", "Made", "a pod")
     recorder.event(subject, "Warning", "Lost", "a pod")

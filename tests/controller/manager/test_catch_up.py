@@ -56,7 +56,7 @@ class Standby:
 
 
 @pytest.mark.parametrize("reader", ["own kind", "owned kind", "undeclared cache", "runnable"])
-def test_a_new_leader_sees_what_its_silent_watches_missed(run, reader):
+def test_a_new_leader_sees_changes_that_its_silent_watches_missed(run, reader):
     standby, seen = Standby(namespaces=["a", "b"]), SimpleQueue()
     manager = standby.manager
     lister = manager.informers.informer(CONFIG_MAP if reader == "own kind" else SECRET).lister

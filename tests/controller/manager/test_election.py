@@ -281,7 +281,9 @@ def test_while_the_api_server_is_down_a_standby_keeps_running_and_keeps_its_cach
 
 
 @pytest.mark.usefixtures("patient_shutdown")
-def test_a_lost_lease_is_not_said_to_expire_while_workers_are_still_running(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_lost_lease_is_not_reported_as_expiring_while_workers_are_still_running(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     client = FakeClient({"apiVersion": LEASE[0], "kind": LEASE[1], "metadata": {"namespace": "a", "name": "lock"}})
     failures: SimpleQueue[BaseException] = SimpleQueue()
     thief = {"spec": {"holderIdentity": "thief", "leaseDurationSeconds": 60}}

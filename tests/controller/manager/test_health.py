@@ -35,7 +35,7 @@ def test_all_well_is_200_ok() -> None:
     assert (reply.status, reply.body) == (200, b"ok")
 
 
-def test_a_failed_check_is_500_and_says_which_and_why() -> None:
+def test_a_failed_check_returns_500_with_its_name_and_reason() -> None:
     reply = answer("/readyz", groups(caches=broken, other=ok))
     assert reply is not None
     assert reply.status == 500
@@ -52,7 +52,7 @@ def test_verbose_lists_the_checks() -> None:
     assert reply.body.decode().splitlines() == ["[+]a ok", "[+]b ok", "readyz check passed"]
 
 
-def test_verbose_lists_what_a_check_returns() -> None:
+def test_verbose_output_includes_the_result_of_each_check() -> None:
     reply = answer("/readyz?verbose", groups(a=lambda: "2 of 3 replicas", b=lambda: ""))
     assert reply is not None
     assert reply.body.decode().splitlines() == ["[+]a ok: 2 of 3 replicas", "[+]b ok", "readyz check passed"]
@@ -64,7 +64,7 @@ def test_excluded_checks_are_not_run() -> None:
     assert reply.status == 200
 
 
-def test_excluding_an_unknown_check_is_said() -> None:
+def test_excluding_an_unknown_check_is_reported() -> None:
     reply = answer("/readyz?verbose&exclude=nobody", groups(a=ok))
     assert reply is not None
     assert reply.status == 200
@@ -93,7 +93,7 @@ def test_addresses_are_read(text: str, pair: tuple[str, int]) -> None:
 
 
 @pytest.mark.parametrize("text", ["localhost", "localhost:http", "localhost:70000", ""])
-def test_what_is_no_address_is_refused(text: str) -> None:
+def test_an_invalid_address_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match="expected an address"):
         parse_address(text)
 
@@ -134,7 +134,7 @@ def get(server: HealthServer, path: str, method: str = "GET") -> tuple[int, str,
             return error.code, error.headers["Content-Type"], error.read().decode()
 
 
-def test_it_is_served_over_http(server: HealthServer) -> None:
+def test_health_checks_are_served_over_http(server: HealthServer) -> None:
     assert get(server, "/healthz") == (200, "text/plain; charset=utf-8", "ok")
     assert get(server, "/readyz")[0] == 500
     assert get(server, "/nothing")[0] == 404

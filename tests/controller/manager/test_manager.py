@@ -148,7 +148,7 @@ def test_a_cluster_scoped_owner_is_found_too(cluster: Cluster, run: RunManager, 
     eventually(lambda: node.key in keys)  # other tests may have left nodes in the cluster
 
 
-def test_what_is_added_while_it_runs_starts_at_once(
+def test_a_runnable_added_to_a_running_manager_starts_at_once(
     make: Callable[..., Manager], create: Callable[..., Any], run: RunManager
 ) -> None:
     manager, keys, late = make(), [], Blocking()
@@ -189,7 +189,7 @@ def test_a_running_reconcile_is_waited_for_and_nothing_new_begins(
 
 
 @pytest.mark.parametrize("seconds", [0.0, 0.2])
-def test_who_still_runs_after_the_graceful_time_is_named(
+def test_runnables_that_outlast_the_grace_period_are_named(
     make: Callable[..., Manager], create: Callable[..., Any], run: RunManager, seconds: float
 ) -> None:
     begun, release = threading.Event(), threading.Event()
@@ -258,7 +258,7 @@ def test_a_reconcile_that_wants_to_end_the_process_ends_the_manager(
 
 
 @pytest.mark.usefixtures("patient_shutdown")
-def test_it_stops_others_first_then_workers_while_caches_and_health_still_serve(
+def test_the_manager_stops_other_runnables_before_workers_while_caches_and_health_still_serve(
     cluster: Cluster, namespace: str, run: RunManager
 ) -> None:
     manager = Manager(cluster.client, name="m", namespaces=[namespace])

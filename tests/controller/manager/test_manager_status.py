@@ -58,7 +58,7 @@ def test_every_replica_knows_who_leads_and_since_when(cluster: Cluster, namespac
     assert int(began) <= since <= time.time()
 
 
-def test_a_controller_tells_what_it_reconciles_and_how_long_that_has_taken(
+def test_controller_status_shows_running_reconciles_and_their_duration(
     cluster: Cluster, namespace: str, run: RunManager
 ) -> None:
     def reconcile(key: object, context: object) -> None:

@@ -54,7 +54,7 @@ def group(failures: list[tuple[str, BaseException]]) -> RunnableGroup:
     return RunnableGroup("leaders", lambda name, error: failures.append((name, error)))
 
 
-def test_what_is_added_before_the_start_waits_for_it(group: RunnableGroup) -> None:
+def test_a_runnable_added_before_the_start_waits_for_it(group: RunnableGroup) -> None:
     early = Recording("early")
     group.add(early)
     assert not early.running.is_set()
@@ -64,7 +64,7 @@ def test_what_is_added_before_the_start_waits_for_it(group: RunnableGroup) -> No
     assert group.join(WAIT) == []
 
 
-def test_what_is_added_later_starts_at_once(group: RunnableGroup) -> None:
+def test_a_runnable_added_after_the_start_starts_at_once(group: RunnableGroup) -> None:
     group.start()
     late = Recording("late")
     group.add(late)
@@ -89,7 +89,9 @@ def test_a_group_that_was_stopped_does_not_start(group: RunnableGroup) -> None:
     assert not waiting.running.is_set()
 
 
-def test_a_failure_is_told_with_its_name(group: RunnableGroup, failures: list[tuple[str, BaseException]]) -> None:
+def test_a_failure_is_reported_with_the_name_of_the_runnable(
+    group: RunnableGroup, failures: list[tuple[str, BaseException]]
+) -> None:
     error = RuntimeError("boom")
     group.add(Raising(error))
     group.start()

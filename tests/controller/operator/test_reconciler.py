@@ -340,7 +340,7 @@ def test_the_values_of_secrets_that_a_reconcile_has_seen_are_not_reported(world:
     assert world.status()["conditions"][0]["message"] == str((b"[redacted]",) * 3)
 
 
-def test_an_object_that_cannot_be_decoded_says_so_until_it_is_corrected(world: World) -> None:
+def test_an_undecodable_object_reports_the_error_until_it_is_corrected(world: World) -> None:
     world.start(lambda app, context: None)
     (condition,) = world.resize("large")["conditions"]
     assert (condition["reason"], "spec.size" in condition["message"]) == ("DecodeFailed", True)

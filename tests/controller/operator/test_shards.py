@@ -295,7 +295,7 @@ def test_only_the_reconciled_kind_is_filtered() -> None:
     ]
 
 
-def test_a_plain_reconcile_is_told_of_a_deletion_but_not_of_a_move(world: World) -> None:
+def test_a_plain_reconcile_is_called_for_a_deletion_but_not_for_a_move_between_shards(world: World) -> None:
     calls: list[tuple[str, bool]] = []
     manager = Manager(world.client, name="test", selector="shard=a", http=None)
     manager.controller("apps", APP, lambda key, context: calls.append((key.name, key in context.lister(APP))))

@@ -28,7 +28,9 @@ def dated(condition: Json, generation: int = 1, time: str = "then") -> Json:
         pytest.param({"a": "+00:00"}, {"a": "Z"}, {"a": "Z"}, {"a": "+00:00"}, id="another spelling"),
     ],
 )
-def test_only_what_the_function_has_changed_is_changed(stored: Json, before: Json, after: Json, expected: Json) -> None:
+def test_only_status_fields_that_the_function_changed_are_written(
+    stored: Json, before: Json, after: Json, expected: Json
+) -> None:
     assert with_changes(stored, before, after) == expected
 
 

@@ -139,7 +139,7 @@ COVERS = [
 
 
 @pytest.mark.parametrize(("held", "wanted", "covered"), COVERS)
-def test_a_wildcard_makes_what_it_covers_redundant(held: Json, wanted: Json, covered: bool) -> None:
+def test_a_wildcard_makes_the_rules_it_covers_redundant(held: Json, wanted: Json, covered: bool) -> None:
     broad, narrow = (permissions(manifest("ClusterRole", rules=[each]))[0] for each in (held, wanted))
     assert allows({broad}, narrow) is covered
     assert (narrow not in without_redundant([broad, narrow])) is covered
@@ -170,7 +170,7 @@ def test_the_api_server_agrees_on_what_a_wildcard_covers(control_plane: ControlP
 
 
 @pytest.mark.kube
-def test_the_api_server_lets_a_manager_grant_what_it_permits_and_nothing_else(control_plane: ControlPlane) -> None:
+def test_the_api_server_lets_a_manager_grant_only_its_own_permissions(control_plane: ControlPlane) -> None:
     name = f"grants-{secrets.token_hex(4)}"
     control_plane.client.resource("v1", "Namespace").create({"metadata": {"name": name}})
     local = manifest("Role", name, name, rules=[rule("", "configmaps", "*"), rule("", "persistentvolumes", "get")])

@@ -108,7 +108,7 @@ def test_a_key_without_its_namespace_is_an_error_and_not_a_miss(fake):
 
 
 @pytest.mark.parametrize("field", ["name", "generateName"])
-def test_a_reconcile_reads_what_it_has_just_written(fake, field):
+def test_a_reconcile_reads_its_own_writes(fake, field):
     def write_and_read(context):
         created = context.client.resource(SECRET).create({"metadata": {"namespace": "a", field: "new"}})
         return context.get(SECRET, created.key) == created and created in context.list(SECRET)
@@ -262,7 +262,7 @@ def test_an_optional_kind_may_come_and_go(cluster, namespace, run):
         (lambda obj: [None, ObjectKey("b", obj["data"]["name"])], SECRET, "b/x"),
     ],
 )
-def test_an_object_is_reconciled_when_what_it_names_comes_or_goes(run, field, kind, target):
+def test_an_object_is_reconciled_when_a_referenced_object_is_created_or_deleted(run, field, kind, target):
     user = manifest(CONFIG_MAP, "a/user", data={"name": "x", "namespace": "b"})
     user["metadata"]["ownerReferences"] = [{"apiVersion": "v1", "kind": "Secret", "name": "y", "uid": "1"}]
     client, runs = FakeClient(user, manifest(CONFIG_MAP, "a/bystander", data={"name": "z"})), Runs()

@@ -152,7 +152,7 @@ def test_an_object_that_was_created_and_deleted_must_come_and_go() -> None:
     [(("v1", "Secret"), {}), (POD, {"namespace": "elsewhere"}), (POD, {"rv": "abc"}), (POD, {"rv": ""})],
     ids=["a kind that is not watched", "outside of the cache", "a version that is no number", "not an object"],
 )
-def test_what_the_cache_will_never_show_is_not_waited_for(kind: Any, change: Any) -> None:
+def test_a_write_that_the_cache_will_never_show_is_not_waited_for(kind: Any, change: Any) -> None:
     world = World()
     obj = make_object("a", **{"rv": "5", **change})
     world.writes.record(KEY, kind, obj.key, obj)
@@ -168,7 +168,7 @@ def test_writes_for_keys_that_never_run_again_are_forgotten() -> None:
     assert len(world.writes) <= RECENT
 
 
-def test_a_run_sees_what_the_last_one_wrote(run: RunManager) -> None:
+def test_a_reconcile_sees_the_writes_of_the_previous_one(run: RunManager) -> None:
     """The cache is held up while the second run is due."""
     client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}})
     manager = Manager(client, name="m", http=None)

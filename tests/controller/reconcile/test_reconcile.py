@@ -181,7 +181,7 @@ def test_a_terminal_error_is_not_retried_before_the_object_changes(
     script.ran(2)
 
 
-def test_what_is_no_result_is_an_error_that_says_so(begin: Callable[..., tuple[Manager, Controller]]) -> None:
+def test_an_invalid_reconcile_result_is_an_error(begin: Callable[..., tuple[Manager, Controller]]) -> None:
     script = Script(lambda context, maps: True, None)
     _, controller = begin(script)
     script.ran(2)

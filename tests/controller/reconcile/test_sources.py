@@ -28,13 +28,13 @@ def test_an_object_asks_for_itself() -> None:
     assert requests(watch, make_event(make_object("a"), None)) == [ObjectKey("ns", "a")]
 
 
-def test_an_update_asks_for_what_the_old_and_the_new_state_point_to_each_once() -> None:
+def test_an_update_enqueues_the_keys_of_the_old_and_the_new_state_once_each() -> None:
     old = make_object(metadata={"labels": {"for": "a.b"}})
     new = make_object(metadata={"labels": {"for": "b.c"}})
     assert [key.name for key in requests(Watch(KIND, by_label), make_event(old, new))] == ["a", "b", "c"]
 
 
-def test_what_a_predicate_holds_back_asks_for_nothing() -> None:
+def test_an_event_that_a_predicate_rejects_enqueues_nothing() -> None:
     watch = Watch(KIND, own_key, [generation_changed])
     assert requests(watch, make_event(make_object(rv="1"), make_object(rv="2"))) == []
 

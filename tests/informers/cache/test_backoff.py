@@ -42,7 +42,7 @@ def test_two_quiet_minutes_reset_the_wait():
 
 
 @pytest.mark.parametrize(("worked", "next_wait"), [(0.0, 6.4), (3.2, 6.4), (3.3, 0.8), (60.0, 0.8)])
-def test_what_worked_for_longer_than_the_last_wait_ends_the_row(worked, next_wait):
+def test_backoff_resets_after_a_success_that_outlasts_the_last_delay(worked, next_wait):
     backoff = Backoff(BackoffConfig(), random=lambda: 0.0)
     assert [backoff.next(0) for _ in range(3)][-1] == 3.2
     backoff.record_success(worked)
@@ -50,7 +50,7 @@ def test_what_worked_for_longer_than_the_last_wait_ends_the_row(worked, next_wai
 
 
 @pytest.mark.parametrize("lasts", [0.1, 1.0, 5.0, 20.0])
-def test_what_fails_again_and_again_after_a_while_is_asked_for_at_a_bounded_pace(lasts):
+def test_backoff_bounds_the_retry_rate_of_a_flapping_connection(lasts):
     backoff, now, asked = Backoff(BackoffConfig(), random=lambda: 0.0), 0.0, 0
     while now < 600.0:
         now += lasts
@@ -81,7 +81,7 @@ def test_a_backoff_without_sense_is_refused(base, cap):
     ],
     ids=str,
 )
-def test_errors_are_sorted_by_what_they_mean(error, kind):
+def test_errors_are_classified_by_failure_kind(error, kind):
     assert classify(error).kind is kind
 
 
@@ -97,5 +97,5 @@ def test_errors_are_sorted_by_what_they_mean(error, kind):
     ],
     ids=str,
 )
-def test_what_happens_to_every_watch_now_and_then_is_no_warning_and_what_needs_a_person_is(error, level):
+def test_only_errors_that_need_intervention_are_logged_as_warnings(error, level):
     assert classify(error).log_level == level

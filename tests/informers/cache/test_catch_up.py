@@ -42,7 +42,7 @@ CHANGES = {
 
 @pytest.mark.parametrize("change", CHANGES)
 @pytest.mark.parametrize("config", [{}, {"watch_list": True}, {"prefer_stale": True}], ids=str)
-def test_a_cache_with_silent_watches_gets_what_it_missed_and_follows_again(cluster, namespace, change, config):
+def test_a_cache_with_silent_watches_catches_up_and_resumes_watching(cluster, namespace, change, config):
     maps, network = cluster.client.resource(CONFIG_MAP), Network(cluster.client)
     for name in "ab":
         maps.create(config_map(name, namespace))

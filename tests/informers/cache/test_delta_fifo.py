@@ -54,7 +54,7 @@ def fifo() -> DeltaFIFO:
     return DeltaFIFO()
 
 
-def test_basic_every_key_pops_once_and_in_order_whoever_adds(fifo):
+def test_basic_every_key_pops_once_and_in_order_with_concurrent_adds(fifo):
     def add(prefix: str) -> None:
         for version in range(1, 501):
             fifo.add(pod(f"{prefix}{version % 7}", version))
@@ -82,7 +82,7 @@ def test_add_update_delete_of_one_key_are_one_entry(fifo):
         pop(fifo)
 
 
-def test_enqueueing_without_a_store_drops_deletes_of_what_is_not_queued(fifo):
+def test_enqueueing_without_a_store_drops_deletes_of_keys_that_are_not_queued(fifo):
     fifo.add(pod("foo", 10))
     fifo.update(pod("bar", 15))
     fifo.add(pod("qux", 17))
@@ -91,7 +91,7 @@ def test_enqueueing_without_a_store_drops_deletes_of_what_is_not_queued(fifo):
     assert drain(fifo) == [["Added foo@10"], ["Updated bar@15"], ["Added qux@17", "Deleted qux@18"]]
 
 
-def test_enqueueing_with_a_store_queues_deletes_of_what_is_known(known):
+def test_enqueueing_with_a_store_queues_deletes_of_known_keys(known):
     fifo = DeltaFIFO(known)
     fifo.add(pod("foo", 10))
     fifo.update(pod("bar", 15))
@@ -195,7 +195,7 @@ def test_a_key_listed_twice_counts_once(fifo):
     assert fifo.has_synced()
 
 
-def test_replace_keeps_what_could_not_be_read(known):
+def test_replace_keeps_unreadable_objects(known):
     fifo = DeltaFIFO(known)
     fifo.replace([pod("foo", 5)], keep=[ObjectKey("ns", "bar")])
     assert drain(fifo) == [["Deleted tomb baz@7"], ["Replaced foo@5"]]
@@ -440,7 +440,7 @@ def test_an_exception_passes_to_the_caller_and_the_deltas_are_gone(fifo):
     assert drain(fifo) == [["Added b@1"]]
 
 
-def test_after_close_what_is_queued_is_still_handed_out(fifo):
+def test_queued_deltas_can_still_be_popped_after_close(fifo):
     fifo.add(pod("a", 1))
     fifo.close()
     assert pop(fifo) == ["Added a@1"]
@@ -490,7 +490,7 @@ def hot(*steps: str):
     return [Delta(types[step[0]], pod("a", *step[1:].split("/"))) for step in steps]
 
 
-def test_what_one_object_goes_through_is_kept_to_a_bound_and_its_last_state_always(fifo):
+def test_deltas_per_object_are_bounded_and_the_last_state_is_kept(fifo):
     fifo.extend(hot("A1/t", *(f"M{version}/u" for version in range(2, 5001))))
     (deltas,) = drain(fifo)
     assert len(deltas) <= 1000
@@ -523,7 +523,7 @@ def test_objects_that_come_and_go_under_one_name_are_kept_to_a_bound():
         pytest.param("A1 M2 M3", "A1 M2 M3", id="objects without a uid"),
     ],
 )
-def test_what_is_kept_of_too_many_deltas(steps, kept, known, monkeypatch):
+def test_excess_deltas_are_compacted(steps, kept, known, monkeypatch):
     monkeypatch.setattr("informers.cache.delta_fifo._MOST_DELTAS", 2)
     known.add(pod("a"))
     fifo = DeltaFIFO(known)

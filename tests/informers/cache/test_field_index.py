@@ -33,7 +33,7 @@ FOUND = {
 
 
 @pytest.mark.parametrize(("path", "obj", "values"), FOUND.values(), ids=FOUND)
-def test_it_finds(path, obj, values):
+def test_a_field_index_returns_the_values_at_its_path(path, obj, values):
     assert field_index(path)(obj) == values
 
 
@@ -46,7 +46,7 @@ def decoded(path, obj: Object) -> Object:
 
 
 @pytest.mark.parametrize(("path", "obj", "values"), FOUND.values(), ids=FOUND)
-def test_objects_remember_what_it_finds(path, obj, values):
+def test_decoded_objects_hold_the_prefetched_index_values(path, obj, values):
     names = tuple(path.split(".")) if isinstance(path, str) else path
     received = decoded(names, obj)
     assert prefetched_values([received], names) == [values]
@@ -77,7 +77,7 @@ def test_the_index_asks_objects_that_do_not_remember(path):
 
 
 @pytest.mark.parametrize("spec", [{"nodeName": 5}, {"nodeName": {}}, {"nodeName": [5]}, "text", ["n1"]])
-def test_what_is_no_text_is_an_error_that_names_object_and_field(spec):
+def test_a_non_string_value_is_an_error_that_names_object_and_field(spec):
     with pytest.raises(MalformedObjectError, match=r"a.*: spec\.nodeName: "):
         field_index("spec.nodeName")(of(spec=spec))
     with pytest.raises(MalformedObjectError, match=r"a.*: spec\.nodeName: "):
@@ -90,7 +90,7 @@ def test_a_path_with_empty_names_is_refused(path):
         field_index(path)
 
 
-def test_it_is_an_index_function_like_any_other():
+def test_a_field_index_works_as_an_ordinary_index_function():
     indexer = Indexer({"node": field_index("spec.nodeName")})
     indexer.add(obj := of(spec={"nodeName": "n1"}))
     assert indexer.by_index("node", "n1") == [obj]

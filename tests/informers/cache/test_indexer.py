@@ -106,7 +106,7 @@ def test_the_namespace_index_has_cluster_scoped_objects_under_nothing(store):
 
 
 @pytest.mark.parametrize("read", ["by_index", "index_keys", "index_values"])
-def test_an_unknown_index_is_an_error_that_names_what_there_is(store, read):
+def test_an_unknown_index_is_an_error_that_lists_the_existing_indexes(store, read):
     args = ("nope",) if read == "index_values" else ("nope", "x")
     with pytest.raises(UnknownIndex, match="'nope'; existing indexes: namespace, users") as caught:
         getattr(store, read)(*args)
@@ -114,7 +114,7 @@ def test_an_unknown_index_is_an_error_that_names_what_there_is(store, read):
     assert isinstance(caught.value, InformersError)
 
 
-def test_an_index_added_later_covers_what_is_there(store):
+def test_an_index_added_later_covers_existing_objects(store):
     store.add(pod("a", team="red"))
     store.add_index("team", lambda obj: [obj.labels.get("team", "")])
     assert keys(store.by_index("team", "red")) == ["a"]
@@ -158,7 +158,7 @@ def test_with_a_hook_the_object_is_stored_and_absent_from_that_index():
 
 
 @pytest.mark.parametrize("value", [{"metadata": {"name": "a"}}, None, "ns/a"])
-def test_what_is_no_object_is_refused(store, value):
+def test_the_indexer_refuses_a_value_that_is_not_an_object(store, value):
     for write in (store.add, store.update, lambda obj: store.replace([obj])):
         with pytest.raises(TypeError, match=r"informers\.Object"):
             write(value)

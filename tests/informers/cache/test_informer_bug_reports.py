@@ -28,11 +28,11 @@ ELSEWHERE = {
     "external-dns#1458: a broken stream has no time-out":
         "../transport/test_watch.test_a_server_that_outlives_its_time_is_taken_for_dead",
     "kubernetes#140890, #139716, #135895, #129408, openyurt#2745: a server that never ends the streamed list hangs all":
-        "../transport/test_streamed_lists.test_what_one_reader_found_out_the_next_one_knows",
+        "../transport/test_streamed_lists.test_watch_list_support_is_remembered_for_the_next_reader",
     "kubernetes-client/python#868, #819, #2223, #728, #700: a watch that fails loses events, or hangs":
         f"{REFLECTOR}.test_after_any_failure_the_sink_equals_the_source",
     "kopf#585, #787, #996, #1145, #957, #1276: operators are told nothing after some hours":
-        "test_informer_status.test_a_server_that_went_silent_is_noticed_said_and_lags_until_it_speaks",
+        "test_informer_status.test_a_silent_server_is_reported_and_counts_as_lag_until_it_responds",
     "fabric8#1782, #2994, javascript#494, kube-rs#117: no deletes are told after a list":
         f"{INFORMER}.test_a_gap_with_a_delete_gives_the_last_known_state",
     "java#666, javascript#596, kube-rs#1209: a failing server is asked without a pause":
@@ -60,19 +60,19 @@ ELSEWHERE = {
     "controller-runtime#1464, #403, #343, #1622, kuberay#715: the cache does not have what was just written":
         f"{LIFE}.test_wait_for_reads_your_writes",
     "kubernetes#137314, client-go#1326, #121474, #89880: a slow handler takes all memory":
-        f"{INFORMER}.test_a_slow_handler_is_bounded_and_holds_up_nobody",
+        f"{INFORMER}.test_a_slow_handler_has_a_bounded_buffer_and_blocks_no_other_handler",
     "kubernetes#136509, #137282: adding a handler and stopping wait for each other":
         f"{LIFE}.test_handlers_may_come_and_go_while_events_flow",
     "kubernetes#93641: a handler that failed once is never called again":
         f"{INFORMER}.test_an_exception_in_a_handler_is_counted_and_ends_nothing",
     "kubernetes#129024: a handler that failed on an initial object never syncs":
-        "test_informer_upstream_cases.test_a_handler_that_always_fails_is_told_of_everything",
+        "test_informer_upstream_cases.test_a_handler_that_always_fails_still_receives_every_event",
     "client-go#675, kubernetes#92777, #118482: an informer asked for after the start never runs":
         "test_factory.test_informers_asked_for_after_the_start_run_at_once",
     "kubernetes#84959: empty index values are kept":
         "test_indexer.test_the_last_key_of_a_value_takes_the_value_with_it",
     "controller-runtime#1653, kubeswift#460: a missing right hangs the start without a word":
-        "test_informer_status.test_who_waits_for_sync_logs_why_every_ten_seconds_and_learns_since_when",
+        "test_informer_status.test_wait_for_sync_logs_the_reason_every_ten_seconds_and_reports_since_when",
     "kubernetes#87794, #15683, #6770, controller-runtime#647: all come back, or resync, at one moment":
         "test_backoff.test_the_wait_doubles_from_base_to_cap_and_stays_there",
     # kubernetes.informer.SharedInformer
@@ -82,7 +82,7 @@ ELSEWHERE = {
         f"{CORE}.test_a_server_that_ends_each_answer_at_once_is_never_asked_in_a_loop",
     "python: 16 lists in 2 s where each stream says 410": f"{CORE}.test_410_after_410_backs_off",
     "python: one unreadable event is fetched for ever, and nothing after it":
-        "test_informer_status.test_what_could_not_be_read_is_counted_and_named",
+        "test_informer_status.test_unreadable_objects_are_counted_and_named",
     "python: one list of everything, without pages": f"{REFLECTOR}.test_pages_are_of_the_size_asked_for",
     "python: bookmarks and time-outs are not asked for": (
 "../transport/test_watch.test_options_are_sent_as_the_api_names_them"
@@ -95,7 +95,7 @@ ELSEWHERE = {
     "python: stop() waits for a list in flight": "test_informer_http.test_stop_ends_a_request_that_gets_no_answer",
     "python: a stop may be lost between two watches":
         f"{REFLECTOR}.test_a_stop_while_the_watch_is_opened_closes_it",
-    "python: one slow handler holds the watch up": f"{INFORMER}.test_a_slow_handler_is_bounded_and_holds_up_nobody",
+    "python: one slow handler holds the watch up": f"{INFORMER}.test_a_slow_handler_has_a_bounded_buffer_and_blocks_no_other_handler",
     "python: after a lost version the world is added again":
         f"{CORE}.test_synthetic_added_events_do_not_move_the_version",
     "python: who changes an object changes the cache": "../objects/test_object.test_nothing_in_it_can_be_changed",
@@ -216,7 +216,7 @@ def odd_server():
         assert not thread.is_alive()
 
 
-def test_whatever_is_in_an_answer_what_follows_is_delivered(odd_server):
+def test_events_after_an_unusual_object_are_still_delivered(odd_server):
     """python#376, #627, #2214, and what pydantic refuses: null lists, null annotations, unknown members."""
     checker, told = HistoryChecker(), threading.Event()
     with Client.from_url(odd_server) as client:

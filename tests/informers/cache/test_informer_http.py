@@ -156,7 +156,7 @@ def test_pages_and_streams_give_the_same(cluster, config_map, namespace):
     assert len(found[0]) == 7
 
 
-def test_an_unreachable_server_is_said_and_waited_for(reserved_port):
+def test_an_unreachable_server_is_reported_and_retried(reserved_port):
     client = Client.from_url(f"http://127.0.0.1:{reserved_port}")
     with client, SharedInformerFactory(client, reflector_config=FAST) as factory:
         informer = factory.informer("v1", "ConfigMap")

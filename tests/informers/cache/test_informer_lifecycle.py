@@ -91,7 +91,7 @@ def test_wait_for_ends_with_a_bookmark(source, informers):
     assert not waiting.is_alive()
 
 
-def test_wait_for_is_not_content_with_what_is_only_queued(source, informers):
+def test_wait_for_does_not_return_while_the_change_is_only_queued(source, informers):
     inside, go_on, returned = threading.Event(), threading.Event(), threading.Event()
 
     def slow_index(obj):
@@ -165,7 +165,7 @@ def test_waiting_ends_when_the_informer_is_stopped(source, informers):
     ],
     ids=lambda error: type(error).__name__,
 )
-def test_fail_fast_raises_what_only_a_person_can_change(source, informers, error):
+def test_fail_fast_raises_errors_that_need_intervention(source, informers, error):
     source.fail_next("watch", error, times=10**4)
     source.fail_next("list", error, times=10**4)
     informer = informers(source)
@@ -186,7 +186,7 @@ def test_fail_fast_does_not_despair_of_a_list_that_may_not_be_streamed(source, i
     informer.wait_for_sync(10, fail_fast=True)
 
 
-def test_a_sync_that_takes_too_long_says_why(source, informers):
+def test_a_sync_timeout_gives_the_reason(source, informers):
     source.fail_next("watch", ConnectionRefused("nobody listens at http://127.0.0.1:1"), times=10**4)
     informer = informers(source, name="v1 Pod")
     informer.start()
@@ -198,7 +198,7 @@ def test_a_sync_that_takes_too_long_says_why(source, informers):
     assert informer.status().last_error == ""
 
 
-def test_an_informer_that_was_not_started_says_so(source, informers):
+def test_an_informer_reports_that_it_was_not_started(source, informers):
     with pytest.raises(SyncTimeout, match="was not started"):
         informers(source).wait_for_sync(0)
 
@@ -308,7 +308,7 @@ def test_a_handler_that_does_not_return_is_named(source, informers):
     go_on.set()
 
 
-def test_run_blocks_until_told(source, informers):
+def test_run_blocks_until_stopped(source, informers):
     informer, stop = informers(source), threading.Event()
     runner = threading.Thread(target=informer.run, args=(stop,))
     runner.start()

@@ -63,7 +63,7 @@ def test_taking_a_watch_that_goes_on_shows_that_nothing_was_missed(watched, cloc
     assert informer.status().sources[0].connected_age == 0.0
 
 
-def test_a_server_that_went_silent_is_noticed_said_and_lags_until_it_speaks(watched, clock):
+def test_a_silent_server_is_reported_and_counts_as_lag_until_it_responds(watched, clock):
     source, informer = watched
     clock.advance(1.0)
     source.bookmark()
@@ -101,7 +101,7 @@ def test_while_a_list_is_read_again_the_lag_goes_on(watched, clock):
 # ---- what could not be read
 
 
-def test_what_could_not_be_read_is_counted_and_named(watched):
+def test_unreadable_objects_are_counted_and_named(watched):
     source, informer = watched
     source.poison("ns/a")
     informer.wait_for(source.modify(pod("b", app="x")), 10)
@@ -112,7 +112,7 @@ def test_what_could_not_be_read_is_counted_and_named(watched):
 
 
 @pytest.mark.parametrize("watch_list", [False, True], ids=["paged", "streamed"])
-def test_what_a_list_cannot_show_is_named_and_stays_cached(watch_list, informers):
+def test_an_object_that_is_unreadable_in_a_relist_is_named_and_stays_cached(watch_list, informers):
     source = FakeListWatch([pod("a"), pod("b")], watch_list=watch_list)
     informer = informers(source)
     informer.start()
@@ -126,7 +126,7 @@ def test_what_a_list_cannot_show_is_named_and_stays_cached(watch_list, informers
     assert informer.status().last_unreadable == ("ADDED ns/a" if watch_list else "ns/a in a list")
 
 
-def test_what_the_transform_refuses_is_named(source, informers):
+def test_objects_that_the_transform_rejects_are_named(source, informers):
     informer = informers(source, transform=lambda obj: {}[obj.name])
     informer.start()
     informer.wait_for_sync(10)
@@ -136,7 +136,7 @@ def test_what_the_transform_refuses_is_named(source, informers):
 # ---- waiting for sync
 
 
-def test_who_waits_for_sync_logs_why_every_ten_seconds_and_learns_since_when(clock, caplog):
+def test_wait_for_sync_logs_the_reason_every_ten_seconds_and_reports_since_when(clock, caplog):
     caplog.set_level(logging.WARNING)
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ForbiddenError("no", verb="list", resource="pods"), times=10**6)

@@ -45,25 +45,25 @@ ELSEWHERE = {
     "TestGetIndexFuncValues": f"{INDEXER}.test_index_keys_are_sorted_and_values_listed_twice_count_once",
     "TestMultiIndexKeys": f"{INDEXER}.test_an_object_moves_between_index_values",
     "TestObjectNames": "../test_key.test_text_and_key_are_each_others_reverse",
-    "TestObjectNames/too many slashes": "../test_key.test_what_is_no_key_is_refused_with_the_text_shown",
+    "TestObjectNames/too many slashes": "../test_key.test_an_invalid_key_is_refused_and_quoted_in_the_error",
     "TestListAll": f"{INFORMER}.test_the_lister_finds_by_key_selector_namespace_and_index",
     "TestMutationDetector": "../objects/test_object.test_nothing_in_it_can_be_changed",
     "TestNewInformerName": "../test_informer_metrics.test_informers_of_one_name_are_added_up_and_dead_ones_go",
     "TestSingleFileTracker, TestAsyncTracker": f"{INFORMER}.test_has_synced_has_two_levels",
     "TestResourceEventHandlerFuncs": f"{HANDLERS}.test_functions_that_are_not_given_are_skipped",
     "TestResourceEventHandlerDetailedFuncs": f"{HANDLERS}.test_each_event_calls_its_function_and_on_event",
-    "TestFilteringResourceEventHandler": f"{HANDLERS}.test_the_filter_follows_what_the_handler_was_shown",
+    "TestFilteringResourceEventHandler": f"{HANDLERS}.test_the_filter_depends_on_the_state_last_delivered_to_the_handler",
     "TestNameForHandler": f"{HANDLERS}.test_a_handler_is_named_after_its_functions",
     # delta_fifo_test.go, the_real_fifo_test.go, fifo_test.go
-    "TestDeltaFIFO_basic": f"{FIFO}.test_basic_every_key_pops_once_and_in_order_whoever_adds",
+    "TestDeltaFIFO_basic": f"{FIFO}.test_basic_every_key_pops_once_and_in_order_with_concurrent_adds",
     "TestDeltaFIFO_replaceWithDeleteDeltaIn": f"{FIFO}.test_replace_with_a_delete_delta_in_the_queue_loses_neither",
     "TestDeltaFIFOW_ReplaceMakesDeletionsForObjectsOnlyInQueue":
         f"{FIFO}.test_replace_makes_deletions_for_objects_only_in_the_queue",
     "TestDeltaFIFO_addUpdate": f"{FIFO}.test_add_update_delete_of_one_key_are_one_entry",
     "TestDeltaFIFO_transformer": f"{FIFO}.test_the_transform_runs_once_on_entry_and_not_on_tombstones_or_sync",
     "TestDeltaFIFO_enqueueingNoLister":
-        f"{FIFO}.test_enqueueing_without_a_store_drops_deletes_of_what_is_not_queued",
-    "TestDeltaFIFO_enqueueingWithLister": f"{FIFO}.test_enqueueing_with_a_store_queues_deletes_of_what_is_known",
+        f"{FIFO}.test_enqueueing_without_a_store_drops_deletes_of_keys_that_are_not_queued",
+    "TestDeltaFIFO_enqueueingWithLister": f"{FIFO}.test_enqueueing_with_a_store_queues_deletes_of_known_keys",
     "TestDeltaFIFO_addReplace": f"{FIFO}.test_add_replace_gives_both_in_order",
     "TestDeltaFIFO_ResyncNonExisting": f"{FIFO}.test_resync_of_nothing_known_emits_nothing",
     "TestDeltaFIFO_Resync": f"{FIFO}.test_resync_emits_one_sync_for_each_known_object",
@@ -87,7 +87,7 @@ ELSEWHERE = {
     # controller_test.go
     "TestUpdate": "test_informer_machine.test_without_damage_it_finds_nothing",
     "TestPanicPropagated": f"{INFORMER}.test_an_exception_in_a_handler_is_counted_and_ends_nothing",
-    "TestTransformingInformer": f"{INFORMER}.test_the_transform_is_what_cache_and_handlers_see",
+    "TestTransformingInformer": f"{INFORMER}.test_cache_and_handlers_see_transformed_objects",
     "TestTransformingInformerRace": f"{FIFO}.test_the_transform_runs_once_on_entry_and_not_on_tombstones_or_sync",
     "TestDeletionHandlingObjectToName, TestDeletedObjectGetKey":
         f"{FIFO}.test_a_tombstone_carries_the_newest_state_queued_or_known",
@@ -120,13 +120,13 @@ ELSEWHERE = {
     "TestReflectorExpiredExactResourceVersion, TestReflectorFullListIfExpired, TestReflectorFullListIfTooLarge":
         f"{PROTOCOL}.test_a_version_of_no_use_to_the_server_makes_the_next_list_consistent_at_once",
     "TestGetTypeDescriptionFromObject, TestGetExpectedGVKFromObject":
-        "../rest/test_resource.test_what_a_resource_is_called_in_messages",
+        "../rest/test_resource.test_the_description_of_a_resource_names_kind_namespace_and_selector",
     "TestWatchTimeout": f"{PROTOCOL}.test_a_watch_asks_for_a_random_time_between_five_and_ten_minutes",
     "TestReflectorResourceVersionUpdate": f"{LIFE}.test_wait_for_ends_with_a_bookmark",
     "TestReflectorReplacesStoreOnUnsafeDelete":
         f"{PROTOCOL}.test_another_error_in_the_stream_relists_after_a_wait",
-    "TestReflectorRespectStoreTransformer": f"{INFORMER}.test_the_transform_is_what_cache_and_handlers_see",
-    "TestIsUnsupportedTableObject": "../rest/test_decoder.test_what_is_no_list_is_refused_and_shown",
+    "TestReflectorRespectStoreTransformer": f"{INFORMER}.test_cache_and_handlers_see_transformed_objects",
+    "TestIsUnsupportedTableObject": "../rest/test_decoder.test_a_body_that_is_not_a_list_is_refused_and_quoted_in_the_error",
     # reflector_watchlist_test.go, reflector_data_consistency_detector_test.go, consistency_detector_test.go
     "TestNewReflectorWithDisablementWatchList": f"{REFLECTOR}.test_a_server_without_watch_list_is_listed",
     "TestInitialEventsEndBookmarkTicker":
@@ -143,7 +143,7 @@ ELSEWHERE = {
     "TestWatchList/429 is retried": f"{PROTOCOL}.test_a_streamed_list_is_tried_again_after_a_passing_failure",
     "TestWatchList/stream stopped before sync": f"{PROTOCOL}.test_a_streamed_list_cut_three_times_is_not_tried_again",
     "TestWatchList/stream stopped after sync": f"{REFLECTOR}.test_a_dropped_watch_goes_on_from_the_last_version",
-    "TestWatchList/the annotation must be true": f"{STREAMED}.test_what_one_reader_found_out_the_next_one_knows",
+    "TestWatchList/the annotation must be true": f"{STREAMED}.test_watch_list_support_is_remembered_for_the_next_reader",
     "TestReflectorDataConsistencyDetector": (
 "../testing/test_history_checker.test_a_cache_is_compared_with_a_fresh_list"
 ),
@@ -155,8 +155,8 @@ ELSEWHERE = {
     "TestSharedInformerInitializationRace, TestSharedInformerStartRace":
         f"{LIFE}.test_the_start_race_no_handler_is_lost",
     "TestSharedInformerWatchDisruption": f"{INFORMER}.test_a_relist_delivers_only_what_changed",
-    "TestSharedInformerErrorHandling": f"{LIFE}.test_a_sync_that_takes_too_long_says_why",
-    "TestSharedInformerTransformer": f"{INFORMER}.test_the_transform_is_what_cache_and_handlers_see",
+    "TestSharedInformerErrorHandling": f"{LIFE}.test_a_sync_timeout_gives_the_reason",
+    "TestSharedInformerTransformer": f"{INFORMER}.test_cache_and_handlers_see_transformed_objects",
     "TestSharedInformerRemoveHandler, TestSharedInformerRemovingRemovedHandler":
         f"{INFORMER}.test_remove_ends_one_handler_and_leaves_the_others",
     "TestSharedInformerMultipleRegistration": f"{INFORMER}.test_one_function_registered_twice_is_called_twice",
@@ -174,7 +174,7 @@ ELSEWHERE = {
     "TestDynamicSharedInformerFactory":
         "test_informer_http.test_the_cache_follows_the_server_through_dropped_watches_and_compactions",
     "TestMetadataSharedInformerFactory": "test_informer_http.test_several_namespaces_and_metadata_only",
-    "TestRCNumber": "../testing/test_fake_list_watch.test_a_watch_gives_what_came_after_its_version",
+    "TestRCNumber": "../testing/test_fake_list_watch.test_a_watch_delivers_the_changes_after_its_version",
     "TestFakeControllerSource/ResetWatch": (
 "../testing/test_fake_list_watch.test_dropped_watches_end_normally_or_with_the_error"
 ),
@@ -199,13 +199,13 @@ FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=
 
 
 @pytest.mark.parametrize("case", ELSEWHERE)
-def test_the_other_cases_are_where_they_are_said_to_be(case: str) -> None:
+def test_cases_covered_elsewhere_refer_to_existing_tests(case: str) -> None:
     file, name = ELSEWHERE[case].rsplit(".", 1)
     text = (TESTS / f"{file}.py").read_text()
     assert re.search(rf"^def {name}\(", text, re.MULTILINE), ELSEWHERE[case]
 
 
-def test_what_is_not_here_has_a_reason():
+def test_every_omitted_upstream_case_has_a_reason():
     assert not NOT_HERE.keys() & ELSEWHERE.keys()
     assert all(NOT_HERE.values())
 
@@ -376,7 +376,7 @@ def test_removing_and_waiting_ends_the_handlers_thread_in_every_phase(
     assert informer.status().handlers == ()
 
 
-def test_a_handler_that_always_fails_is_told_of_everything(informers, source):
+def test_a_handler_that_always_fails_still_receives_every_event(informers, source):
     """TestEventPanics/many. Upstream each costs a second."""
     told: list[str] = []
     done = threading.Event()

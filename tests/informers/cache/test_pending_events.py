@@ -50,7 +50,7 @@ def test_merge(first, then, expected):
     assert (None if merged is None else show(merged)) == expected
 
 
-def test_a_merged_delete_remembers_what_the_handler_was_shown():
+def test_a_merged_delete_carries_the_state_last_delivered_to_the_handler():
     merged = merge(event("update 1 2"), event("delete 3"))
     assert merged.held.resource_version == "1"
 
@@ -76,7 +76,7 @@ def test_past_the_bound_events_of_one_object_merge_in_the_place_of_the_first():
     assert row.coalesced == 2
 
 
-def test_what_vanished_leaves_no_trace():
+def test_an_object_that_is_added_and_deleted_leaves_no_pending_event():
     row = Pending(1)
     row.extend(Batch([event("add 1"), event("add 5", "v"), event("delete 2")]))
     assert [show(event) for event in row.take(10)] == ["add 5"]
@@ -121,7 +121,7 @@ def test_one_batch_serves_rows_that_merge_and_rows_that_do_not():
     assert [show(event) for event in plain.take(10)] == ["update 1 2", "update 2 3", "add 5", "add 9"]
 
 
-def test_a_first_list_is_one_event_an_object_and_what_comes_then_is_merged_into_it():
+def test_the_initial_list_is_one_event_per_object_and_later_events_are_merged_into_it():
     row = Pending(2)
     first = [event("add 1", uid, Reason.INITIAL) for uid in "abcd"]
     row.extend(Batch(first[:3]))

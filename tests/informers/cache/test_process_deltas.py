@@ -84,7 +84,7 @@ def test_the_first_list_adds_with_the_reason_initial():
 
 
 @pytest.mark.parametrize("again", [DeltaType.ADDED, DeltaType.REPLACED])
-def test_what_came_after_the_first_list_is_no_part_of_it(again):
+def test_events_after_the_initial_list_are_not_marked_as_initial(again):
     events = []
     deltas = [Delta(DeltaType.REPLACED, pod("a", 1, "u")), Delta(DeltaType.DELETED, pod("a", 2, "u"))]
     apply_deltas([*deltas, Delta(again, pod("a", 3, "v"))], None, is_initial=True, events=events)
@@ -94,7 +94,7 @@ def test_what_came_after_the_first_list_is_no_part_of_it(again):
     ]  # fmt: skip
 
 
-def test_a_delete_remembers_what_the_cache_held():
+def test_a_delete_carries_the_cached_object():
     events = []
     cached, final = pod("a", 1, "u", app="x"), pod("a", 2, "u", app="y")
     apply_deltas([Delta(DeltaType.DELETED, final)], cached, is_initial=False, events=events)

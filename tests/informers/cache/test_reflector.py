@@ -107,7 +107,7 @@ def test_pages_are_of_the_size_asked_for(store, reflect):
     assert "resource_version" not in source.requests("list")[0].options
 
 
-def test_a_list_may_be_stale_if_the_protocol_says_so(store, reflect):
+def test_a_list_may_be_stale_if_the_protocol_allows_it(store, reflect):
     source = FakeListWatch([pod("a")])
     reflect(source, replace(PAGED, prefer_stale=True))
     store.wait_equal(source)
@@ -195,7 +195,7 @@ def test_a_sink_that_refuses_a_list_is_given_another_one(store, reflect):
     assert reflector.status().sink_errors == 2
 
 
-def test_unreadable_items_keep_what_was_known_and_are_counted(store, reflect):
+def test_unreadable_items_keep_their_cached_state_and_are_counted(store, reflect):
     source = FakeListWatch([pod("a"), pod("b"), pod("c")])
     reflector = reflect(source, PAGED)
     store.wait_equal(source)

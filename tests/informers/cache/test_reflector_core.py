@@ -194,7 +194,7 @@ def test_a_watch_from_the_future_relists_consistently(error):
 # ---- lists and time travel
 
 
-def test_a_stale_list_older_than_what_was_seen_is_asked_again_consistently():
+def test_a_list_older_than_the_last_seen_version_is_repeated_as_a_consistent_read():
     core = listed("10", prefer_stale=True)
     core.next(0)
     core.on_error(0, InternalError("drop the watch"))
@@ -340,7 +340,7 @@ def test_a_streamed_list_that_expired_is_asked_again_consistently():
     assert core.next(now) == RequestWatch("", 300, True, "NotOlderThan")
 
 
-def test_without_the_watch_verb_it_is_the_list_that_says_what_is_missing():
+def test_a_forbidden_watch_is_reported_only_if_the_list_is_forbidden_too():
     core = protocol()
     core.next(0)
     core.on_error(0, ForbiddenError("cannot watch"))

@@ -71,7 +71,7 @@ def test_a_watch_is_asked_for_soon_after_the_outage(error, longest, lasts):
     assert isinstance(core.next(back), RequestList if isinstance(error, InternalError) else RequestWatch)
 
 
-def test_a_list_too_waits_for_nobody_longer_than_for_a_refused_connection():
+def test_a_refused_list_is_retried_within_the_delay_for_refused_connections():
     core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.999999)
     back = outage(core, 0.0, ConnectionRefused("refused"), 100.0)
     assert back <= 101.25
@@ -109,7 +109,7 @@ def test_a_server_that_lost_its_history_with_the_outage_is_listed_at_once(opens)
     ],
     ids=str,
 )
-def test_waits_start_anew_once_a_watch_has_lasted(error, lasted, anew):
+def test_backoff_resets_after_a_long_lived_watch(error, lasted, anew):
     core = watching(short_watch=1.0)
     now = 1.0
     for _ in range(8):  # until the waits are at their longest
@@ -152,7 +152,7 @@ def test_a_stream_that_began_with_the_list_counts_from_the_end_of_the_list():
 # ---- silence
 
 
-def test_that_a_server_was_silent_stays_said_until_something_is_heard():
+def test_silence_stays_reported_until_the_server_sends_something():
     core = watching()
     core.on_silence(630.0)
     assert isinstance(core.next(630.0), RequestWatch)

@@ -258,7 +258,7 @@ def test_a_filter_turns_entering_into_add_and_leaving_into_delete_with_the_old_o
     ]  # fmt: skip
 
 
-def test_a_slow_handler_is_bounded_and_holds_up_nobody(source, informers, recorder):
+def test_a_slow_handler_has_a_bounded_buffer_and_blocks_no_other_handler(source, informers, recorder):
     busy, go_on = threading.Event(), threading.Event()
     slow: list[Event] = []
 
@@ -369,7 +369,7 @@ def test_an_index_function_that_fails_is_counted_and_the_object_kept(source, inf
     assert [obj.name for obj in informer.lister.by_index("app", "x")] == ["b"]
 
 
-def test_the_transform_is_what_cache_and_handlers_see(source, informers, recorder):
+def test_cache_and_handlers_see_transformed_objects(source, informers, recorder):
     def strip(obj):
         if obj.labels.get("bad"):
             raise ValueError("bad object")
@@ -406,7 +406,7 @@ def test_several_namespaces_fill_one_cache(informers, recorder):
         informer.wait_for(pod("x", 1, "u", namespace="three"), 0)
 
 
-def test_a_cluster_scoped_kind_by_namespaces_is_said_to_be_a_mistake(informers):
+def test_namespaces_for_a_cluster_scoped_kind_are_reported_as_a_mistake(informers):
     informer = informers({name: FakeListWatch([pod("node", namespace="")]) for name in ("one", "two")})
     informer.start()
     message = ""

@@ -232,7 +232,7 @@ TRANSFORMS = {
 
 
 @pytest.mark.parametrize("transform", TRANSFORMS.values(), ids=TRANSFORMS)
-def test_an_informer_compresses_what_it_lists_and_what_it_watches(transform):
+def test_an_informer_compresses_listed_and_watched_objects(transform):
     resource = FakeClient(*large(100)).resource("v1", "Pod")
     informer = SharedInformer(resource.list_watch(), transform=transform)
     try:
@@ -247,7 +247,7 @@ def test_an_informer_compresses_what_it_lists_and_what_it_watches(transform):
         assert informer.stop(10)
 
 
-def test_what_a_transform_removes_is_not_kept_for_compression():
+def test_fields_that_a_transform_removes_are_not_kept_for_compression():
     source, kept = FakeClient(*pods(3)).resource("v1", "Pod").list_watch(), []
     source.compress = kept.extend
     informer = SharedInformer(source, transform=lambda obj: Object.from_dict({"metadata": obj.metadata}))

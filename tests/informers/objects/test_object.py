@@ -37,7 +37,7 @@ POD = {
 }
 
 
-def test_accessors_give_what_every_object_has():
+def test_accessors_return_the_common_fields():
     obj = Object.from_dict(POD)
     assert (obj.key, obj.name, obj.namespace) == (ObjectKey("ns", "x"), "x", "ns")
     assert (obj.uid, obj.resource_version, obj.generation) == ("u-1", "42", 3)
@@ -52,14 +52,14 @@ def test_accessors_give_what_every_object_has():
     assert obj.owner_references[1].group == "apps"
 
 
-def test_what_is_missing_is_empty():
+def test_accessors_of_missing_fields_return_empty_values():
     obj = Object.from_dict({"metadata": {"name": "x", "labels": None}})
     assert (obj.namespace, obj.uid, obj.resource_version, obj.generation) == ("", "", "", 0)
     assert (obj.labels, obj.annotations, list(obj.finalizers), obj.owner_references) == ({}, {}, [], ())
     assert (obj.controller, obj.deletion_timestamp, obj.kind, obj.api_version) == (None, None, "", "")
 
 
-def test_it_is_a_mapping_equal_member_by_member_to_the_dict():
+def test_an_object_is_a_mapping_equal_to_its_dict():
     obj = Object.from_dict(POD)
     assert isinstance(obj, Mapping)
     assert list(obj) == list(POD)
@@ -160,7 +160,7 @@ def test_decoding_into_a_model_of_the_official_client():
     assert (model.kind, model.metadata.name, model.data) == ("ConfigMap", "x", {"a": "b"})
 
 
-def test_what_does_not_fit_a_type_is_named_with_its_path():
+def test_a_type_mismatch_is_reported_with_its_path():
     class Spec(msgspec.Struct):
         containers: int
 
@@ -175,7 +175,7 @@ def test_what_does_not_fit_a_type_is_named_with_its_path():
     "body",
     [b"", b"{", b"[]", b"null", b'"x"', b"{}", b'{"metadata":null}', b'{"metadata":{"name":5}}', b'{"metadata":[]}'],
 )
-def test_what_is_no_object_is_refused(body):
+def test_a_value_that_is_not_an_object_is_refused(body):
     with pytest.raises(MalformedObjectError):
         Object.from_bytes(body)
 
@@ -183,7 +183,7 @@ def test_what_is_no_object_is_refused(body):
 @pytest.mark.parametrize(
     "value", [{"metadata": {"name": object()}}, {"metadata": {"name": "x"}, "spec": {"a": {1, object()}}}]
 )
-def test_what_has_no_json_form_is_refused(value):
+def test_a_value_that_is_not_json_serializable_is_refused(value):
     with pytest.raises(MalformedObjectError):
         Object.from_dict(value)
 
@@ -208,7 +208,7 @@ def test_an_accessor_names_the_object_and_the_member_that_is_wrong(name, value):
         getattr(obj, attributes.get(name, name))
 
 
-def test_it_can_be_pickled_and_copied():
+def test_an_object_can_be_pickled_and_copied():
     obj = Object.from_dict({"metadata": POD["metadata"], "spec": POD["spec"]}, api_version="v1", kind="Pod")
     again = pickle.loads(pickle.dumps(obj))
     assert again == obj
@@ -219,7 +219,7 @@ def test_it_can_be_pickled_and_copied():
     assert pickle.loads(pickle.dumps(obj["spec"])) == POD["spec"]
 
 
-def test_its_repr_is_one_short_line():
+def test_the_repr_of_an_object_is_one_short_line():
     assert repr(Object.from_dict(POD)) == "<v1 Pod ns/x @42>"
     assert repr(Object.from_dict({"metadata": {}})) == "<Object>"
 

@@ -43,7 +43,7 @@ LABELS = {"app": "web", "tier": "front", "n": "5", "empty": "", "example.com/x":
         ("in in (in)", False),
     ],
 )
-def test_label_selectors_mean_what_kubernetes_means(text, matches):
+def test_label_selectors_match_as_in_kubernetes(text, matches):
     selector = LabelSelector.parse(text)
     assert selector.matches(LABELS) is matches
     assert LabelSelector.parse(str(selector)) == selector
@@ -80,7 +80,7 @@ def test_label_selectors_mean_what_kubernetes_means(text, matches):
         "n>99999999999999999999",
     ],
 )
-def test_what_does_not_parse_is_refused_with_the_text_shown(text):
+def test_an_invalid_selector_is_refused_and_quoted_in_the_error(text):
     with pytest.raises(SelectorError) as caught:
         LabelSelector.parse(text)
     assert repr(text) in str(caught.value)
@@ -136,7 +136,7 @@ def test_bad_structures_are_refused(selector):
 
 
 @given(st.text(alphabet="ab=!,() <>in", max_size=20))
-def test_any_text_parses_or_is_refused_and_what_parses_keeps_its_meaning(text):
+def test_any_text_is_either_refused_or_parsed_with_its_meaning_kept(text):
     try:
         selector = LabelSelector.parse(text)
     except SelectorError:

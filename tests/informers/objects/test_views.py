@@ -23,7 +23,7 @@ def test_views_equal_plain_data_in_both_directions():
     assert seen == {"a": seen["a"], "d": "x"}
 
 
-def test_views_read_like_what_they_stand_for():
+def test_views_read_like_the_underlying_values():
     seen = view(DATA)
     assert isinstance(seen, MappingView)
     assert isinstance(seen["a"]["b"], ListView)

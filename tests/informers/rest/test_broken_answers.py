@@ -36,7 +36,7 @@ def test_bytes_nested_too_deeply_are_refused_as_malformed(nested):
             Object.from_bytes(text.encode())
 
 
-def test_what_does_not_fit_a_type_without_a_name_is_malformed():
+def test_a_mismatch_with_an_unnamed_type_is_a_malformed_object_error():
     with pytest.raises(MalformedObjectError, match="as list"):
         Object.from_dict({"metadata": {"name": "a"}}).decode(list[int])
     with pytest.raises(MalformedObjectError, match=r"as int \| None"):

@@ -28,13 +28,13 @@ values = st.recursive(
 
 @settings(max_examples=50)
 @given(st.lists(values, max_size=5), st.sampled_from([None, 1]))
-def test_elements_are_what_a_parser_finds(array, indent):
+def test_elements_match_those_of_a_json_parser(array, indent):
     assert [json.loads(piece) for piece in elements(json.dumps(array, indent=indent).encode())] == array
 
 
 @settings(max_examples=50)
 @given(st.dictionaries(st.text(), values, max_size=5), st.booleans(), st.sampled_from([None, 1]))
-def test_fields_are_what_a_parser_finds(mapping, ascii_only, indent):
+def test_fields_match_those_of_a_json_parser(mapping, ascii_only, indent):
     text = json.dumps(mapping, ensure_ascii=ascii_only, indent=indent).encode()
     assert {name: json.loads(piece) for name, piece in fields(text).items()} == mapping
 
@@ -71,7 +71,7 @@ def test_so_is_one_whose_metadata_is():
     [ABYSS, b'{"items":' + ABYSS[:-1], b'{"x":' + ABYSS + b"}", b'{"items":[],"metadata":' + ABYSS + b"}"],
     ids=len,
 )
-def test_what_is_no_list_around_the_abyss_is_malformed(body):
+def test_a_deeply_nested_body_that_is_not_a_list_is_malformed(body):
     with pytest.raises(MalformedResponseError):
         ObjectDecoder("v1", "Pod").page(body)
 

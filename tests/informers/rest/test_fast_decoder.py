@@ -54,7 +54,7 @@ def check(found: Sequence[Object], expected: Sequence[Object]) -> None:
 
 @settings(max_examples=40)
 @given(st.lists(objects, max_size=4), st.booleans(), st.booleans(), st.sampled_from([None, 1]))
-def test_pages_and_events_give_what_the_long_way_gives(objs, managed_fields, partial, indent):
+def test_the_fast_decoder_agrees_with_the_slow_path_on_pages_and_events(objs, managed_fields, partial, indent):
     decoder = ObjectDecoder("v1", "Pod", managed_fields=managed_fields, partial=partial)
     expected = [long_way(obj, managed_fields=managed_fields, drop_kind=partial) for obj in objs]
     body = json.dumps({"kind": "PodList", "metadata": {}, "items": objs}, indent=indent).encode()

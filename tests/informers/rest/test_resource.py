@@ -44,7 +44,7 @@ def maps(client):
     return client.resource("v1", "ConfigMap")
 
 
-def test_what_is_created_is_read_back(maps):
+def test_a_created_object_can_be_read_back(maps):
     created = maps.create(config_map(x="1"))
     assert (created.key, created.kind, created.api_version) == (ObjectKey("ns", "a"), "ConfigMap", "v1")
     assert maps.get("ns/a") == created
@@ -163,7 +163,7 @@ def list_events(resource, count, **options):
         return [next(stream) for _ in range(count)]
 
 
-def test_a_watch_shows_what_comes_after_a_version(maps):
+def test_a_watch_delivers_the_changes_after_a_version(maps):
     first = maps.create(config_map("a"))
     maps.create(config_map("b"))
     maps.delete("ns/a")
@@ -208,7 +208,7 @@ def test_resources_are_found_by_plural_too(client):
         client.resource_by_plural("v1", "unknowns").list()
 
 
-def test_what_a_resource_is_called_in_messages(maps):
+def test_the_description_of_a_resource_names_kind_namespace_and_selector(maps):
     assert maps.description == "v1 ConfigMap at fake://store"
     source = maps.list_watch(namespace="ns", label_selector="a=b")
     assert source.description == "v1 ConfigMap in namespace ns (labels a=b)"
@@ -249,7 +249,7 @@ def test_wait_until_gives_the_state_that_is_already_there(client, maps):
     assert maps.wait_until("ns/none", lambda obj: obj is None) is None
 
 
-def test_wait_until_sees_what_happens_without_polling(client, maps):
+def test_wait_until_sees_changes_without_polling(client, maps):
     maps.create(config_map())
     thread = after(client, lambda: (maps.patch("ns/a", {"data": {"x": "1"}}), maps.patch("ns/a", {"data": {"x": "2"}})))
     found = maps.wait_until("ns/a", lambda obj: obj is not None and obj.get("data", {}).get("x") == "2", 10)
@@ -266,7 +266,7 @@ def test_wait_until_can_wait_for_the_end_of_an_object(client, maps):
     thread.join()
 
 
-def test_wait_until_says_what_the_state_was_when_the_time_is_up(maps, request_time):
+def test_wait_until_reports_the_last_state_on_timeout(maps, request_time):
     created = maps.create(config_map())
     with pytest.raises(Timeout, match=rf"within 600 s; it is at version {created.resource_version}"):
         maps.wait_until("ns/a", lambda obj: request_time.advance(599.95), 600)
@@ -274,7 +274,7 @@ def test_wait_until_says_what_the_state_was_when_the_time_is_up(maps, request_ti
         maps.wait_until("ns/b", lambda obj: obj is not None, 0)
 
 
-def test_wait_until_waits_out_what_may_pass(client, maps):
+def test_wait_until_retries_transient_errors(client, maps):
     maps.create(config_map())
     client.fail_next("list", "ConfigMap", ConnectionRefused("down"))
     client.fail_next("watch", "ConfigMap", ConnectionReset("cut"))
@@ -292,7 +292,7 @@ def test_wait_until_names_the_last_failure_when_the_time_is_up(client, maps):
 
 
 @pytest.mark.parametrize("error", [ForbiddenError("no"), ClientClosed("closed")])
-def test_wait_until_raises_what_does_not_pass(client, maps, error):
+def test_wait_until_raises_permanent_errors(client, maps, error):
     client.fail_next("list", "*", error)
     with pytest.raises(type(error)):
         maps.wait_until("ns/a", lambda obj: True, 10)

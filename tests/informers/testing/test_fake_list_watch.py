@@ -67,7 +67,7 @@ def test_a_compaction_ends_half_read_lists_and_old_watches(source):
     up_to_date.close()
 
 
-def test_a_watch_gives_what_came_after_its_version(source):
+def test_a_watch_delivers_the_changes_after_its_version(source):
     source.modify(pod("a"))
     source.delete("ns/b")
     with source.watch(resource_version="2") as stream:
@@ -125,7 +125,7 @@ def test_a_stalled_watch_delivers_nothing_until_resumed(source):
     stream.close()
 
 
-def test_what_is_poisoned_shows_by_its_key_only(source):
+def test_a_poisoned_object_is_listed_only_as_an_unreadable_key(source):
     with source.watch(resource_version="2") as stream:
         source.poison("ns/a")
         page = source.list()
@@ -181,7 +181,7 @@ def test_410_hits_the_open_watches_and_the_next_one(source):
     assert take(source.watch(resource_version="2"), 1) == ["ADDED late@3"]
 
 
-def test_what_a_cut_watch_had_not_delivered_comes_with_the_next_one(source):
+def test_the_next_watch_delivers_the_events_that_a_cut_watch_lost(source):
     stream = source.watch(resource_version="2")
     source.add(pod("late"))
     source.inject(Fault.CUT)
@@ -233,7 +233,7 @@ def test_a_slow_watch_delivers_an_event_a_second():
     reader.join(10)
 
 
-def test_a_poison_event_is_counted_and_named_and_what_follows_arrives(source):
+def test_a_poison_event_is_counted_and_named_and_later_events_arrive(source):
     stream = source.watch(resource_version="2")
     source.inject(Fault.POISON)
     source.add(pod("late"))

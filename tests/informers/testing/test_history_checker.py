@@ -47,7 +47,7 @@ LEGAL = {
 
 
 @pytest.mark.parametrize("lines", LEGAL.values(), ids=LEGAL)
-def test_what_can_be_passes(event, lines):
+def test_a_valid_history_passes(event, lines):
     checker = HistoryChecker()
     for line in lines:
         checker(event(line))
@@ -72,7 +72,7 @@ WRONG = {
 
 
 @pytest.mark.parametrize(("why", "lines"), WRONG.items(), ids=WRONG)
-def test_what_cannot_be_is_named(event, why, lines):
+def test_an_invalid_history_is_reported(event, why, lines):
     checker = HistoryChecker()
     for line in lines:
         checker(event(line))
@@ -92,7 +92,7 @@ def test_with_a_filter_objects_come_back_and_a_restored_server_goes_back(event):
     restored.check()
 
 
-def test_deletes_that_nobody_saw_are_kept(event):
+def test_unobserved_deletes_are_kept(event):
     checker = HistoryChecker()
     checker(event("add u/1"))
     checker(event("delete u/1 relist unknown"))
@@ -100,7 +100,7 @@ def test_deletes_that_nobody_saw_are_kept(event):
     assert checker.shown == {}
 
 
-def test_waiting_ends_when_the_history_has_come_to_what_is_there(source, informers):
+def test_wait_for_returns_when_the_history_reaches_the_current_state(source, informers):
     informer, checker = informers(source), HistoryChecker()
     informer.add_event_handler(on_event=checker)
     threading.Timer(0.01, informer.start).start()
@@ -110,7 +110,7 @@ def test_waiting_ends_when_the_history_has_come_to_what_is_there(source, informe
     checker.wait_for(lambda: source.objects().values())
 
 
-def test_waiting_in_vain_says_what_differs(source, event):
+def test_wait_for_reports_the_difference_on_timeout(source, event):
     checker = HistoryChecker()
     checker(event("add u/1/stray"))
     with pytest.raises(AssertionError, match=r"ns/a \(uid-1\) at 1 is missing.* ns/stray \(u\) at 1 is unexpected"):

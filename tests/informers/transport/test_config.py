@@ -141,7 +141,7 @@ def test_a_broken_kubeconfig_is_refused_with_its_name(tmp_path, content):
         pytest.param(b'{"users":' * 200_000, id="deep"),
     ],
 )
-def test_a_file_that_is_no_kubeconfig_is_told_so(tmp_path, content):
+def test_a_file_that_is_not_a_kubeconfig_is_refused(tmp_path, content):
     path = tmp_path / "letter"
     path.write_bytes(content)
     with pytest.raises(ConfigError, match="letter: not a kubeconfig"):
@@ -170,7 +170,7 @@ def test_a_missing_certificate_file_is_named(kubeconfig):
 
 
 @pytest.mark.parametrize("url", ["", "127.0.0.1:80", "ftp://x", "http://", "unix:///x"])
-def test_what_is_no_url_of_a_server_is_refused(url):
+def test_an_invalid_server_url_is_refused(url):
     with pytest.raises(ConfigError):
         Client.from_url(url)
 
@@ -352,7 +352,7 @@ def test_the_environment_leads_to_a_kubeconfig_or_to_the_service_account(kubecon
         assert client.server == "http://127.0.0.1:1"
 
 
-def test_outside_of_a_cluster_that_is_said(monkeypatch):
+def test_in_cluster_config_outside_of_a_cluster_is_an_error(monkeypatch):
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
     with pytest.raises(ConfigError, match="in-cluster"):
         Client.in_cluster()

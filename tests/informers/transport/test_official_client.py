@@ -36,7 +36,7 @@ def test_a_kubeconfig_and_a_service_account_are_read_without_the_official_client
     assert done.stdout.split() == ["https://192.0.2.1", "https://[fd00::1]:443"]
 
 
-def test_its_token_and_its_trusted_certificate_are_used(serve, server_tls, certificates):
+def test_the_token_and_trusted_certificate_of_the_official_client_are_used(serve, server_tls, certificates):
     server = serve(answer, tls=server_tls)
     with from_official(host=server.url, ssl_ca_cert=str(certificates / "server.crt")) as client:
         client.raw("GET", "/x")

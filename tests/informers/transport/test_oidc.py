@@ -54,7 +54,7 @@ def test_an_expired_token_of_an_oidc_provider_is_refreshed_and_saved(oidc, kubec
 
 
 @pytest.mark.parametrize("changed", ["config", "other"])
-def test_saving_a_token_does_not_undo_what_others_have_changed(oidc, kubeconfig, tmp_path, changed):
+def test_saving_a_token_keeps_concurrent_changes_to_the_kubeconfig(oidc, kubeconfig, tmp_path, changed):
     _, user = oidc(lambda: (tmp_path / changed).write_text("changed: meanwhile"))
     path = kubeconfig("https://192.0.2.1", user)
     (tmp_path / "other").write_text("{}")

@@ -43,7 +43,7 @@ def test_a_date_to_come_is_in_so_many_seconds(retry_after, usegmt):
 
 
 @pytest.mark.parametrize("header", ["soon", "-5", "1.5", "", "\u0667", "99 Foo 2020", "1 Jan 2030 1:1:1 99999999999"])
-def test_a_retry_after_that_says_nothing_is_no_wish(serve, connect, header):
+def test_an_unusable_retry_after_header_is_ignored(serve, connect, header):
     text = f"Retry-After: {header}\r\n".encode()
     head = b"HTTP/1.1 503 X\r\n" + text + b"Content-Length: 0\r\n\r\n"
     with pytest.raises(ServiceUnavailableError) as caught:

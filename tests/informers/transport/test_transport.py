@@ -221,7 +221,7 @@ def test_half_a_chunked_body(serve, connect):
 
 
 @pytest.mark.parametrize("answer", [b"SSH-2.0-OpenSSH_9\r\n", b"\x15\x03\x01\x00\x02\x02\x16\r\n\r\n"])
-def test_what_answers_is_no_http_server(serve, connect, answer):
+def test_a_server_that_does_not_speak_http_is_reported(serve, connect, answer):
     def handle(connection, request):
         connection.send(answer)
         connection.close()
@@ -282,7 +282,7 @@ def test_redirects_are_refused_not_followed(serve, connect, code):
     assert len(server.asked) == 2
 
 
-def test_what_the_server_asks_to_repeat_is_repeated_within_the_deadline(serve, connect, traces):
+def test_a_request_that_the_server_asks_to_retry_is_retried_within_the_deadline(serve, connect, traces):
     answers = [429, 503, 200]
 
     def handle(connection, request):
@@ -357,7 +357,7 @@ def test_failures_that_are_no_status_are_still_errors(serve, connect):
         connect(server).raw("GET", "/x")
 
 
-def test_plain_http_to_a_tls_port_tells_what_the_server_said(serve, connect):
+def test_plain_http_to_a_tls_port_reports_the_servers_message(serve, connect):
     server = serve(
         lambda connection, request: connection.answer(b"Client sent an HTTP request to an HTTPS server.\n", 400)
     )
@@ -373,7 +373,7 @@ def test_an_answer_that_is_no_json(serve, connect):
         client.resource("v1", "Pod").list()
 
 
-def test_a_closed_client_says_so(serve, connect):
+def test_a_closed_client_raises_an_error(serve, connect):
     client = connect(serve(lambda connection, request: connection.answer(STORED)))
     client.raw("GET", "/x")
     client.close()

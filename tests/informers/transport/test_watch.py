@@ -162,7 +162,7 @@ def test_half_an_event_is_no_event(serve, connect):
 
 
 @pytest.mark.parametrize("garbage", [b"zz\r\n{}\r\n", b"-5\r\n", b"\r\n", b"x" * 5000])
-def test_what_is_no_chunk_is_told(serve, connect, garbage):
+def test_a_malformed_chunk_is_an_error(serve, connect, garbage):
     stream = pods(connect, serve(stream_of(end=garbage))).watch()
     with pytest.raises(MalformedResponseError):
         next(stream)
@@ -284,7 +284,7 @@ def test_an_answer_of_a_given_length_ends_there_though_the_connection_stays_open
     assert [event.object.name for event in pods(connect, server).watch()] == ["a", "b"]
 
 
-def test_an_answer_that_is_shorter_than_it_says_was_cut_off(serve, connect):
+def test_a_response_shorter_than_its_declared_length_is_reported_as_cut_off(serve, connect):
     def handle(connection, request):
         connection.send(b"HTTP/1.1 200 OK\r\nContent-Length: 9000\r\n\r\n" + line())
         connection.close()
@@ -303,7 +303,7 @@ def test_an_answer_that_is_shorter_than_it_says_was_cut_off(serve, connect):
         (b"202 Accepted", b"{}", "status 202"),
     ],
 )
-def test_what_is_no_stream_is_refused_when_it_is_opened(serve, connect, head, body, message):
+def test_a_response_that_is_not_a_stream_is_refused_on_opening(serve, connect, head, body, message):
     with pytest.raises(MalformedResponseError, match=message):
         pods(connect, serve(answered_with(head, body))).watch()
 
@@ -325,7 +325,7 @@ def test_a_line_that_never_ends_is_given_up(serve, connect, monkeypatch, chunks)
         next(stream)
 
 
-def test_a_deletion_that_cannot_be_read_is_an_error_since_only_a_new_list_tells_what_is_gone(serve, connect):
+def test_an_unreadable_deletion_is_an_error_because_it_requires_a_relist(serve, connect):
     bad = b'{"type":"DELETED","object":{"metadata":{"name":"bad","namespace":"ns","uid":5}}}\n'
     stream = pods(connect, serve(stream_of(line(), bad, line(name="b")))).watch()
     assert next(stream).object.name == "a"

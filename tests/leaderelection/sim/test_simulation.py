@@ -96,7 +96,7 @@ class JudgesTooEarly(ElectorCore):
         return write if early is None or record is None else replace(early, replaces=record.version)
 
 
-def test_the_simulator_shows_what_a_faulty_core_does(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_simulator_exposes_a_faulty_core(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("leaderelection.sim.simulation.ElectorCore", JudgesTooEarly)
     simulation = Simulation(SimConfig(), "c1", "c2")
     simulation.tick(7)

@@ -72,7 +72,7 @@ def test_the_text_warns_of_pauses_and_clocks_even_if_the_durations_are_in_order(
     assert scenario(**arguments).run().timeline().text().splitlines()[2] == safety
 
 
-def test_a_leader_that_leads_again_is_not_said_to_change() -> None:
+def test_a_reelected_leader_is_not_reported_as_a_leader_change() -> None:
     simulation = Simulation(SimConfig(renew_deadline=5, retry_period=10), "c1", "c2")
     simulation.tick(40)
     assert simulation.timeline().summary().startswith("The lease is acquired 4 times: no leader for 20 s")

@@ -18,7 +18,7 @@ def test_a_deleted_namespace_is_emptied_and_goes(kit: Kit, client: Client) -> No
     assert kit.list("ConfigMap") == kit.list("Secret") == kit.list("Pod") == []
 
 
-def test_it_waits_for_what_a_finalizer_holds(kit: Kit, client: Client) -> None:
+def test_namespace_deletion_waits_for_finalizers(kit: Kit, client: Client) -> None:
     kit.create("ConfigMap", "held", metadata={"finalizers": ["example.com/hold"]})
     namespaces = client.resource("v1", "Namespace")
     namespaces.delete(kit.namespace)

@@ -96,7 +96,7 @@ def _scheduled(obj: Object) -> Any:
     return next((condition for condition in found if condition["type"] == "PodScheduled"), None)
 
 
-def test_a_pod_that_fits_no_node_says_so(kit: Kit) -> None:
+def test_a_pod_that_fits_no_node_is_reported_as_unschedulable(kit: Kit) -> None:
     kit.pod("p", nodeSelector={"gpu": "yes"})
     pod = kit.wait("Pod", "p", _scheduled)
     condition = _scheduled(pod)
@@ -109,7 +109,7 @@ def test_a_pod_that_fits_no_node_says_so(kit: Kit) -> None:
 @pytest.mark.parametrize(
     "spec", [{"nodeName": "elsewhere"}, {"schedulerName": "mine"}], ids=["another node", "another scheduler"]
 )
-def test_what_is_not_ours_is_left_alone(kit: Kit, spec: dict) -> None:
+def test_pods_that_the_simulation_does_not_manage_stay_pending(kit: Kit, spec: dict) -> None:
     kit.pod("other", **spec)
     kit.pod("ours")
     kit.wait("Pod", "ours", phase("Running"))
@@ -117,7 +117,7 @@ def test_what_is_not_ours_is_left_alone(kit: Kit, spec: dict) -> None:
 
 
 @pytest.mark.parametrize(("code", "wanted"), [("0", "Succeeded"), ("4", "Failed")])
-def test_a_pod_ends_as_it_was_told_to(kit: Kit, code: str, wanted: str) -> None:
+def test_a_pod_ends_as_configured(kit: Kit, code: str, wanted: str) -> None:
     annotations = {"simulate.pysedna.io/run-seconds": "0.05", "simulate.pysedna.io/exit-code": code}
     kit.pod("p", annotations=annotations, restartPolicy="Never")
     ended = kit.wait("Pod", "p", phase(wanted))
@@ -157,7 +157,7 @@ def test_a_pod_that_a_finalizer_holds_has_ended(kit: Kit, client: Client) -> Non
     kit.gone("Pod", "p")
 
 
-def test_a_pod_on_a_node_that_does_not_exist_says_so(kit: Kit) -> None:
+def test_a_pod_on_a_node_that_does_not_exist_reports_it(kit: Kit) -> None:
     kit.pod("p", nodeName="elsewhere")
     [event] = eventually(lambda: kit.list("Event", field_selector="involvedObject.name=p"))
     assert (event["type"], event["reason"]) == ("Warning", "NodeNotFound")

@@ -169,7 +169,7 @@ def test_the_new_one_is_found_by_its_template_whatever_its_hash() -> None:
     assert find_new(deployment(4, 3), [made]) is None
 
 
-def test_the_status_adds_up_and_says_what_holds() -> None:
+def test_the_status_has_consistent_counts_and_conditions() -> None:
     sets = [replica_set(1, 3, 3), replica_set(2, 1, 0)]
     found, wake = status(deployment(4, 2, progressDeadlineSeconds=60), sets, NOW, new=sets[1])
     numbers = {name: value for name, value in found.items() if name != "conditions"}
@@ -220,7 +220,7 @@ def test_saying_the_same_again_writes_nothing_and_the_deadline_stays() -> None:
     assert wake == NOW + 60
 
 
-def test_a_rollout_past_its_deadline_says_so_and_progress_makes_it_good_again() -> None:
+def test_a_rollout_past_its_deadline_is_reported_and_recovers_on_progress() -> None:
     subject = deployment(4, 2, progressDeadlineSeconds=60)
     sets = [replica_set(1, 3, 3), replica_set(2, 1, 0)]
     subject["status"], _ = status(subject, sets, NOW, new=sets[1])

@@ -220,7 +220,7 @@ def test_pods_that_crash_make_it_unavailable(kit: Kit) -> None:
     assert crashed["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "CrashLoopBackOff"
 
 
-def test_a_rollout_that_does_not_come_on_is_told_after_its_deadline(kit: Kit) -> None:
+def test_a_stalled_rollout_is_reported_after_its_deadline(kit: Kit) -> None:
     never = template("web:1", start_seconds="3600")
     deployment(kit, 1, pod=never, progressDeadlineSeconds=1)
     found = kit.wait(

@@ -165,7 +165,7 @@ def test_a_table_of_pods(api: Api) -> None:
 # Discovery
 
 
-def test_discovery_lists_what_is_served(api: Api) -> None:
+def test_discovery_lists_the_served_resources(api: Api) -> None:
     assert api.get("/api").json["versions"] == ["v1"]
     groups = [group["name"] for group in api.get("/apis").json["groups"]]
     stored = ["apps", "autoscaling", "batch", "coordination.k8s.io", "apiextensions.k8s.io"]

@@ -149,7 +149,7 @@ def test_replacing_an_old_version_is_a_conflict(api: Api) -> None:
     assert answer.json["details"] == {"name": "c", "kind": "configmaps"}
 
 
-def test_replacing_what_is_not_there_is_not_found(api: Api) -> None:
+def test_replacing_a_missing_object_is_not_found(api: Api) -> None:
     answer = api("PUT", f"{MAPS}/c", {"metadata": {"name": "c"}})
     assert (answer.status, answer.json["details"]) == (404, {"name": "c", "kind": "configmaps"})
 

@@ -19,7 +19,7 @@ def kubectl(kubeconfig_file: Path, tmp_path: Path) -> Kubectl:
     return Kubectl(kubeconfig_file, tmp_path)
 
 
-def test_what_is_not_done_is_refused_with_a_hint(api: Api, kubectl: Kubectl) -> None:
+def test_an_unsupported_operation_is_refused_with_a_hint(api: Api, kubectl: Kubectl) -> None:
     api("POST", PODS, pod("a", nodeName="n"))
     assert kubectl("logs", "a") == ""  # a pod that runs no process has an empty log
     assert "use nodes that run pods as processes" in kubectl("exec", "a", "--", "ls", fails=True)

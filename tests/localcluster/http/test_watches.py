@@ -128,7 +128,7 @@ def test_a_reader_that_leaves_is_forgotten_at_once(api: Api) -> None:
     eventually(lambda: api.server.watchers == 0)
 
 
-def test_a_reader_that_stops_slows_nobody_and_is_cut_off(serve: Callable[..., Api]) -> None:
+def test_a_stalled_reader_is_disconnected_and_does_not_slow_others(serve: Callable[..., Api]) -> None:
     api = serve(stall=1.0)
     stuck = socket.create_connection(("127.0.0.1", int(api.address.rpartition(":")[2])))
     stuck.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)

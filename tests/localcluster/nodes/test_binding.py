@@ -84,7 +84,7 @@ def test_the_nodes_that_fit_take_turns() -> None:
     assert [choose(pod(), nodes, turn)[0] for turn in range(4)] == ["a", "c", "a", "c"]
 
 
-def test_the_message_counts_the_nodes_by_what_is_wrong_with_them() -> None:
+def test_the_message_counts_the_nodes_by_reason() -> None:
     nodes = [node("a", unschedulable=True), node("b", ready="False"), node("c", unschedulable=True)]
     message = f"0/3 nodes are available: 1 {TAINTED}, 2 {CORDONED}."
     assert choose(pod(), nodes, 0) == (None, message)

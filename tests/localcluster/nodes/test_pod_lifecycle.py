@@ -96,7 +96,7 @@ def test_a_pod_on_the_network_of_its_host_has_the_address_of_its_host() -> None:
     assert Life(pod(hostNetwork=True)).at(0).status["podIP"] == "127.0.0.1"
 
 
-def test_what_others_wrote_into_the_status_is_kept() -> None:
+def test_status_fields_of_other_writers_are_kept() -> None:
     before = pod()
     before["status"]["conditions"] = [{"type": "edge.example/Linked", "status": "True", "lastTransitionTime": "x"}]
     assert Life(before).at(0).conditions["edge.example/Linked"] == "True"
@@ -219,7 +219,7 @@ def test_an_init_container_that_fails_is_tried_again_else(policy: str) -> None:
     assert life.container(0, "initContainerStatuses")["restartCount"] == 1
 
 
-def test_a_sidecar_holds_nobody_up_and_runs_on() -> None:
+def test_a_sidecar_blocks_no_container_and_keeps_running() -> None:
     life = Life(pod(initContainers=[{"name": "side", "restartPolicy": "Always"}])).at(0).at(1).at(2)
     assert life.phase == "Running"
     assert "running" in life.container(0, "initContainerStatuses")["state"]
@@ -247,20 +247,20 @@ def test_a_pod_that_has_ended_is_removed_at_once() -> None:
     assert Life(pod(restartPolicy="Never"), options).at(0).at(1).deleted().at(2).last.remove
 
 
-def test_what_is_held_by_finalizers_only_is_not_removed_again() -> None:
+def test_a_pod_held_only_by_finalizers_is_not_removed_again() -> None:
     life = Life(pod()).at(0).at(1).deleted(grace=0).at(2)
     assert life.phase == "Failed"
     assert not life.last.remove
     assert not life.at(3).last.remove
 
 
-def test_a_pod_that_somebody_else_ended_is_left_as_it_is() -> None:
+def test_a_pod_that_another_writer_ended_is_left_unchanged() -> None:
     evicted = {**pod(), "status": {"phase": "Failed", "reason": "Evicted"}}
     life = Life(evicted).at(0)
     assert (life.status, life.wake) == ({"phase": "Failed", "reason": "Evicted"}, None)
 
 
-def test_a_pod_says_by_annotations_how_it_behaves() -> None:
+def test_annotations_control_the_behavior_of_a_pod() -> None:
     annotations = {
         PREFIX + "start-seconds": "3",
         PREFIX + "run-seconds": "0.5",

@@ -82,7 +82,7 @@ def test_an_unchanged_status_is_not_written_again() -> None:
     assert pods.conflicts == 1
 
 
-def test_it_comes_back_when_something_is_due() -> None:
+def test_the_pod_runner_requeues_when_a_step_is_due() -> None:
     pods = Pods()
     node = Node(pods, NodeOptions(start_seconds=2))
     result = node.sync()

@@ -149,7 +149,7 @@ def test_sidecars_end_after_the_other_containers() -> None:
 
 
 @pytest.mark.parametrize("run", [SUCCEEDED, FAILED, None], ids=["succeeded", "failed", "never ran"])
-def test_a_restarted_node_knows_from_the_status_what_has_ended(run: Run | None) -> None:
+def test_a_restarted_node_learns_from_the_status_which_containers_have_ended(run: Run | None) -> None:
     status = main(step(pod(restartPolicy="Never"), **({"main": run} if run else {})))
     found = run_from_status(status, T0)
     assert (found.exit_code, found.ended) == (run.exit_code, run.ended) if found and run else found is run

@@ -118,12 +118,12 @@ def test_a_failed_attempt_has_a_reason(server: int, probe: dict[str, Any], probl
         ({"livenessProbe": {"grpc": {"port": 1}}}, "livenessProbe: process nodes do not support grpc"),
     ],
 )
-def test_what_a_process_cannot_have_is_refused(container: dict[str, Any], message: str) -> None:
+def test_settings_that_a_process_cannot_support_are_refused(container: dict[str, Any], message: str) -> None:
     with pytest.raises(CreateContainerError) as refusal:
         check_supported({"spec": {}}, container, uid=0)
     assert str(refusal.value).startswith(message)
 
 
-def test_what_changes_nothing_is_accepted() -> None:
+def test_settings_without_effect_are_accepted() -> None:
     context = {"runAsUser": 0, "privileged": False, "capabilities": {"drop": ["ALL"]}}
     check_supported({"spec": {"securityContext": {"fsGroup": 5}}}, {"securityContext": context}, uid=0)

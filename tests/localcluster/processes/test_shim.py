@@ -59,7 +59,7 @@ def run(directory: Path, *argv: str, node_dies: bool = False, **changes: Any) ->
 
 
 @pytest.mark.parametrize(("script", "code"), [("exit 3", 3), ("kill -9 $$", -9)])
-def test_it_reports_the_exit_code(tmp_path: Path, script: str, code: int) -> None:
+def test_the_shim_reports_the_exit_code(tmp_path: Path, script: str, code: int) -> None:
     messages, _ = run(tmp_path, "sh", "-c", script)
     assert messages[1] == {"exit_code": code, "out_of_memory": False}
 
@@ -71,12 +71,12 @@ def test_it_reports_the_exit_code(tmp_path: Path, script: str, code: int) -> Non
         ("true", {"cwd": "/absent"}, "cannot run true: working directory /absent: No such file or directory"),
     ],
 )
-def test_it_reports_why_a_command_cannot_run(tmp_path: Path, command: str, changes: Any, error: str) -> None:
+def test_the_shim_reports_why_a_command_cannot_run(tmp_path: Path, command: str, changes: Any, error: str) -> None:
     messages, _ = run(tmp_path, command, **changes)
     assert messages[0] == {"error": error}
 
 
-def test_it_kills_everything_when_the_node_dies(tmp_path: Path) -> None:
+def test_the_shim_kills_all_processes_when_the_node_dies(tmp_path: Path) -> None:
     pid = tmp_path / "pid"
     script = f"setsid sh -c 'echo $$ > {pid}; exec sleep 1000' & while :; do sleep 1000; done"
     messages, _ = run(tmp_path, "sh", "-c", f"trap '' TERM; {script}", node_dies=True)
@@ -96,7 +96,7 @@ def test_a_command_beside_a_container_ends_with_its_shim_even_before_it_runs(tmp
     assert not Path(f"/proc/{child}").exists()
 
 
-def test_it_kills_processes_that_replace_themselves(tmp_path: Path) -> None:
+def test_the_shim_kills_processes_that_replace_themselves(tmp_path: Path) -> None:
     script = """
 import os, time
 for _ in range(4):

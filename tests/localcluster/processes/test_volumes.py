@@ -79,7 +79,7 @@ def test_a_volume_is_a_directory_of_this_machine(volume: dict[str, Any], expecte
         ),
     ],
 )
-def test_what_cannot_be_provided_is_refused(volume: dict[str, Any], message: str) -> None:
+def test_an_unsupported_volume_is_refused(volume: dict[str, Any], message: str) -> None:
     with pytest.raises(CreateContainerError) as refusal:
         volumes(pod(volume), LAYOUT, read)
     assert str(refusal.value).startswith(message)
@@ -124,7 +124,7 @@ def test_a_sub_path_cannot_leave_its_volume(path: str) -> None:
         ("DirectoryOrCreate", "file", "hostPath /x must be a directory (type DirectoryOrCreate), but {path} is a file"),
     ],
 )
-def test_the_type_of_a_host_path_says_what_must_exist(
+def test_the_type_of_a_host_path_decides_what_must_exist(
     tmp_path: Path, type: str, before: str | None, after: str
 ) -> None:
     path = tmp_path / "x"

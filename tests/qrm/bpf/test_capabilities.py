@@ -9,7 +9,7 @@ from qrm.bpf import HashMap, probe
 from qrm.bpf.objects import BpfObject
 
 
-def test_each_line_says_what_works_and_otherwise_why_not(bpffs: str) -> None:
+def test_each_line_reports_a_capability_or_why_it_is_unavailable(bpffs: str) -> None:
     before = os.listdir(bpffs)
     found = probe(f"{bpffs}/folder/priorities")
     assert found.maps

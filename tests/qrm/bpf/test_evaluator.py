@@ -218,7 +218,7 @@ def test_the_victim_has_the_lowest_priority_and_among_those_the_most_points(
     assert order(victim) == min(map(order, processes))
 
 
-def test_without_the_hook_attaching_says_so(kernel: Kernel) -> None:
+def test_attaching_without_the_hook_is_an_error(kernel: Kernel) -> None:
     with HashMap.create(name="unused", max_entries=1) as unused, pytest.raises(BpfError) as caught:
         attach_evaluator(unused)
     assert str(caught.value) == f"this kernel has no {HOOK}"

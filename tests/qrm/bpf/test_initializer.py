@@ -109,7 +109,7 @@ def test_a_function_may_not_return_another_map_than_the_pinned_one(
         assert priorities.current().id == pinned.id
 
 
-def test_a_function_that_hangs_blocks_nobody(make: Make, registry: InitRegistry) -> None:
+def test_a_function_that_hangs_does_not_block_others(make: Make, registry: InitRegistry) -> None:
     release, entered = threading.Event(), threading.Event()
 
     def hang(_: MapConfig) -> HashMap:

@@ -46,7 +46,7 @@ KILLED = "{}ut of memory: Killed process {} ({}) total-vm:1kB, anon-rss:1kB, UID
         "only the NUMA nodes that the process may use",
     ],
 )
-def test_the_log_says_who_was_killed_and_whose_limit_was_reached(lines: list[str], kill: Kill) -> None:
+def test_the_log_names_the_victim_and_the_cgroup_whose_limit_was_reached(lines: list[str], kill: Kill) -> None:
     log = KillLog()
     assert log.add(f"4,1,2,-;{line}\n SUBSYSTEM=x" for line in lines) == []
     assert log.add(["4,1,2,-;" + KILLED.format("Memory cgroup o", 7, kill.command)]) == [kill]

@@ -64,7 +64,7 @@ def test_kernels_without_batch_calls_get_the_entries_one_by_one(
     assert dict(fresh.items()) == many
 
 
-def test_a_full_map_is_an_error_that_says_so(bpf: None) -> None:
+def test_a_full_map_is_reported_as_an_error(bpf: None) -> None:
     with HashMap.create(name="small", max_entries=2) as small:
         small.update_batch({1: 1, 2: 2})
         for write in (lambda: small.update(3, 3), lambda: small.update_batch({3: 3})):

@@ -134,7 +134,7 @@ def test_a_node_without_visible_cgroups_is_an_error_and_removes_nothing(
     assert priorities.content == {11: 5, 12: 5, 21: 7}
 
 
-def test_an_entry_that_nobody_knows_is_removed_at_the_second_sync(syncer: Syncer, priorities: MemoryMap) -> None:
+def test_an_unknown_entry_is_removed_at_the_second_sync(syncer: Syncer, priorities: MemoryMap) -> None:
     priorities.content = {99: 1}
     syncer.sync([A])
     assert 99 in priorities.content

@@ -28,7 +28,7 @@ POD = PodInfo(pod=Pod("shop", "web", "1", containers={"main": ID}))
     ],
 )
 @pytest.mark.parametrize(("limit", "available", "capacity"), [(None, 300, 1000), (900, 300, 900), (600, 150, 600)])
-def test_what_is_available_is_the_least_that_the_node_and_the_limit_of_all_pods_leave(
+def test_available_memory_is_the_minimum_under_the_node_and_the_limit_of_all_pods(
     tmp_path: Path, write: Callable[..., None], container: str, limit: int | None, available: int, capacity: int
 ) -> None:
     (tmp_path / container).mkdir(parents=True)

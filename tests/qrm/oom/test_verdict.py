@@ -24,7 +24,7 @@ def kill(pid: int = 1, **known: object) -> SimpleNamespace:
 @pytest.mark.parametrize(
     "known", [{"pid": 102}, {"cgroup_id": 11}, {"cgroup": WEB.cgroup}, {"cgroup": f"{WEB.cgroup}/a"}]
 )
-def test_the_victim_is_found_by_what_the_observer_knows(known: dict[str, object]) -> None:
+def test_the_victim_is_identified_from_the_observers_data(known: dict[str, object]) -> None:
     verdict = judge(kill(**known), EVERYONE)
     assert (verdict.victim, verdict.text) == (WEB, "the kernel killed shop/web (priority 150)")
 

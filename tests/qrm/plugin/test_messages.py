@@ -36,7 +36,7 @@ def request(container_type: int, together: str) -> pb.ResourceRequest:
         ("1e999999", 2**63 - 1, 0),
     ],
 )
-def test_the_main_container_is_given_what_the_whole_pod_requests(quantity: object, main: int, sidecar: int) -> None:
+def test_the_main_container_is_given_the_request_of_the_whole_pod(quantity: object, main: int, sidecar: int) -> None:
     together = json.dumps({"cpu": "2", "memory": quantity})
     for container_type, size in ((pb.MAIN, main), (pb.SIDECAR, sidecar)):
         wanted = memory_request(request(container_type, together))

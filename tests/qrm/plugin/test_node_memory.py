@@ -196,7 +196,7 @@ def test_an_exclusive_container_has_all_memory_of_its_nodes() -> None:
 # -- repeated requests -------------------------------------------------------------------------------------------------
 
 
-def test_a_repeated_request_changes_nothing_whatever_the_hint_says() -> None:
+def test_a_repeated_request_changes_nothing_regardless_of_the_hint() -> None:
     memory = node().allocate(request("a", 2 * GIB), [1])
     assert memory.allocate(request("a", 2 * GIB), [3]) is memory
     assert memory.allocate(request("a", GIB), []) is memory

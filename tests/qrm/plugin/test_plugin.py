@@ -199,7 +199,7 @@ def test_the_socket_comes_back_if_a_manager_replaces_its_folder(
     eventually(scan, retry_on=(grpc.RpcError,))  # a socket exists before it listens
 
 
-def test_a_refused_plugin_says_so_and_offers_its_socket_again(
+def test_a_refused_plugin_reports_it_and_offers_its_socket_again(
     start: Callable[..., MemoryPlugin], managers: Callable[..., Manager], folder: Path
 ) -> None:
     plugin = start()
@@ -382,7 +382,7 @@ def test_the_other_calls_answer(plugin: Any) -> None:
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_what_cannot_be_done_has_the_right_code_and_changes_nothing(
+def test_a_failing_request_has_the_right_code_and_changes_nothing(
     plugin: Any, call: str, message: Any, expected: str
 ) -> None:
     assert code_of(getattr(plugin, call), message) is grpc.StatusCode[expected]
@@ -470,7 +470,7 @@ def test_a_call_that_outlasts_the_plugin_does_not_change_the_state(start: Callab
     assert [*known.pod_resources] == ["new"]
 
 
-def test_a_damaged_state_is_reported_and_rebuilt_from_what_the_manager_sends_again(
+def test_a_damaged_state_is_reported_and_rebuilt_from_the_managers_repeated_requests(
     start: Callable[..., MemoryPlugin], managers: Callable[..., Manager], folder: Path
 ) -> None:
     first, manager = start(), managers()

@@ -50,7 +50,7 @@ def path(tmp_path: Path) -> Path:
     return file.path
 
 
-def test_what_was_saved_last_is_loaded(path: Path) -> None:
+def test_the_last_saved_state_is_loaded(path: Path) -> None:
     assert load(path) == (PODS, "")
     assert sorted(file.name for file in path.parent.iterdir()) == ["state", "state.lock"]
 

@@ -23,7 +23,7 @@ REVIEW = b"""{"request": {
 Issue = Callable[[str], tuple[Path, Path]]
 
 
-def test_it_serves_reviews_health_and_metrics_until_it_is_stopped(issue: Issue) -> None:
+def test_the_webhook_serves_reviews_health_and_metrics_until_it_is_stopped(issue: Issue) -> None:
     certificate, _ = issue("command")
     documents = yaml.load_all((ROOT / "deploy/qrm/webhook/webhook.yaml").read_text())
     container = next(document for document in documents if document["kind"] == "Deployment")["spec"]["template"][

@@ -30,7 +30,7 @@ def decide(new: Any, old: Any = None, *, namespace: str = "shop", rules: Rules |
 
 @pytest.mark.parametrize("level", ["shared_cores", "system_cores", "gold"])
 @pytest.mark.parametrize("value", [5, "250", -5, 1000, "five", 5.0, None])
-def test_it_rejects_what_the_parser_rejects_with_the_same_words(value: object, level: str) -> None:
+def test_the_webhook_rejects_the_same_input_as_the_parser_with_the_same_message(value: object, level: str) -> None:
     annotations = priority(value, level)
     _, problem = priority_of(annotations)
     invalid = Decision(f"pod shop/web-0: {problem}", "metadata.annotations")
@@ -62,7 +62,9 @@ def test_an_update_is_checked_if_it_changes_the_level_or_the_priority(
 
 @pytest.mark.parametrize("annotations", [priority(1), priority(300), priority(-300), {LEVEL_KEY: "system_cores"}])
 @pytest.mark.parametrize("old", [None, pod(None)], ids=["create", "update"])
-def test_it_forbids_what_the_agent_would_limit_with_the_same_words(annotations: dict[str, str], old: Any) -> None:
+def test_the_webhook_forbids_pods_that_the_agent_would_limit_with_the_same_message(
+    annotations: dict[str, str], old: Any
+) -> None:
     _, problem = priority_of(annotations, ceiling=0)
     assert decide(pod(annotations), old, rules=Rules()) == Decision(f"pod shop/web-0: {problem}")
     assert decide(pod(annotations), old, rules=Rules(), namespace="kube-system") == Decision()

@@ -245,7 +245,7 @@ LEARNING = [
 
 
 @pytest.mark.parametrize(("path", "value"), LEARNING)
-def test_what_the_edge_could_not_evaluate_is_refused(path: str, value: Any) -> None:
+def test_a_spec_that_the_edge_cannot_evaluate_is_refused(path: str, value: Any) -> None:
     job = parsed(next(sample.values[0] for sample in samples() if "kind: IncrementalLearningJob\n" in sample.values[0]))
     *above, name = path.split(".")
     part = job
@@ -257,7 +257,7 @@ def test_what_the_edge_could_not_evaluate_is_refused(path: str, value: Any) -> N
     assert list(refused.value.absolute_path) == path.split(".")
 
 
-def test_reading_an_object_names_the_path_of_what_is_wrong() -> None:
+def test_reading_an_invalid_object_names_the_path_of_the_error() -> None:
     job = federated_job()
     job["spec"]["trainingWorkers"][0]["dataset"] = {"name": 5}
     with pytest.raises(msgspec.ValidationError, match=r"\$\.spec\.trainingWorkers\[0\]\.dataset\.name"):
@@ -278,9 +278,7 @@ ILL_FORMED = [
 
 
 @pytest.mark.parametrize(("container", "path"), ILL_FORMED, ids=[path for _, path in ILL_FORMED])
-def test_what_we_read_of_a_template_is_refused_with_its_path_where_it_is_ill_formed(
-    container: dict[str, Any], path: str
-) -> None:
+def test_a_malformed_template_field_that_we_read_is_refused_with_its_path(container: dict[str, Any], path: str) -> None:
     template = {"spec": {"containers": [{"name": "worker", "image": "worker:1", **container}]}}
     job = {
         "spec": {
@@ -295,7 +293,7 @@ def test_what_we_read_of_a_template_is_refused_with_its_path_where_it_is_ill_for
         validate(job, schema("FederatedLearningJob"))
 
 
-def test_what_we_do_not_read_of_a_template_is_left_to_kubernetes() -> None:
+def test_template_fields_that_we_do_not_read_are_left_to_kubernetes() -> None:
     template = {
         "metadata": {"labels": None, "name": "kept"},
         "spec": {

@@ -38,7 +38,7 @@ def test_every_step_of_the_story_holds() -> None:
 
 
 @pytest.mark.slow
-def test_a_step_that_fails_is_named_and_the_exit_code_says_so() -> None:
+def test_a_failed_step_is_named_and_sets_the_exit_code() -> None:
     result = demo("--step-timeout", "0")
     assert result.returncode == 1, result.stdout + result.stderr
     assert "Step 1 failed: waited 0 s for pod faults-train-1 to run" in result.stdout

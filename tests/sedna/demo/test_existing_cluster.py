@@ -50,7 +50,7 @@ def managers(cluster: LocalCluster) -> list[int]:
 
 
 @pytest.mark.slow
-def test_it_passes_on_the_nodes_of_a_cluster_and_leaves_no_trace(with_nodes: LocalCluster) -> None:
+def test_the_demo_passes_on_the_nodes_of_a_cluster_and_leaves_no_trace(with_nodes: LocalCluster) -> None:
     with start("--kubeconfig", with_nodes.kubeconfig) as demo:
         output, _ = demo.communicate()
     assert demo.returncode == 0, output
@@ -58,7 +58,7 @@ def test_it_passes_on_the_nodes_of_a_cluster_and_leaves_no_trace(with_nodes: Loc
 
 
 @pytest.mark.slow
-def test_it_brings_its_nodes_where_there_are_none_and_takes_them_away(cluster: Cluster) -> None:
+def test_the_demo_adds_nodes_to_a_cluster_without_any_and_removes_them(cluster: Cluster) -> None:
     definitions = cluster.client.resource(DEFINITION)
     for definition in crds():  # what other tests have left, for the demo to bring and to take away
         with suppress(NotFoundError):
@@ -74,7 +74,7 @@ def test_it_brings_its_nodes_where_there_are_none_and_takes_them_away(cluster: C
 
 
 @pytest.mark.kube
-def test_its_nodes_stay_until_the_pods_of_a_stopped_demo_are_gone(control_plane: Cluster) -> None:
+def test_the_nodes_of_a_stopped_demo_stay_until_its_pods_are_gone(control_plane: Cluster) -> None:
     before = traces(control_plane.client)
     with start("--kubeconfig", control_plane.kubeconfig, "--simulate-nodes") as demo:
         assert demo.stdout is not None
@@ -85,7 +85,7 @@ def test_its_nodes_stay_until_the_pods_of_a_stopped_demo_are_gone(control_plane:
     assert traces(control_plane.client) == before
 
 
-def test_a_cluster_without_nodes_is_told_what_would_help() -> None:
+def test_a_cluster_without_nodes_gives_an_error_with_advice() -> None:
     with LocalCluster(nodes=()) as empty:
         with start("--kubeconfig", empty.kubeconfig) as demo:
             output, _ = demo.communicate()

@@ -36,7 +36,7 @@ def of_replica_set(uid: str) -> dict[str, Any]:
     return {"ownerReferences": [reference]}
 
 
-def test_what_was_added_and_not_deleted_lives() -> None:
+def test_an_object_is_live_from_its_addition_until_its_deletion() -> None:
     seen = History()
     seen.observe("ADDED", pod("a", "1"), 0.0)
     seen.observe("ADDED", pod("b", "2", worker="trainer-1"), 0.1)

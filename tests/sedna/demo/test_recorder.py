@@ -52,7 +52,9 @@ def test_a_wait_ends_with_the_event_and_returns_the_answer(cluster: LocalCluster
     assert pod.name == "a"
 
 
-def test_a_wait_that_ends_without_says_what_for_and_what_there_is(cluster: LocalCluster, recorder: Recorder) -> None:
+def test_a_wait_that_times_out_reports_the_expected_and_the_found_objects(
+    cluster: LocalCluster, recorder: Recorder
+) -> None:
     make(cluster.client, "a")
     recorder.wait_for("pod a", lambda seen: seen.get("Pod", "a"), PATIENCE)
     with pytest.raises(StepFailed, match=r"waited 0 s for pod b; found: a Pending"):

@@ -143,7 +143,7 @@ LOST_DELETE = [
 @settings(max_examples=200)
 @example(LOST_DELETE)
 @given(st.lists(events, max_size=20))
-def test_every_node_ends_with_exactly_what_is_claimed(history: list[tuple[Any, ...]]) -> None:
+def test_every_node_ends_with_exactly_the_claimed_objects(history: list[tuple[Any, ...]]) -> None:
     world = World()
     world.connect()
     act: dict[str, Callable[..., None]] = {

@@ -18,7 +18,7 @@ from pysedna.sedna.edge import HostPaths
         ("", "", "/data"),
     ],
 )
-def test_a_path_allows_what_is_below_it_except_system_directories(allowed: str, accepted: str, refused: str) -> None:
+def test_a_path_allows_its_subdirectories_except_system_directories(allowed: str, accepted: str, refused: str) -> None:
     paths = HostPaths(tuple(allowed.split()))
     assert [path for path in f"{accepted} {refused}".split() if paths.check(path) is None] == accepted.split()
 

@@ -156,7 +156,7 @@ def test_a_report_is_written_when_the_api_server_is_back(start_site: Callable[..
         assert site.status("Dataset", "data")["numberOfSamples"] == 12
 
 
-def test_a_node_forgets_what_was_deleted_while_no_manager_ran(start_site: Callable[..., Site]) -> None:
+def test_a_node_forgets_objects_that_were_deleted_while_no_manager_ran(start_site: Callable[..., Site]) -> None:
     first = start_site()
     data = dataset(first)
     with LocalController(first.url, "edge-0") as node:
@@ -196,7 +196,7 @@ def test_a_node_with_a_certificate_gets_credentials_until_it_is_revoked(
         assert node.state.objects[data]["metadata"]["annotations"]["sedna.io/credential"] == sent
 
 
-def test_a_dataset_without_room_in_the_ledger_says_so(
+def test_a_dataset_reports_that_the_ledger_is_full(
     start_site: Callable[..., Site], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pysedna.sedna.edge.shares.CAPACITY", 0)
@@ -281,7 +281,7 @@ def allowed(file: str) -> set[tuple[str, str]]:
     return {(verb, resource) for rule in rules for verb in rule["verbs"] for resource in rule["resources"]}
 
 
-def test_the_manifest_allows_what_the_layer_does_and_nothing_else(start_site: Callable[..., Site]) -> None:
+def test_the_manifest_grants_exactly_the_permissions_that_the_layer_uses(start_site: Callable[..., Site]) -> None:
     site = start_site()
     with_credentials(site)
     data = site.create("Dataset", "more", url="/more.txt", format="txt", nodeName="edge-0")

@@ -33,7 +33,7 @@ def shown(job: Object, **more: Any) -> dict[str, Any]:
     return dict(json.loads(edge_learning_job(job, **more).content))
 
 
-def test_it_learns_the_round_and_the_samples_that_are_in_use() -> None:
+def test_the_local_controller_learns_the_round_and_the_samples_in_use() -> None:
     events = shown(job("Train/Running"))["metadata"]["annotations"]
     assert (events["sedna.io/rounds"], events["sedna.io/number-of-samples"]) == ("5", "50")
 
@@ -50,7 +50,7 @@ def test_conditions_have_every_field() -> None:
     assert last == {"type": "Waiting", "status": "True", "stage": "Eval", **empty, **times}
 
 
-def test_it_compares_the_first_value_of_a_metric() -> None:
+def test_the_local_controller_compares_the_first_value_of_a_metric() -> None:
     trigger = shown(job("Train/Running"))["spec"]["deploySpec"]["trigger"]
     assert trigger["condition"]["metric"] == "precision_delta[0]"
 
@@ -70,7 +70,7 @@ def test_on_another_node_it_starts_no_stage(state: str, stage: str) -> None:
     assert (last["stage"], last["type"] == "Waiting") == (stage, False)
 
 
-def test_it_writes_a_deployed_model_to_the_file_system_of_the_node() -> None:
+def test_the_local_controller_writes_a_deployed_model_to_the_file_system_of_the_node() -> None:
     metadata = {"name": "m", "namespace": "ns"}
     body = {"apiVersion": "sedna.io/v1alpha1", "kind": "Model", "metadata": metadata}
     for url, expected in (("/m.pb", "/rootfs/m.pb"), ("s3://m/m.pb", "s3://m/m.pb")):

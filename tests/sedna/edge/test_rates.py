@@ -117,7 +117,7 @@ def test_reports_on_many_objects_delay_neither_other_nodes_nor_learning_jobs(des
     assert desk.delays[-3:] == [pytest.approx(10.0), 0.0, 0.0]
 
 
-def test_a_node_pays_for_the_size_of_what_is_written(desk: Desk) -> None:
+def test_a_node_is_rate_limited_by_the_size_of_its_writes(desk: Desk) -> None:
     desk.create("Dataset", {"nodeName": "edge-0", "url": "x" * 600_000}, numberOfSamples=0)
     for number in (1, 2, 3):
         desk.report("Dataset", numberOfSamples=number)

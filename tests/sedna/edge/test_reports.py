@@ -68,7 +68,7 @@ def by_workers(**info: Any) -> dict[str, Any]:
         ("FederatedLearningJob", {}, {"output": {"ownerInfo": []}}, None),
     ],
 )
-def test_a_report_changes_the_status_if_it_says_something_new(
+def test_a_report_changes_the_status_only_if_it_has_new_information(
     kind: str, status: Any, content: Any, change: Any
 ) -> None:
     assert status_change(kind, status, content, NOW) == change
@@ -93,7 +93,7 @@ def lifelong_change(status: Any, content: Any) -> dict[str, Any]:
     return apply_report(job, Report(Key("lifelonglearningjob", "default", "a"), content), Mock(), NOW) or {}
 
 
-def test_a_lifelong_learning_job_shows_what_it_has_learned() -> None:
+def test_a_lifelong_learning_job_shows_the_metrics_of_its_knowledge_base() -> None:
     running = {"conditions": put([], "Train", "Running", NOW)}
     model: dict[str, Any] = {
         "current_metric": {"day": {"recall": 0.5, "accuracy": 0.9}, "night": {}},
@@ -126,7 +126,7 @@ def test_a_lifelong_learning_job_shows_what_it_has_learned() -> None:
         {"x" * 99_999: {"recall": 1}},
     ],
 )
-def test_a_result_counts_even_if_it_does_not_say_what_was_learned(metric: Any) -> None:
+def test_a_result_counts_even_without_usable_metrics(metric: Any) -> None:
     running = {"conditions": put([], "Train", "Running", NOW)}
     models = [{"url": "/out/index.pkl", "current_metric": metric}]
     report = {"phase": "train", "status": "completed", "output": {"models": models}}

@@ -100,7 +100,7 @@ def test_the_last_frame_is_repeated_unless_the_node_reports_on_the_object() -> N
     assert player.until(100.0) == ["insert job/a"]
 
 
-def test_a_node_knows_an_object_since_it_was_first_told_its_present_content() -> None:
+def test_delivered_since_is_the_time_when_the_current_content_was_first_sent() -> None:
     player, key = Player(), named("job/j").key
     player.claim("job/j", named("job/j", "1"))
     assert player.claims.told_since(NODE, key) is None
@@ -133,7 +133,7 @@ def test_an_object_is_made_harmless_before_another_one_replaces_it() -> None:
     assert [record[named("job/j").key] for record in player.saved] == ["1", "2"]
 
 
-def test_an_object_is_rehearsed_if_the_node_may_have_forgotten_what_it_needs() -> None:
+def test_an_object_is_rehearsed_if_the_node_may_have_lost_its_state() -> None:
     player = Player()
     evaluated = named("job/j", "evaluate", needs=Memory.REHEARSED, rehearsal=b"train")
     player.claim("job/j", named("job/j", "train", needs=Memory.COMPLETE))
@@ -179,7 +179,7 @@ def test_a_model_stays_while_any_job_claims_it() -> None:
     assert player.until(21.0) == ["delete model/m"]
 
 
-def test_what_an_earlier_manager_left_stays_until_those_who_may_want_it_have_claimed() -> None:
+def test_objects_of_an_earlier_manager_stay_until_all_possible_owners_have_claimed() -> None:
     a, b, gone, model = (named(key).key for key in ("job/a", "job/b", "job/gone", "model/m"))
     player = Player(dict.fromkeys((a, b, gone, model), ""), [a, b, model])
     assert player.until(5.0) == ["delete job/gone"]

@@ -40,7 +40,7 @@ def dataset(url: str) -> Object:
     return Object.from_dict({"apiVersion": "sedna.io/v1alpha1", "kind": "Dataset", "metadata": metadata, "spec": spec})
 
 
-def test_a_node_gets_what_is_claimed_and_reports_on_it(start_edge: StartEdge) -> None:
+def test_a_node_receives_claimed_objects_and_reports_on_them(start_edge: StartEdge) -> None:
     edge = start_edge()
     with edge.node("edge-0", samples={"/data": 7}) as node:
         edge.claims.claim(DATA, {"edge-0": [edge_dataset(dataset("/data"))]})
@@ -71,7 +71,7 @@ def test_reports_of_a_node_without_a_connection_arrive_when_it_has_one(start_edg
         assert edge.reports(1) == [Report(JOB, {"round": 1})]
 
 
-def test_a_new_manager_deletes_what_was_claimed_before_and_no_longer_exists(start_edge: StartEdge) -> None:
+def test_a_new_manager_deletes_previously_claimed_objects_that_no_longer_exist(start_edge: StartEdge) -> None:
     client = FakeClient()
     first = start_edge(client)
     first.claims.claim(JOB, {"edge-0": [edge_object(job())]})

@@ -8,7 +8,7 @@ from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.reconcile import conditions as c
 
 
-def test_a_condition_that_says_the_same_again_is_not_changed() -> None:
+def test_setting_the_same_condition_again_changes_nothing() -> None:
     first = c.set_condition([], "A", True, now="t1", reason="R", message="m")
     assert c.set_condition(first, "A", True, now="t2", reason="R", message="m") == first
 
@@ -27,11 +27,11 @@ def test_conditions_of_other_types_keep_their_place_and_older_ones_of_this_type_
     assert c.set_condition(old, "C", True, now="t")[:3] == old
 
 
-def test_clearing_what_was_never_said_says_nothing() -> None:
+def test_clearing_an_absent_condition_adds_none() -> None:
     assert c.clear([], "A", now="t") == []
     assert c.clear([{"type": "A", "status": "True"}], "A", now="t")[0]["status"] == "False"
 
 
-def test_several_problems_are_told_as_one() -> None:
+def test_several_problems_are_combined_into_one() -> None:
     assert combine([]) is None
     assert combine([Problem("A", "one"), Problem("B", "two"), Problem("A", "one")]) == Problem("A", "one; two")

@@ -108,7 +108,7 @@ def children(client: Client, namespace: str, owner: str) -> list[Object]:
     return [obj for obj in found if obj.name.startswith(owner)]
 
 
-def test_a_job_takes_its_children_along_or_leaves_them_as_it_is_told(
+def test_deleting_a_job_deletes_or_orphans_its_children_as_requested(
     client: Client, namespace: str, jobs: Callable[..., list[Object]], other_jobs: Callable[..., list[Object]]
 ) -> None:
     names = ("background", "foreground", "orphan")

@@ -86,7 +86,7 @@ def test_a_template_cannot_keep_a_pod_from_being_replaced(scene: FederatedScene,
     assert scene.environment("defects-train-0", "batch_size") == "16"
 
 
-def test_pods_carry_upstreams_labels_and_what_they_were_made_of() -> None:
+def test_pods_carry_upstreams_labels_and_the_spec_hash() -> None:
     pod = wanted()[POD]["defects-train-1"]
     assert pod["metadata"]["labels"] == {
         PREFIX + "name": "defects",
@@ -149,7 +149,7 @@ def test_trainers_use_the_host_network_and_still_find_the_aggregator_by_name() -
     assert (aggregator.get("hostNetwork"), aggregator["restartPolicy"]) == (None, "OnFailure")
 
 
-def test_what_a_template_says_about_restarts_and_names_is_kept() -> None:
+def test_restart_policy_and_names_of_a_template_are_kept() -> None:
     manifest = make.federated_manifest()
     spec = manifest["spec"]["trainingWorkers"][0]["template"]["spec"]
     spec.update(restartPolicy="Never", dnsPolicy="Default", tolerations=[{"operator": "Exists"}])
@@ -265,7 +265,7 @@ def test_every_part_of_the_spec_rolls_the_job(edit: Any) -> None:
         lambda job: job.update(spec=dict(reversed(job["spec"].items()))),
     ],
 )
-def test_what_shapes_no_worker_rolls_nothing(edit: Any) -> None:
+def test_a_change_that_affects_no_worker_causes_no_rollout(edit: Any) -> None:
     manifest = make.federated_manifest()
     edit(manifest)
     assert job_hash(manifest) == job_hash()
@@ -286,7 +286,7 @@ def test_a_missing_secret_is_a_problem_only_where_keys_are_of_use() -> None:
     assert wanted(found=make.found(make.model("model"), *datasets))
 
 
-def test_a_job_without_trainers_says_so() -> None:
+def test_a_job_without_trainers_reports_it() -> None:
     said = problem(make.federated_manifest(trainers=0))
     assert (said.reason, said.message) == (
         "NoTrainingWorkers",
@@ -298,7 +298,7 @@ def test_a_name_that_is_too_long_for_the_children_says_how_long_it_may_be() -> N
     assert "no more than 51 characters" in problem(make.federated_manifest("a" * 52)).message
 
 
-def test_trainers_that_want_one_port_of_one_node_are_told_apart() -> None:
+def test_trainers_that_need_the_same_port_on_one_node_are_reported() -> None:
     manifest = make.federated_manifest()
     for worker in manifest["spec"]["trainingWorkers"]:
         worker["template"]["spec"].update(nodeName="edge", containers=[make.container(ports=[{"containerPort": 8080}])])

@@ -11,7 +11,7 @@ from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 
 
 @pytest.mark.parametrize("missing", ["model", "data-1"])
-def test_a_job_waits_for_what_is_missing_and_goes_on_when_it_appears(
+def test_a_job_waits_for_a_missing_dependency_and_continues_when_it_appears(
     federated_scene: FederatedScene, missing: str
 ) -> None:
     scene = federated_scene
@@ -45,7 +45,7 @@ def test_a_job_waits_for_a_secret_that_a_dataset_names_and_copies_nothing_of_it(
     assert "s3cret" not in str(scene.cluster.all(world.POD))
 
 
-def test_somebody_elses_pod_under_a_workers_name_stays_and_the_job_goes_on_when_it_is_gone(
+def test_a_foreign_pod_with_a_workers_name_stays_and_the_job_continues_when_it_is_gone(
     scene: FederatedScene,
 ) -> None:
     metadata = {"name": "defects-train-0", "namespace": "ns"}
@@ -102,7 +102,7 @@ def test_a_mark_of_a_generation_that_does_not_exist_keeps_no_worker_from_being_r
     assert "app" not in service["spec"]["selector"]
 
 
-def test_a_pod_that_the_server_refuses_is_told_with_its_words_and_the_others_are_created(scene: FederatedScene) -> None:
+def test_a_refused_pod_is_reported_with_the_servers_message_and_the_others_are_created(scene: FederatedScene) -> None:
     scene.job()
     scene.manager.pull_all()
     scene.manager.fail_next = InvalidError("spec.containers[0].image: Required value")
@@ -140,7 +140,7 @@ def test_a_name_that_is_taken_and_free_again_before_one_can_look_is_no_failure(r
     assert sorted(running.pods()) == NAMES
 
 
-def test_a_quota_is_told_and_tried_again(scene: FederatedScene) -> None:
+def test_an_exceeded_quota_is_reported_and_retried(scene: FederatedScene) -> None:
     scene.job()
     scene.manager.pull_all()
     scene.manager.fail_next = ForbiddenError("exceeded quota: pods=0")
@@ -152,7 +152,7 @@ def test_a_quota_is_told_and_tried_again(scene: FederatedScene) -> None:
     assert isinstance(error, TemporaryError), "a trace in the log would tell nobody anything"
 
 
-def test_nobody_is_told_about_a_namespace_that_goes_away(scene: FederatedScene) -> None:
+def test_a_terminating_namespace_is_not_reported_as_a_problem(scene: FederatedScene) -> None:
     scene.job()
     scene.manager.pull_all()
     terminating = {"causes": [{"reason": "NamespaceTerminating"}]}
@@ -164,7 +164,7 @@ def test_nobody_is_told_about_a_namespace_that_goes_away(scene: FederatedScene) 
     assert scene.manager.errors == []
 
 
-def test_a_job_that_the_schema_let_pass_but_that_cannot_be_read_gets_a_condition_and_stops_nobody(
+def test_an_unreadable_job_that_passed_the_schema_gets_a_condition_and_blocks_no_other_job(
     scene: FederatedScene,
 ) -> None:
     manifest = make.federated_manifest("odd")
@@ -179,7 +179,9 @@ def test_a_job_that_the_schema_let_pass_but_that_cannot_be_read_gets_a_condition
     assert scene.manager.errors == []
 
 
-def test_a_template_that_an_older_definition_let_pass_gets_a_condition_and_stops_nobody(scene: FederatedScene) -> None:
+def test_a_template_that_passed_an_older_definition_gets_a_condition_and_blocks_no_other_job(
+    scene: FederatedScene,
+) -> None:
     manifest = make.federated_manifest("odd")
     manifest["metadata"] = {"name": "odd", "namespace": "ns"}
     manifest["spec"]["trainingWorkers"][1]["template"]["spec"]["containers"][0]["env"] = "batch_size=32"

@@ -104,13 +104,13 @@ def test_a_job_has_succeeded_when_every_worker_has() -> None:
         ("AggregationWorker", ("Failed", "Running", "Running"), "Failed"),
     ],
 )
-def test_the_completion_policy_says_which_workers_must_succeed(policy: str, phases: Any, phase: str) -> None:
+def test_the_completion_policy_decides_which_workers_must_succeed(policy: str, phases: Any, phase: str) -> None:
     manifest = make.federated_manifest()
     manifest["metadata"]["annotations"] = {"sedna.io/completion-policy": policy}
     assert status(make.federated_job(manifest), pods(*phases), problem=None, now=NOW).fields["phase"] == phase
 
 
-def test_a_failed_worker_fails_the_job_and_says_which_and_why() -> None:
+def test_a_failed_worker_fails_the_job_with_its_name_and_reason() -> None:
     there = pods("Running", "Running", None)
     ended = {"name": "worker", "state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}
     lost = pods(None, None, "Failed")[0].to_dict()
@@ -145,7 +145,7 @@ def finished(*, generation: int = 1) -> Any:
     return make.federated_job(manifest)
 
 
-def test_what_has_ended_stays_as_told_when_its_pods_go_away() -> None:
+def test_a_finished_job_keeps_its_status_when_its_pods_are_deleted() -> None:
     job = finished()
     change = status(job, [], problem=None, now="later")
     assert change.fields == {"active": 0, "observedGeneration": 1}
@@ -186,7 +186,7 @@ def test_a_problem_is_a_condition_and_an_event_once_and_goes_when_it_is_solved()
     assert condition(solved, "Pending")["status"] == "False"
 
 
-def test_training_says_what_is_waited_for_and_what_is_wrong() -> None:
+def test_the_training_condition_reports_waits_and_problems() -> None:
     job = make.federated_job()
     starting = status(job, pods("Running", "Pending", None), problem=None, now=NOW)
     assert (condition(starting, "Training")["status"], condition(starting, "Training")["message"]) == (

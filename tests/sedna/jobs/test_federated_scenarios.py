@@ -23,7 +23,7 @@ def finish(scene: FederatedScene) -> None:
     assert scene.status()["phase"] == "Succeeded"
 
 
-def test_a_job_gets_all_its_workers_and_its_status_says_so(running: FederatedScene) -> None:
+def test_a_job_gets_all_its_workers_and_reports_them_in_its_status(running: FederatedScene) -> None:
     status = running.status()
     assert (status["phase"], status["active"], status["succeeded"], status["failed"]) == ("Running", 3, 0, 0)
     assert status["observedGeneration"] == 1

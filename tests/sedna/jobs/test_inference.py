@@ -154,7 +154,7 @@ def test_a_missing_model_holds_back_its_own_worker_only() -> None:
         (lambda m: m["spec"]["edgeWorker"].update(hpa={"minReplicas": 3, "maxReplicas": 2}), "InvalidSpec"),
     ],
 )
-def test_a_service_that_cannot_work_wants_nothing_and_says_why(edit: Any, reason: str) -> None:
+def test_a_service_that_cannot_work_has_no_desired_children_and_reports_why(edit: Any, reason: str) -> None:
     manifest = make.inference_manifest()
     edit(manifest)
     problem = make.problem(JOINT_INFERENCE, make.inference_service(manifest), make.found())
@@ -175,7 +175,7 @@ def test_the_port_of_the_cloud_worker_may_not_be_taken_by_the_edge_worker_on_its
 # What it does
 
 
-def test_a_change_of_the_spec_is_applied_whenever_it_is_seen_and_keeps_what_others_set() -> None:
+def test_a_spec_change_is_applied_whenever_it_is_seen_and_keeps_fields_of_other_writers() -> None:
     manifest = make.inference_manifest(generation=2)
     manifest["spec"]["edgeWorker"]["hardExampleMining"]["parameters"][0]["value"] = "0.5"
     live = everything(wanted())
@@ -211,7 +211,7 @@ def test_a_spec_that_is_changed_back_gets_an_edge_template_that_its_deployment_n
     assert changed == first[DEPLOYMENT]["helmets-deployment-edge"]["spec"]["template"]["metadata"]
 
 
-def test_somebody_elses_deployment_under_our_name_is_told_and_left_alone() -> None:
+def test_a_foreign_deployment_with_our_name_is_reported_and_left_alone() -> None:
     children = wanted()
     foreign = make.live(children[DEPLOYMENT]["helmets-deployment-edge"], ownerReferences=[])
     live = [child for child in everything(children) if child.name != foreign.name]

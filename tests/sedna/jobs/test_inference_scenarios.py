@@ -80,7 +80,7 @@ def running(scene: Scene) -> Scene:
     return scene
 
 
-def test_a_service_gets_its_workers_and_its_status_says_so(running: Scene) -> None:
+def test_a_service_gets_its_workers_and_reports_them_in_its_status(running: Scene) -> None:
     assert (running.status()["active"], running.status()["failed"]) == (2, 0)
     assert running.condition("Running")["status"] == "True"
     assert running.cluster.find(world.SERVICE, "helmets-cloud") is not None
@@ -178,7 +178,7 @@ def test_a_worker_that_is_scaled_to_0_is_not_available_and_the_service_says_why(
 
 
 @pytest.mark.parametrize("name", ["helmets-deployment-x", "helmets", "other-deployment-edge"])
-def test_somebody_elses_deployment_is_nothing_to_us_whatever_its_name(running: Scene, name: str) -> None:
+def test_a_foreign_deployment_is_ignored_regardless_of_its_name(running: Scene, name: str) -> None:
     foreign = {**running.deployments()[EDGE], "metadata": {"name": name, "namespace": "ns"}}
     running.cluster.create({"apiVersion": "apps/v1", "kind": "Deployment", **foreign})
     running.settle()
@@ -321,7 +321,7 @@ def test_an_edge_worker_waits_for_an_old_pod_that_the_cache_receives_during_the_
         ("patch", "Deployment", EDGE),
     ],
 )
-def test_a_child_that_is_refused_is_told_and_written_within_a_minute_after_the_policy_is_corrected(
+def test_a_refused_child_is_reported_and_written_within_a_minute_after_the_policy_is_corrected(
     scene: Scene, verb: str, kind: str, name: str
 ) -> None:
     attempts: list[str] = []
@@ -349,7 +349,7 @@ def test_a_child_that_is_refused_is_told_and_written_within_a_minute_after_the_p
     assert "0.1" in str(scene.parameters())
 
 
-def test_limits_on_a_cluster_without_autoscaling_are_told(scene: Scene) -> None:
+def test_limits_on_a_cluster_without_autoscaling_are_reported(scene: Scene) -> None:
     scene.manager.unserved.add(world.AUTOSCALER)
     cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})

@@ -312,7 +312,7 @@ def test_the_local_controller_gets_urls_at_which_it_can_replace_the_models(learn
         (KINDS[0], {"initialModel": {"name": "none"}}, "ModelNotFound", "none"),
     ],
 )
-def test_what_a_local_controller_cannot_handle_is_refused(
+def test_a_job_that_a_local_controller_cannot_handle_is_refused(
     learning_scene: NewScene, kind: str, spec: dict[str, Any], reason: str, said: str
 ) -> None:
     scene = learning_scene(kind)
@@ -339,7 +339,7 @@ def test_a_txt_dataset_of_the_node_cannot_have_its_output_in_a_store(
     assert ("move the Dataset to the S3 store" in str(scene.conditions())) is hangs
 
 
-def test_a_job_with_credentials_says_if_its_node_cannot_get_it(learning_scene: NewScene) -> None:
+def test_a_job_reports_if_its_node_cannot_get_its_credentials(learning_scene: NewScene) -> None:
     scene = learning_scene()
     secret = make.secret("keys", **{"s3-endpoint": "store"})
     scene.cluster.create({**secret, "data": {"ACCESS_KEY_ID": "aWQ="}})
@@ -351,7 +351,7 @@ def test_a_job_with_credentials_says_if_its_node_cannot_get_it(learning_scene: N
     scene.until(lambda: scene.rounds() == 1)
 
 
-def test_a_job_says_so_while_the_ledger_withholds_it(learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_job_reports_that_the_ledger_withholds_it(learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch) -> None:
     scene = learning_scene()
     with monkeypatch.context() as patch:
         patch.setattr("pysedna.sedna.edge.shares.CAPACITY", 0)
@@ -440,7 +440,7 @@ def test_a_node_that_does_not_answer_fails_the_stage(learning_scene: NewScene) -
     assert scene.reason() == "NoAnswer"
 
 
-def test_a_dataset_may_be_deleted_while_its_node_is_about_to_be_told(
+def test_a_dataset_may_be_deleted_just_before_it_is_sent_to_its_node(
     learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     scene, look_up = learning_scene(), Lister.get
@@ -458,7 +458,7 @@ def test_a_dataset_may_be_deleted_while_its_node_is_about_to_be_told(
     assert scene.manager.errors == []
 
 
-def test_a_node_has_time_to_answer_after_it_was_told_of_the_job_again(learning_scene: NewScene) -> None:
+def test_a_node_has_time_to_answer_after_the_job_is_sent_again(learning_scene: NewScene) -> None:
     scene = learning_scene()
     scene.start_in_store()
     scene.until(lambda: scene.state() == "Eval/Waiting")

@@ -27,7 +27,7 @@ def test_names_are_those_of_upstream_with_the_index_as_suffix() -> None:
     assert names.app_label("svc", "userworker") == "svc-userworker-svc"
 
 
-def test_the_longest_name_that_fits_is_accepted_and_one_more_is_told_how_long_it_may_be() -> None:
+def test_the_longest_valid_name_is_accepted_and_a_longer_one_is_refused_with_the_limit() -> None:
     assert check(LONG) is None
     problem = check(LONG + "a")
     assert problem.reason == "NameTooLong"
@@ -76,7 +76,7 @@ def test_the_hash_does_not_depend_on_the_order_of_fields_nor_on_nulls(value: Any
         ({"a": ""}, {}),
     ],
 )
-def test_what_differs_has_another_hash(one: Any, other: Any) -> None:
+def test_different_inputs_have_different_hashes(one: Any, other: Any) -> None:
     assert spec_hash(one) != spec_hash(other)
 
 

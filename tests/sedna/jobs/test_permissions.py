@@ -158,7 +158,7 @@ def used() -> Iterator[set[Use]]:
 
 
 @pytest.mark.slow
-def test_the_manager_may_do_what_it_does_and_nothing_else(used: set[Use]) -> None:
+def test_the_manager_has_exactly_the_permissions_that_it_uses(used: set[Use]) -> None:
     missing = used - allowed()
     assert not missing, "requests that deploy/rbac.yaml does not allow"
     # Whether a name that is taken has to be looked up, an event is told again, and what streams a list, depends on who

@@ -32,7 +32,7 @@ def test_the_phase_of_a_pod_counts_until_it_is_being_deleted(phase: str | None, 
     assert pod_state(pod(status={"phase": phase}, metadata={"deletionTimestamp": "t"})) is PodState.STOPPING
 
 
-def test_a_pod_that_finds_no_node_and_an_init_container_that_cannot_start_are_told() -> None:
+def test_an_unschedulable_pod_and_an_init_container_that_cannot_start_are_reported() -> None:
     unbound = {
         "conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "full"}]
     }

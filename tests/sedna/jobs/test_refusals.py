@@ -62,7 +62,7 @@ def test_workers_come_within_a_minute_after_a_policy_is_corrected(scene: Federat
 
 
 @pytest.mark.parametrize("error", [BadRequestError, ForbiddenError, InternalError, ConflictError])
-def test_a_refusal_that_changes_its_words_is_neither_repeated_at_once_nor_told_again(
+def test_a_refusal_with_a_changing_message_is_neither_retried_at_once_nor_reported_again(
     scene: FederatedScene, error: Any
 ) -> None:
     refusing = Refusing(scene, world.POD, error)
@@ -146,7 +146,7 @@ def test_a_job_whose_workers_run_says_that_its_service_is_refused(scene: Federat
     assert scene.condition("Pending")["status"] == "False"
 
 
-def test_a_webhook_that_does_not_answer_is_told_in_the_words_of_the_server(scene: FederatedScene) -> None:
+def test_a_webhook_that_does_not_answer_is_reported_with_the_servers_message(scene: FederatedScene) -> None:
     create_pod = ("create", world.POD)
     scene.manager.fault = lambda verb, kind, key: InternalError(WEBHOOK) if (verb, kind) == create_pod else None
     scene.job()
@@ -157,7 +157,7 @@ def test_a_webhook_that_does_not_answer_is_told_in_the_words_of_the_server(scene
     assert [WEBHOOK in message for message in warnings(scene)] == [True]
 
 
-def test_workers_that_fail_one_after_the_other_are_told_together(scene: FederatedScene) -> None:
+def test_workers_that_fail_one_after_the_other_are_reported_together(scene: FederatedScene) -> None:
     def fail(verb: str, kind: Any, key: Any) -> InformersError | None:
         scene.manager.clock.advance(0.01)
         return InternalError(WEBHOOK) if (verb, kind) == ("create", world.POD) else None
@@ -168,7 +168,7 @@ def test_workers_that_fail_one_after_the_other_are_told_together(scene: Federate
     assert [message.count(WEBHOOK) for message in warnings(scene)] == [3]
 
 
-def test_a_single_failure_of_the_server_is_not_told(scene: FederatedScene) -> None:
+def test_a_single_server_failure_is_not_reported(scene: FederatedScene) -> None:
     scene.job()
     scene.manager.fail_next = InternalError("etcdserver: leader changed")
     scene.pass_time(10)
@@ -177,7 +177,7 @@ def test_a_single_failure_of_the_server_is_not_told(scene: FederatedScene) -> No
     assert warnings(scene) == []
 
 
-def test_a_message_that_is_too_long_for_the_status_is_shortened_and_told_once(scene: FederatedScene) -> None:
+def test_a_message_that_is_too_long_for_the_status_is_shortened_and_reported_once(scene: FederatedScene) -> None:
     Refusing(scene, world.POD, lambda message: InvalidError(f"{message}: {'quoted spec ' * 3000}"))
     scene.job()
     scene.pass_time(10)
@@ -234,7 +234,7 @@ def test_workers_that_time_out_one_after_the_other_do_not_keep_the_manager_busy(
     assert pauses[:8] == [1, 2, 4, 8, 16, 32, 60, 60]
 
 
-def test_one_time_out_is_enough_to_be_told_and_the_other_workers_are_not_waited_for(scene: FederatedScene) -> None:
+def test_one_timeout_is_reported_without_waiting_for_the_other_workers(scene: FederatedScene) -> None:
     attempts = []
 
     def hang(verb: str, kind: Any, key: Any) -> InformersError | None:

@@ -64,7 +64,7 @@ def test_two_paths_that_look_alike_are_two_volumes() -> None:
     assert {volume["hostPath"]["path"] for volume in result.volumes} == {"/a_b", "/a-b"}
 
 
-def test_one_directory_is_mounted_once_whoever_needs_it() -> None:
+def test_a_directory_with_several_users_is_mounted_once() -> None:
     result = made(Source("A", "/models/one.pb"), Source("B", "/models/two.pb"), Source("C", "/models//three.pb"))
     assert len(result.volumes) == len(result.mounts) == 1
     assert environment(result)["C"] == "/home/data/models/three.pb"
@@ -173,12 +173,12 @@ def test_two_secrets_for_one_store_are_taken_for_the_same_keys() -> None:
     assert environment(result)["ACCESS_KEY_ID"] == {"secretKeyRef": {"name": "keys", "key": "ACCESS_KEY_ID"}}
 
 
-def test_a_secret_says_in_its_annotations_which_store_it_opens() -> None:
+def test_the_annotations_of_a_secret_select_the_store() -> None:
     assert credential("s", {"s3-endpoint": "store"}) == Credential("s", "https://store")
     assert credential("s", {"s3-endpoint": "store", "s3-usehttps": "0"}) == Credential("s", "http://store")
 
 
-def test_an_endpoint_with_a_scheme_is_told_since_no_worker_could_use_it() -> None:
+def test_an_endpoint_with_a_scheme_is_reported_because_no_worker_could_use_it() -> None:
     problem = credential("keys", {"s3-endpoint": "http://minio:9000"})
     assert isinstance(problem, Problem)
     assert problem.reason == "SecretInvalid"

@@ -233,7 +233,7 @@ def test_a_refused_adoption_is_reported_and_costs_no_worker(switch: Switch) -> N
         ({}, {"imagePullPolicy": "IfNotPresent"}, True),
     ],
 )
-def test_what_the_cluster_adds_or_normalizes_is_no_drift(wanted: Any, live: Any, same: bool) -> None:
+def test_fields_that_the_cluster_adds_or_normalizes_are_not_drift(wanted: Any, live: Any, same: bool) -> None:
     worker = Worker("train", {"spec": {"containers": [{"name": "c", **wanted}]}}, {}, [])
     assert (drift(worker, {"containers": [{"name": "c", **live}]}, ResolvedReferences({}, {}, {})) == 0) is same
 

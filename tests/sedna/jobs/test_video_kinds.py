@@ -100,7 +100,7 @@ def test_names_ports_and_environments_are_the_contract(
     [reid.REID, video_analytics.VIDEO_ANALYTICS, feature_extraction.FEATURE_EXTRACTION],
     ids=lambda kind: kind.name,
 )
-def test_workers_use_kafka_only_if_the_spec_says_so(kind: JobKind[Any]) -> None:
+def test_workers_use_kafka_only_if_the_spec_enables_it(kind: JobKind[Any]) -> None:
     for supported, expected in ((True, "true"), (False, None)):
         children = make.children(kind, job(kind, kafkaSupport=supported), make.found(make.model("model")))
         for manifest in (*children["v1", "Pod"].values(), *children["apps/v1", "Deployment"].values()):
@@ -221,7 +221,7 @@ def test_a_feature_extraction_service_runs_with_one_replica_if_it_names_no_numbe
     assert (status["active"], status["failed"], status.get("reason")) == (1, 0, None)
 
 
-def test_a_job_with_an_empty_model_name_says_so() -> None:
+def test_a_job_with_an_empty_model_name_reports_it() -> None:
     scene = Scene(video_analytics.setup)
     scene.create(video_analytics.VIDEO_ANALYTICS, model={"name": ""})
     status = status_of(scene, video_analytics.VIDEO_ANALYTICS)

@@ -34,7 +34,9 @@ def run(client: FakeClient, monkeypatch: pytest.MonkeyPatch, *options: str) -> A
     return CliRunner().invoke(cli, ["status", *options])
 
 
-def test_without_the_right_to_read_all_namespaces_it_says_how_to_name_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_access_to_all_namespaces_the_command_explains_how_to_select_one(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     client = FakeClient(kinds=crds())
     client.fail_next("list", "*", ForbiddenError("jobs is forbidden"), times=2)
     assert "jobs is forbidden" in (refused := run(client, monkeypatch).output)
@@ -58,7 +60,7 @@ def test_watching_goes_on_after_an_error_and_prints_only_what_has_changed(monkey
 
 
 @pytest.mark.parametrize("kind", ["Node", "Lease"])
-def test_it_does_without_nodes_and_lease(monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+def test_the_command_works_without_access_to_nodes_and_lease(monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
     client = FakeClient(node(), kinds=crds())
     client.fail_next("*", kind, ForbiddenError("no"))
     result = run(client, monkeypatch)
@@ -68,7 +70,7 @@ def test_it_does_without_nodes_and_lease(monkeypatch: pytest.MonkeyPatch, kind: 
 @pytest.mark.parametrize(
     ("place", "options"), [("pysedna-system", ()), ("default", ()), ("sedna", ("--lease-namespace", "sedna"))]
 )
-def test_it_tells_that_the_manager_has_gone(
+def test_the_command_reports_that_the_manager_is_gone(
     monkeypatch: pytest.MonkeyPatch, place: str, options: tuple[str, ...]
 ) -> None:
     lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": STALE}
@@ -77,7 +79,7 @@ def test_it_tells_that_the_manager_has_gone(
     assert (result.exit_code, "No manager leads" in result.output) == (1, True)
 
 
-def test_it_tells_how_to_install_the_kinds(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_command_explains_how_to_install_the_kinds(monkeypatch: pytest.MonkeyPatch) -> None:
     result = run(FakeClient(), monkeypatch)
     assert result.exit_code == 1
     assert result.output.startswith("1 problem.\n")
@@ -86,7 +88,9 @@ def test_it_tells_how_to_install_the_kinds(monkeypatch: pytest.MonkeyPatch) -> N
 
 @pytest.mark.parametrize("skew", [-3600, 3600])
 @pytest.mark.parametrize("renews", [True, False])
-def test_a_manager_leads_if_it_renews_whatever_its_clock_says(clock: SimpleNamespace, skew: int, renews: bool) -> None:
+def test_a_manager_that_renews_is_the_leader_regardless_of_its_clock(
+    clock: SimpleNamespace, skew: int, renews: bool
+) -> None:
     key, client = cluster_view.LEASE, FakeClient(kinds=crds())
     leases = client.resource("coordination.k8s.io/v1", "Lease")
     leases.create({"metadata": key._asdict(), "spec": {**STALE, "renewTime": ago(skew).replace("Z", ".000000Z")}})
@@ -96,7 +100,9 @@ def test_a_manager_leads_if_it_renews_whatever_its_clock_says(clock: SimpleNames
     assert (leader.name, leader.expired) == (("gone", False) if renews else ("", True))
 
 
-def test_it_names_a_dead_local_controller_and_a_dataset_without_samples(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_command_names_a_dead_local_controller_and_a_dataset_without_samples(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     idle = job("idle", condition("Running"), kind=IL, disconnectedNodes=[{"name": "edge-1", "since": ago(40)}])
     empty = job("data", condition("Ready", "False", reason="NoSamples"), kind="Dataset")
     client = FakeClient({**idle.to_dict(), "spec": {"dataset": {"name": "data"}}}, empty, kinds=crds())

@@ -169,7 +169,7 @@ CAUSES = {
 
 
 @pytest.mark.parametrize(("scene", "title", "advice", "command"), CAUSES.values(), ids=CAUSES.keys())
-def test_a_cause_is_named_with_what_to_do(scene: list[Object], title: str, advice: str, command: str) -> None:
+def test_a_cause_is_reported_with_advice(scene: list[Object], title: str, advice: str, command: str) -> None:
     found = only(diagnose(snapshot(seen(*scene)), NOW))
     assert found.title == title
     assert advice in found.advice
@@ -201,7 +201,7 @@ def test_a_healthy_job_has_no_findings() -> None:
     assert diagnose(snapshot(*calm), NOW) == []
 
 
-def test_a_job_that_learns_in_rounds_lacks_only_what_its_last_condition_says() -> None:
+def test_only_the_last_condition_of_a_job_with_rounds_reports_missing_dependencies() -> None:
     failed = {**condition("Failed", age=5000, reason="WorkerFailed", message="exited with code 1"), "stage": "Train"}
     waits = {**condition("Waiting", age=4000), "stage": "Train"}
     assert diagnose(snapshot(seen(job("defects", failed, waits, kind=IL))), NOW) == []
@@ -240,7 +240,7 @@ def test_a_node_without_workers_may_be_away_for_a_moment() -> None:
     assert only(diagnose(snapshot(nodes=[node(ready=False, age=100)]), NOW)).jobs == ()
 
 
-def test_a_service_names_what_keeps_its_deployment_from_having_pods() -> None:
+def test_a_service_reports_why_its_deployment_has_no_pods() -> None:
     message = 'edge worker: Deployment x: pods "x" is forbidden: exceeded quota: compute, requested: pods=1'
     service = job("s", condition("Running", "False"), condition("Failed", message=message), kind=JI)
     assert only(diagnose(snapshot(seen(service)), NOW)).title == "Quota compute of ns is used up"
@@ -267,7 +267,7 @@ def test_local_controllers_that_do_not_connect_are_one_cause() -> None:
     assert found.message == "edge-1, edge-2: 3 objects could not be sent."
 
 
-def test_during_an_outage_only_that_and_what_was_known_before_is_reported() -> None:
+def test_during_an_outage_only_the_outage_and_earlier_findings_are_reported() -> None:
     starting = seen(job("defects", condition("Training", "False", age=800)))
     down = Server(False, ago(700), "connection refused")
     outage = only(diagnose(snapshot(starting, api=down, leader=Leader("", ago(600))), NOW))
@@ -302,7 +302,7 @@ def test_a_controller_that_is_behind_is_reported() -> None:
     assert (found.message, found.since) == ("40 of them wait for the manager.", ago(45))
 
 
-def test_what_stops_everything_comes_first_and_what_has_ended_last() -> None:
+def test_blocking_findings_come_first_and_finished_jobs_last() -> None:
     failed = seen(job("failed", condition("Failed"), phase="Failed"))
     lacking = [seen(job(name, condition("Pending", message='Model "net" not found'))) for name in "ab"]
     invalid = seen(job("invalid", condition("Pending", reason="InvalidSpec", message="spec is wrong")))
@@ -315,7 +315,7 @@ def test_what_stops_everything_comes_first_and_what_has_ended_last() -> None:
     ]
 
 
-def test_a_node_is_kept_without_what_is_not_read() -> None:
+def test_a_cached_node_omits_unused_fields() -> None:
     whole = node(ready=False, message="gone")
     small = small_node(whole)
     assert node_of(small) == node_of(whole)

@@ -11,7 +11,7 @@ from pysedna.sedna.status.observe import LIMIT, clean, job_of, warnings_of
 from tests.sedna.status.status_scenes import IL, JI, NOW, ago, condition, job, pod, running, waiting
 
 
-def test_workers_are_named_by_what_they_do_and_the_one_in_the_cloud_comes_first() -> None:
+def test_workers_are_named_by_role_and_the_cloud_worker_comes_first() -> None:
     trainers = [pod(f"defects-train-{index}", running(), worker=("train", str(index))) for index in (10, 2)]
     aggregator = pod("defects-aggregation-0", running(), worker=("aggregation", "0"))
     found = job_of(job(), [*trainers, aggregator], {}, NOW)

@@ -48,7 +48,7 @@ def page(browser: Browser, monkeypatch: pytest.MonkeyPatch) -> Iterator[Page]:
     page.server.stop()
 
 
-def test_it_says_what_is_wrong_and_what_to_do(page: Page) -> None:
+def test_the_page_shows_problems_and_advice(page: Page) -> None:
     page.open(snapshots.plant(10))
     assert page.title() == "3 of 10 jobs need attention"
     assert page.texts("#problems h3") == [
@@ -92,14 +92,14 @@ def test_a_job_can_be_opened_and_closed_with_the_keyboard(page: Page) -> None:
     assert page.browser.run("document.activeElement.dataset.job") == "FederatedLearningJob/body/bearing-noise-1"
 
 
-def test_an_address_with_an_unknown_job_says_so(page: Page) -> None:
+def test_the_page_reports_an_unknown_job_in_the_address(page: Page) -> None:
     page.open(snapshots.plant(10))
     page.browser.run("location.hash = 'job=x'")
     page.browser.run("readAddress()")
     assert "This job does not exist any more." in page.texts("#job p")
 
 
-def test_during_an_outage_it_shows_what_was_known_before(page: Page) -> None:
+def test_the_page_shows_the_last_known_state_during_an_outage(page: Page) -> None:
     page.open(snapshots.outage())
     assert page.title() == "The API server does not respond"
     assert len(page.texts("#list .job")) == 10
@@ -108,7 +108,7 @@ def test_during_an_outage_it_shows_what_was_known_before(page: Page) -> None:
     assert len(page.texts("#list .job")) == 10
 
 
-def test_it_says_when_the_manager_does_not_respond(page: Page) -> None:
+def test_the_page_reports_that_the_manager_does_not_respond(page: Page) -> None:
     page.open(snapshots.plant(10))
     page.server.stop()
     page.refresh()
@@ -128,12 +128,12 @@ def test_text_from_the_cluster_never_becomes_markup(page: Page) -> None:
 
 @pytest.mark.parametrize("width", [320, 800])
 @pytest.mark.parametrize("scene", [lambda: snapshots.plant(300), snapshots.hostile], ids=["300", "hostile"])
-def test_it_fits_its_window(page: Page, scene: Callable[[], Snapshot], width: int) -> None:
+def test_the_page_fits_its_window(page: Page, scene: Callable[[], Snapshot], width: int) -> None:
     page.open(scene(), width=width)
     assert page.browser.run("document.documentElement.scrollWidth") <= width
 
 
-def test_what_has_not_changed_is_not_drawn_again(page: Page) -> None:
+def test_unchanged_parts_are_not_redrawn(page: Page) -> None:
     page.open(snapshots.plant(10, calm=True))
     page.browser.run(
         "var seen = new MutationObserver(() => {}); seen.observe(document, {subtree: true, childList: true})"

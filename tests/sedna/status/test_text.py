@@ -18,7 +18,7 @@ def text(snapshot: Snapshot, width: int = 80) -> str:
     return describe(snapshot, diagnose(snapshot, now), now, width)
 
 
-def test_it_says_what_is_wrong_and_what_to_do() -> None:
+def test_the_text_shows_problems_and_advice() -> None:
     assert text(snapshots.plant(10)).split("\n\n")[:3] == [
         "3 of 10 jobs need attention.",
         "Aggregator of bearing-noise-1 keeps crashing (4 min)\n"

@@ -145,7 +145,7 @@ def test_both_views_know_of_an_ignored_edit_and_of_the_pod_of_a_deleted_job(monk
             }
 
 
-def test_nothing_is_watched_for_the_page_while_nobody_reads_it(
+def test_nothing_is_watched_for_the_page_while_it_has_no_readers(
     monkeypatch: pytest.MonkeyPatch, living_threads: Callable[[], list[str]]
 ) -> None:
     monkeypatch.setattr(manager_view, "INTERVAL", 0.01)

@@ -43,7 +43,7 @@ def test_a_failure_tells_a_short_story() -> None:
     assert len(story) < 20
 
 
-def test_an_error_of_the_queue_itself_is_told_with_the_story() -> None:
+def test_an_error_of_the_queue_itself_is_reported_with_the_steps_that_led_to_it() -> None:
     class Failing(QueueModel):
         def cancel(self, item: int) -> bool:
             raise OSError("out of order")
@@ -53,7 +53,7 @@ def test_an_error_of_the_queue_itself_is_told_with_the_story() -> None:
     assert "cancel(" in failure.value.__notes__[0]
 
 
-def test_a_name_of_a_number_that_nobody_knows_is_refused() -> None:
+def test_an_unknown_counter_name_is_refused() -> None:
     class Misspelt(ModelAdapter):
         def numbers(self) -> Mapping[str, float]:
             return {"redy": 0}
@@ -80,7 +80,7 @@ def without(*methods: str) -> type[ModelAdapter]:
 
 
 @pytest.mark.parametrize("capability", NEEDS)
-def test_what_is_switched_off_is_never_called(capability: str) -> None:
+def test_a_disabled_capability_is_never_called(capability: str) -> None:
     can = replace(QueueCapabilities(), **{capability: False})
     smaller = without(*NEEDS[capability])
     find(queue_machine(smaller, capabilities=can, max_priority_age=MAX_AGE, patience=0.0), 12)
@@ -143,6 +143,6 @@ def test_without_hypothesis_only_the_machine_is_missing() -> None:
     assert "pip install hypothesis" in shown
 
 
-def test_an_adapter_of_another_class_is_told_what_it_lacks() -> None:
+def test_an_adapter_of_another_class_is_refused_with_its_missing_methods() -> None:
     with pytest.raises(TypeError, match=r"object has no priority\(\)"):
         queue_machine(object)()  # type: ignore[arg-type]

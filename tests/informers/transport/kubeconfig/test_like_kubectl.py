@@ -500,7 +500,7 @@ def no_name_server(monkeypatch):
 
 
 @pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")
-def test_the_client_does_what_the_table_says_and_shows_no_secret(case, peer, caplog, no_name_server):
+def test_the_client_behaves_as_in_the_table_and_shows_no_secret(case, peer, caplog, no_name_server):
     caplog.set_level(logging.DEBUG)
     shown = []
     try:
@@ -523,7 +523,7 @@ def kubectl():
 
 
 @pytest.mark.slow
-def test_kubectl_does_what_the_table_says(kubectl, case, peer):
+def test_kubectl_behaves_as_in_the_table(kubectl, case, peer):
     process = subprocess.run([kubectl, "version"], input="", capture_output=True, text=True, check=False)
     expected = case.kubectl or case.expected
     if isinstance(expected, dict):
