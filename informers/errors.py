@@ -183,9 +183,9 @@ class ApiError(RequestError):
         return self.status == 429 or (self.status >= 500 and not too_large)
 
     def __str__(self) -> str:
-        said = f"{self.status} {self.reason}".rstrip()
+        status_text = f"{self.status} {self.reason}".rstrip()
         where = self._where()
-        return f"{self.message} [{said}; {where}]" if where else f"{self.message} [{said}]"
+        return f"{self.message} [{status_text}; {where}]" if where else f"{self.message} [{status_text}]"
 
     @classmethod
     def from_status(

@@ -28,7 +28,7 @@ def needs_extra(extra: str, feature: str) -> Iterator[None]:
         raise MissingExtraError(f"{feature} needs {package}: {_advice(extra)}", name=error.name) from None
 
 
-def name_the_extra(error: Exception) -> None:
+def add_install_hint(error: Exception) -> None:
     """Add a note to `error` if it is the failed import of a package that one of our extras installs for users."""
     if type(error) is ModuleNotFoundError and (extra := _FOR_USERS.get((error.name or "").partition(".")[0])):
         error.add_note(f"It comes with the extra {extra}: {_advice(extra)}")

@@ -7,7 +7,7 @@ acknowledged renewal; a standby waits L after it *saw* the last change. So the t
     margin = L / (1 + drift) - D / (1 - drift) - stall - exit_time >= 0
 
 and otherwise they overlap by at most -margin. `stall` is the longest pause of the process around the deadline (garbage
-collection, a paused VM, starvation), `exit_time` how long the worker's effects continue after it was told to stop.
+collection, a paused VM, starvation), `exit_time` how long the worker's effects continue after it was asked to stop.
 `stall` has no bound in general: only fencing rules out that a leader acts after a pause.
 """
 
@@ -92,7 +92,7 @@ class Config:
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param stall: the longest pause of the process around its deadline, in seconds
-        :param exit_time: for how many seconds the worker's effects continue after it was told to stop
+        :param exit_time: for how many seconds the worker's effects continue after it was asked to stop
         """
         ordered = self.retry_period < self.renew_deadline < self.lease_duration
         return ordered and self.margin(drift=drift, stall=stall, exit_time=exit_time) >= 0
@@ -102,7 +102,7 @@ class Config:
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param stall: the longest pause of the process around its deadline, in seconds
-        :param exit_time: for how many seconds the worker's effects continue after it was told to stop
+        :param exit_time: for how many seconds the worker's effects continue after it was asked to stop
         """
         _check_share("drift", drift)
         _check_time("stall", stall)
@@ -114,7 +114,7 @@ class Config:
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param stall: the longest pause of the process around its deadline, in seconds
-        :param exit_time: for how many seconds the worker's effects continue after it was told to stop
+        :param exit_time: for how many seconds the worker's effects continue after it was asked to stop
         """
         return max(0.0, -self.margin(drift=drift, stall=stall, exit_time=exit_time))
 

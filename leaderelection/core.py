@@ -137,7 +137,7 @@ class ElectorCore:
         self._observed_at = 0.0
         self._gone = False
         self._highest_term = 0
-        self._last_led = -1
+        self._last_term_led = -1
         self._last_wall = 0
         self._last_confirmed = -1  # the renew time of the last record known to be stored while this process led
         # By renew time: what this core sent, and when.
@@ -312,7 +312,7 @@ class ElectorCore:
                 if record.renew_time >= (term.record.renew_time or 0):
                     term.record = record  # otherwise the read was outdated
                 term.deadline = max(term.deadline, deadline)
-        elif self._candidate and write.acquires and record.transitions > self._last_led and now < deadline:
+        elif self._candidate and write.acquires and record.transitions > self._last_term_led and now < deadline:
             self.loss = ""
             self.term = Term(record.transitions, deadline, _token(record), record)
         else:
@@ -356,7 +356,7 @@ class ElectorCore:
     def _end(self) -> None:
         self._candidate = False
         if self.term is not None:
-            self._last_led = max(self._last_led, self.term.number)
+            self._last_term_led = max(self._last_term_led, self.term.number)
             self.term = None
 
 

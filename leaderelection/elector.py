@@ -79,7 +79,7 @@ class LeaderElector:
     :param on_stuck: called if the worker does not return in time, before `run` raises `WorkerStuck`; the process should
         exit then, since nothing else can stop the worker
     :param release_on_stop: release the lock when the worker has stopped; otherwise others wait until it expires
-    :param worker_timeout: seconds to wait for the worker to return after it was told to stop; None waits without limit
+    :param worker_timeout: seconds to wait for the worker to return after it was asked to stop; None waits without limit
     :param name: name for threads, messages and the metrics' label; by default that of the lock
     :param clock: measures the deadlines; by default a `BootClock`
     :param rng: source of the candidates' jitter
@@ -293,7 +293,7 @@ class LeaderElector:
         self._stop_renewing(renewer)
         self._resign()
         if stuck:
-            message = f"{self.name}: the worker did not return within {self._worker_timeout} s of being told to stop"
+            message = f"{self.name}: the worker did not return within {self._worker_timeout} s of being asked to stop"
             _log.error(message)
             self._report.call(self._on_stuck)
             raise WorkerStuck(message)
@@ -320,7 +320,7 @@ class LeaderElector:
     def _supervise(self, leadership: Leadership, stop: threading.Event) -> bool:
         """Tell the worker to stop when the term ends, and wait until it has. False if it did not return in time."""
         give_up_at = math.inf
-        told = False
+        stop_requested = False
         wake_at, longest_stall = math.inf, -math.inf
         while True:
             with self._core_locked() as core:
@@ -328,8 +328,8 @@ class LeaderElector:
                 core.expire(now)  # first, so that a worker that ends because of the deadline has lost its lease
                 if not self._working:
                     return True
-                if not told and (stop.is_set() or core.term is None):
-                    told = True
+                if not stop_requested and (stop.is_set() or core.term is None):
+                    stop_requested = True
                     give_up_at = now + self._worker_timeout
                     leadership.stop.set()
                 if now >= give_up_at:

@@ -7,7 +7,7 @@ ElectionError
 │   └── Superseded       a later leader has written the object (`fenced_update`)
 ├── NotRenewed           the worker still runs although its lease has expired (`LeaderElector.check`)
 ├── WorkerFailed         the worker raised; its exception is the cause
-├── WorkerStuck          the worker did not return in time after it was told to stop
+├── WorkerStuck          the worker did not return in time after it was asked to stop
 └── LockError            the lock could not be read or written
     └── LockConflict     the write was rejected and not applied: the lock has changed or was deleted
 """
@@ -60,7 +60,7 @@ class WorkerFailed(ElectionError):
 
 
 class WorkerStuck(ElectionError):
-    """The worker did not return in time after it was told to stop. The process should exit."""
+    """The worker did not return in time after it was asked to stop. The process should exit."""
 
 
 class FailureReason(StrEnum):

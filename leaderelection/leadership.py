@@ -19,9 +19,9 @@ class ElectionEventType(StrEnum):
 
     STARTED_LEADING = "StartedLeading"
     STOPPED_LEADING = "StoppedLeading"
-    """The worker has returned, on its own or because it was told to stop."""
+    """The worker has returned, on its own or because it was asked to stop."""
     LOST = "Lost"
-    """The lease was lost; the worker was told to stop."""
+    """The lease was lost; the worker was asked to stop."""
     RELEASED = "Released"
     NEW_LEADER = "NewLeader"
     ATTEMPT_FAILED = "AttemptFailed"
@@ -54,7 +54,7 @@ class Leadership:
 
     def __init__(self, term: Term, clock: Clock) -> None:
         self.stop = threading.Event()
-        """Set when the worker must return: the lease was lost, or the elector was told to stop."""
+        """Set when the worker must return: the lease was lost, or the elector was asked to stop."""
         self.number = term.number
         self._clock = clock
         self._token = term.token

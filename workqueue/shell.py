@@ -114,7 +114,7 @@ class QueueShell(ABC, Generic[T]):
         """
         with self._lock:
             found = self._core.cancel(item, self._now())
-            self._tell_drainers()
+            self._wake_drainers_if_idle()
             return found
 
     def done(self, item: T) -> None:
@@ -131,7 +131,7 @@ class QueueShell(ABC, Generic[T]):
                 if self._getters:
                     self._wake_getter()
             elif self._core.shutting_down:
-                self._tell_drainers()
+                self._wake_drainers_if_idle()
         finally:
             self._release()
         if self._metrics is not None:
@@ -186,7 +186,7 @@ class QueueShell(ABC, Generic[T]):
         if self._getters and (self._core.ready_count() > coming or self._core.next_due() < self._timer_at):
             self._wake_getter()
 
-    def _tell_drainers(self) -> None:
+    def _wake_drainers_if_idle(self) -> None:
         if self._core.shutting_down and self._core.idle:
             self._wake_drainers()
 

@@ -56,7 +56,7 @@ class FailureKind(Enum):
         )
 
     @property
-    def is_passing(self) -> bool:
+    def is_transient(self) -> bool:
         """Whether the same request can be expected to succeed later."""
         return self in (
             FailureKind.THROTTLED,

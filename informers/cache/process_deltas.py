@@ -33,7 +33,7 @@ def apply_deltas(
     The second value is the number of deltas that were dropped because they were older than the cache (time travel).
     `is_initial`: the first list is being processed. Changes received on the watch meanwhile are not part of it.
     """
-    dropped, told = 0, len(events)
+    dropped, events_before = 0, len(events)
     for delta in deltas:
         kind, obj = delta.type, delta.object
         if kind is DeltaType.DELETED or isinstance(obj, Tombstone):
@@ -47,14 +47,14 @@ def apply_deltas(
                 events.append(Event(EventType.UPDATE, cached, cached, Reason.RESYNC))
         elif cached is None:
             reason = Reason.RELIST if kind is DeltaType.REPLACED else Reason.WATCH
-            if is_initial and reason is Reason.RELIST and len(events) == told:
+            if is_initial and reason is Reason.RELIST and len(events) == events_before:
                 reason = Reason.INITIAL
             events.append(Event(EventType.ADD, None, obj, reason))
             cached = obj
         elif kind is DeltaType.REPLACED:
             if not _same_version(obj, cached):
                 cached = _apply_change(obj, cached, Reason.RELIST, events)
-        elif _is_news(obj, cached):
+        elif _is_changed(obj, cached):
             cached = _apply_change(obj, cached, Reason.WATCH, events)
         else:
             dropped += 1
@@ -122,7 +122,7 @@ def _deletes(obj: Object | Tombstone, cached: Object) -> bool:
     return isinstance(obj, Tombstone) or not is_older(obj.resource_version, cached.resource_version)
 
 
-def _is_news(obj: Object, cached: Object) -> bool:
+def _is_changed(obj: Object, cached: Object) -> bool:
     if is_older(obj.resource_version, cached.resource_version):
         return False
     return not _same_version(obj, cached)

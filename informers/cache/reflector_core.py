@@ -238,12 +238,12 @@ class ReflectorCore:
     def _refuse_stale(self, now: float, version: str) -> None:
         self._continue = None
         self._unavailable = True
-        said = (
+        detail = (
             f"a list at version {version}, which is older than {self.version}"
             if version
             else f"a list without a version; the previous one had {self._listed_version}"
         )
-        self._pause(now, Failure(FailureKind.STALE, f"the server returned {said}"))
+        self._pause(now, Failure(FailureKind.STALE, f"the server returned {detail}"))
 
     # ---- results of a watch
 
@@ -471,7 +471,7 @@ class ReflectorCore:
             self._unavailable = True
             self._pause_for(now, failure, failure.retry_after or 0.0)
         else:
-            if not kind.is_passing:
+            if not kind.is_transient:
                 self._continue = None  # otherwise the same page is requested again, as its token is still valid
             self._pause(now, failure)
 
@@ -500,7 +500,7 @@ class ReflectorCore:
         if established:
             # Lists are expensive: do not repeat them with short waits if their version soon becomes unusable again.
             lasted = self._watch_duration(now)
-            self._backoff.record_success(lasted if kind.is_passing else lasted - self._config.backoff.cap)
+            self._backoff.record_success(lasted if kind.is_transient else lasted - self._config.backoff.cap)
         if kind is FailureKind.EXPIRED:
             # List immediately if the server restarted without its history, but not if it always returns 410.
             self._relist(now, failure, at_once=not self._listed_recently(now) or not self._backoff.failures)
@@ -509,7 +509,7 @@ class ReflectorCore:
             self._relist(now, failure)
         elif kind is FailureKind.CONNECTION and established:
             self._end_watch(now, failure)
-        elif kind.is_passing:
+        elif kind.is_transient:
             # The version is still valid, so do not burden the server with another list.
             self._pause(now, failure, cap=self._config.resume_cap)
         else:

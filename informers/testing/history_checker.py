@@ -19,7 +19,7 @@ from workqueue.clock import MonotonicClock
 
 __all__ = ["HistoryChecker", "assert_cache_matches"]
 
-_LOOK_AGAIN = 0.05
+_POLL_INTERVAL = 0.05
 
 
 class HistoryChecker:
@@ -86,7 +86,7 @@ class HistoryChecker:
                 if clock.now() >= deadline:
                     late = f"the delivered objects differ from the expected ones: {'; '.join(differences)}"
                     raise AssertionError("\n".join([*self.wrong, late]))
-                self._condition.wait(_LOOK_AGAIN)
+                self._condition.wait(_POLL_INTERVAL)
         self.check()
 
     def _check(self, event: Event, before: Object | None) -> str:
@@ -173,7 +173,7 @@ def assert_cache_matches(informer: _Cached, source: ListWatch, timeout: float = 
         if clock.now() >= deadline:
             raise AssertionError(f"the cache differs from the source: {'; '.join(differences)}")
         with condition:
-            condition.wait(_LOOK_AGAIN)
+            condition.wait(_POLL_INTERVAL)
 
 
 def _all(source: ListWatch, timeout: float) -> Iterable[Object]:

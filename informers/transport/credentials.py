@@ -22,7 +22,7 @@ __all__ = ["Credentials"]
 _log = logging.getLogger(__name__)
 _PAUSE = 5.0
 """Seconds before the configuration is loaded again after loading failed or did not solve the problem."""
-_PATIENCE = 1.0
+_RELOAD_WAIT = 1.0
 """Seconds that a request waits for a configuration that is due. Files load at once; a plugin may take a minute, but it
 runs that long before its credential expires.
 """
@@ -63,9 +63,9 @@ class Credentials:
         """
         expires = self._endpoint.expires
         if expires is not None and time.monotonic() >= expires:
-            patience = 0.0 if is_urgent() else _PATIENCE
+            max_wait = 0.0 if is_urgent() else _RELOAD_WAIT
             with suppress(ConfigError, TimeoutError):
-                self._load(None, patience if timeout is None else min(timeout, patience))
+                self._load(None, max_wait if timeout is None else min(timeout, max_wait))
         return self._endpoint
 
     def renew(self, failed: Endpoint, failure: InformersError, timeout: float | None) -> bool:

@@ -158,7 +158,7 @@ class Simulation:
         """How often the lease was acquired."""
         return self._store.records[-1].transitions
 
-    def believers(self) -> list[str]:
+    def believed_leaders(self) -> list[str]:
         """Return the candidates that believe that they lead."""
         return [name for name, candidate in self._candidates.items() if candidate.core.term is not None]
 
@@ -262,7 +262,7 @@ class Simulation:
                 self._act(candidate)
             for candidate in running:
                 self._elect(candidate)
-            leaders = len(self.believers())
+            leaders = len(self.believed_leaders())
             self.vacant += leaders == 0
             self.overlap += leaders > 1
             self.double_acts += max(leaders - 1, 0)

@@ -169,9 +169,9 @@ def _own_traceback() -> Iterator[None]:
     try:
         yield
     except Exception as error:  # noqa: BLE001 - shown as Python shows it
-        from informers.extras import name_the_extra
+        from informers.extras import add_install_hint
 
-        name_the_extra(error)
+        add_install_hint(error)
         traceback = error.__traceback__
         while traceback is not None:
             module = traceback.tb_frame.f_globals.get("__name__", "")

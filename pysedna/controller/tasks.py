@@ -1,7 +1,7 @@
 """`ObjectTasks`: keeps one long task running for each object, like kopf's daemons.
 
-It is the handler of a controller of its own, so leadership, shards, caches and permissions work as for any other. Its
-reconcile compares the task of a key with the object, and the end of a task queues the key.
+A separate controller manages the tasks, so leader election, sharding, caches and RBAC apply as usual. Each reconcile
+starts, restarts or stops the task of one object. When a task exits, its object is reconciled again.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from pysedna.controller.reconcile.runtime import Runtime
 from workqueue.rate_limiters import exponential_delay
 
 _FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0
-_PATIENCE = 30.0  # seconds that a task may take to stop before the log says so and it is cancelled again
+_STOP_TIMEOUT = 30.0  # seconds that a task may take to stop before a warning is logged and it is cancelled again
 
 
 class TaskContext(Context):
@@ -62,7 +62,7 @@ class _Task:
     cancel: Callable[[], None] = lambda: None
     stopped_at: float | None = None
     restart_at: float | None = None
-    is_judged: bool = False
+    exit_is_handled: bool = False
 
     def stop(self) -> None:
         if self.stopped_at is None:
@@ -142,17 +142,17 @@ class ObjectTasks:
     def _stop(self, task: _Task, now: float) -> Result:
         with self._lock:
             task.stop()
-        if task.stopped_at is not None and now >= task.stopped_at + _PATIENCE:
+        if task.stopped_at is not None and now >= task.stopped_at + _STOP_TIMEOUT:
             task.cancel()  # asyncio.wait_for may swallow a cancellation
-            problem = "the task has been told to stop, but still runs: it must watch context.stop"
-            raise TemporaryError(problem, delay=_PATIENCE)
-        return Result(requeue_after=_PATIENCE)
+            problem = "the task was asked to stop, but still runs: it must watch context.stop"
+            raise TemporaryError(problem, delay=_STOP_TIMEOUT)
+        return Result(requeue_after=_STOP_TIMEOUT)
 
     def _judge(self, task: _Task, now: float) -> None:
         """Log how a task has ended, and decide when it starts again."""
-        if task.is_judged:
+        if task.exit_is_handled:
             return
-        task.is_judged = True
+        task.exit_is_handled = True
         task.attempt.close()
         if (error := task.ended.result()) is None or (task.stopped_at is not None and not isinstance(error, Exception)):
             return

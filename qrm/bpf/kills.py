@@ -181,7 +181,7 @@ class KillLog:
         return kills
 
     def complete(self, kill: Kill) -> Kill:
-        """Return `kill` with what the log said about it."""
+        """Return `kill` with the details from the kernel log."""
         reason = self._reasons.get(kill.pid)
         if reason is None or kill.command not in ("", reason.command):  # an earlier process had the same ID
             return kill

@@ -67,7 +67,7 @@ _DAYS = (
 
 
 def run(console: Console, *, seconds: float = 20.0) -> int:
-    """Tell the story, and check that it happens as told. Returns the exit code: 0 if it does, otherwise 1.
+    """Run the demo, and check the outcome of each step. Returns the exit code: 0 if it does, otherwise 1.
 
     It needs Linux and root, and changes nothing outside a cgroup of its own. Call it in the main thread: SIGTERM and
     Ctrl-C end it with KeyboardInterrupt, after cleaning up.

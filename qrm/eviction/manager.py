@@ -146,7 +146,7 @@ class EvictionManager:
         self._check_access()
         if not complete:
             return  # a pod that is missing from the cache may be the least important one
-        if not any(info.takes_part for info in pods):
+        if not any(info.priority_applies for info in pods):
             return
         memory = self._meter.node(pods)
         if self._evict_below > memory.capacity // 2:

@@ -65,7 +65,7 @@ class EvictionPolicy:
                 return Hold(f"waiting for {info} to end")
         if len(self._evictions) == MAX_EVICTIONS:
             return Hold(f"{MAX_EVICTIONS} pods were evicted within {WINDOW_SECONDS:.0f} s")
-        order = [info for info in kubelet_order(pods) if info.takes_part]
+        order = [info for info in kubelet_order(pods) if info.priority_applies]
         critical = [info for info in pods if info.critical and info.holds_memory and info.pod.priority != IGNORED]
         first = min(order + critical, key=lambda info: info.pod.priority, default=None)
         if first is None or not any(info.pod.priority > first.pod.priority for info in order):

@@ -85,7 +85,7 @@ class PodInfo:
         return not self.ended and (self.running or self.used >= _EMPTY)
 
     @property
-    def takes_part(self) -> bool:
+    def priority_applies(self) -> bool:
         """Whether the OOM priority counts for evictions: the pod holds memory, and is neither critical nor ignored."""
         return self.holds_memory and not self.critical and self.pod.priority != IGNORED
 
@@ -100,7 +100,7 @@ def kubelet_order(pods: Iterable[PodInfo]) -> list[PodInfo]:
 
 def spared(victim: PodInfo, others: Iterable[PodInfo]) -> PodInfo | None:
     """Return the least important of `others` if it should be evicted before `victim`, otherwise None."""
-    less_important = (info for info in others if info.takes_part and info.pod.priority < victim.pod.priority)
+    less_important = (info for info in others if info.priority_applies and info.pod.priority < victim.pod.priority)
     return min(less_important, key=lambda info: info.pod.priority, default=None)
 
 

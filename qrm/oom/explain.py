@@ -62,7 +62,7 @@ def explain(containers: Iterable[Container], total: int) -> Explanation:
 
     everyone = sorted(containers, key=native_points, reverse=True)
     ordered = sorted(
-        (container for container in everyone if container.takes_part), key=lambda container: container.priority
+        (container for container in everyone if container.priority_applies), key=lambda container: container.priority
     )
     places = []
     for place, container in enumerate(ordered):
@@ -76,7 +76,7 @@ def explain(containers: Iterable[Container], total: int) -> Explanation:
     apart = [
         Place(container, "never killed" if container.native == EXEMPT else "ignored, so the kernel's own rules apply")
         for container in everyone
-        if not container.takes_part
+        if not container.priority_applies
     ]
     return Explanation(
         tuple(places), tuple(apart), next((container for container in everyone if container.native != EXEMPT), None)

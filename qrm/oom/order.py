@@ -96,14 +96,14 @@ class Container:
         return max(self.raised, default=self.native)
 
     @property
-    def takes_part(self) -> bool:
+    def priority_applies(self) -> bool:
         """Whether the priority counts: the pod is not ignored, and the kernel may kill the container."""
         return self.priority != IGNORED and self.native != EXEMPT
 
 
 def next_victims(containers: Iterable[Container]) -> set[Container]:
     """Return the containers with the lowest priority; none if there is no higher one."""
-    ordered = [container for container in containers if container.takes_part]
+    ordered = [container for container in containers if container.priority_applies]
     lowest = min((container.priority for container in ordered), default=LAST)
     victims = {container for container in ordered if container.priority == lowest}
     return victims if any(container.priority > lowest for container in ordered) else set()
@@ -123,7 +123,7 @@ def adjustments(
         they are protected in advance.
     :param floor: no value is decreased below this one
     """
-    ordered = [container for container in containers if container.takes_part]
+    ordered = [container for container in containers if container.priority_applies]
     victims = next_victims(ordered)
     if not victims and not any(each != IGNORED and each < one.priority for one in ordered[:1] for each in starting):
         return {}

@@ -106,7 +106,7 @@ class ScoreAdjuster:
             self._plan(0 if next_victims(self.containers) else self._floor)  # no time to move the other pods down
             if self._victims:
                 self._values |= {each: before[each] for each in self._values.keys() - self._victims if each in before}
-            self._apply([each for each in self.containers if self._values.get(each) != before.get(each)], hurry=True)
+            self._apply([each for each in self.containers if self._values.get(each) != before.get(each)], urgent=True)
 
     def on_entered(self, cgroups: Collection[str]) -> None:
         """Give their container's value to processes that the runtime has added, for `kubectl exec` or a probe.
@@ -201,11 +201,11 @@ class ScoreAdjuster:
         return self._finder.root + container.cgroup
 
     def _apply(
-        self, containers: Iterable[Container], *, just_read: Collection[Container] = (), hurry: bool = False
+        self, containers: Iterable[Container], *, just_read: Collection[Container] = (), urgent: bool = False
     ) -> None:
         """Write the values that differ, the next victims first. A failure does not keep the others from theirs.
 
-        :param hurry: change only `_AT_ONCE` processes per container, those with the highest values
+        :param urgent: change only `_AT_ONCE` processes per container, those with the highest values
         """
         problems: list[Exception] = []
         for container in sorted(
@@ -219,7 +219,7 @@ class ScoreAdjuster:
                     self._write(container, container.processes, partly=False)
                     continue
                 pids = processes(path)
-                partly = hurry and len(pids) > _AT_ONCE
+                partly = urgent and len(pids) > _AT_ONCE
                 if partly:
                     pids = sorted(pids, key=lambda pid: -container.processes.get(pid, GUARANTEED))[:_AT_ONCE]
                 self._write(container, score_adjs(pids), partly=partly)

@@ -27,7 +27,7 @@ from qrm.pods import Pod
 __all__ = ["StartWatcher"]
 
 _POLL_SECONDS = 0.01
-_PATIENCE_SECONDS = 30.0
+_START_TIMEOUT_SECONDS = 30.0
 """A container that has not started after this time is left to the status of its pod."""
 
 _REPEATS = (0.0, 0.01, 0.02, 0.04, 0.08, 0.16, 0.32, 0.64, 1.28)
@@ -149,7 +149,7 @@ class StartWatcher:
         for watch in gone | (self._watches - watches):  # only recent kernels drop the watch of a removed cgroup
             _libc.inotify_rm_watch(self._fd, watch)
             self._members.pop(watch, None)
-        new = dict.fromkeys(found.keys() - self._cgroups.keys(), time.monotonic() + _PATIENCE_SECONDS)
+        new = dict.fromkeys(found.keys() - self._cgroups.keys(), time.monotonic() + _START_TIMEOUT_SECONDS)
         self._starting = {container: end for container, end in self._starting.items() if container in found} | new
         self._watches, self._cgroups = watches, found
 

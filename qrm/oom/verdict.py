@@ -48,7 +48,7 @@ def judge(kill: Kill, containers: Iterable[Container]) -> Verdict:
     if of_pod or (kill.limit and _is_below(kill.limit, victim.cgroup)):
         return Verdict(f"{text}: it reached its own memory limit", victim, own_limit=True)
     less_important = [
-        container for container in candidates if container.takes_part and container.priority < victim.priority
+        container for container in candidates if container.priority_applies and container.priority < victim.priority
     ]
     if not less_important or victim.priority == IGNORED:
         return Verdict(text, victim)

@@ -80,7 +80,7 @@ class Election(RuleBasedStateMachine):
     def now(self, process: Process) -> float:
         return self.time * process.rate + process.offset  # type: ignore[return-value]  # exact, on purpose
 
-    def believers(self) -> list[Process]:
+    def believed_leaders(self) -> list[Process]:
         return [process for process in self.processes if process.core.leads(self.now(process))]
 
     # -- what can happen
@@ -92,7 +92,7 @@ class Election(RuleBasedStateMachine):
     def pass_time(self, step: Fraction) -> None:
         ends = sorted(
             min((Fraction(process.core.term.deadline) - process.offset) / process.rate, self.time + step)
-            for process in self.believers()
+            for process in self.believed_leaders()
             if process.core.term is not None
         )
         if len(ends) > 1:  # until the last but one stops, there are two
@@ -246,7 +246,7 @@ class Election(RuleBasedStateMachine):
     @invariant()
     def at_most_one_believes(self) -> None:
         if self.config.safe(drift=float(DRIFT)):
-            assert len(self.believers()) <= 1
+            assert len(self.believed_leaders()) <= 1
 
 
 class UnsafeElection(Election):
@@ -269,9 +269,9 @@ def test_the_model_finds_an_election_that_is_not_safe() -> None:
     world.whole_attempt(1)
     world.time_passes(125)
     world.whole_attempt(1)
-    assert [process.name for process in world.believers()] == ["a", "b"]
+    assert [process.name for process in world.believed_leaders()] == ["a", "b"]
     world.time_passes(50)
-    assert [process.name for process in world.believers()] == ["b"]
+    assert [process.name for process in world.believed_leaders()] == ["b"]
     assert world.overlap == 5  # exactly the bound
     world.time_passes(1)
     assert world.overlap == 0

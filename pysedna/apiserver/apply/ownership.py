@@ -121,8 +121,8 @@ def apply(
 ) -> tuple[Json, Managers]:
     """Return what `live` becomes when the writer applies `config`, and its managers.
 
-    The writer owns exactly the fields in `config`. A field that it applied before, does not apply now, and that nobody
-    else owns, is removed. Raises `ConflictsError` unless `force` is set, and `SchemaError`.
+    The writer owns exactly the fields in `config`. A field that it applied before, does not apply now, and that no
+    other manager owns, is removed. Raises `ConflictsError` unless `force` is set, and `SchemaError`.
     """
     if live is not None and not managers:
         managers = update(schema, None, live, {}, writer._replace(manager=BEFORE_FIRST_APPLY))

@@ -39,7 +39,7 @@ class Schema:
         self.defaults: Json = {}
         """The defaults of the fields that can be keys of a list."""
         self.empty: Json = {}
-        """Of an object: the fields that exist even if nobody has set them."""
+        """Of an object: the fields that exist even if no manager has set them."""
 
     def form(self, value: Any) -> Form:
         """Return what a value is. Null is an empty value of the form that it should have."""

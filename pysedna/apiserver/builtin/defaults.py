@@ -1,7 +1,7 @@
 """Default values for the built-in kinds, as far as kubectl and controllers use them.
 
 `set_defaults` adds those that belong to the writer of an object, `set_server_fields` those that the API server adds
-when it stores the object, and that nobody owns.
+when it stores the object, and that have no owner.
 """
 
 import base64

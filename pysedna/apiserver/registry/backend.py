@@ -46,7 +46,7 @@ class WriteOptions:
     manager: str = "unknown"
     force: bool = False
     warnings: list[str] = field(default_factory=list)
-    """Collects what the client is told in addition to the response."""
+    """Collects what is sent to the client in addition to the response."""
 
 
 class SavedState(Protocol):

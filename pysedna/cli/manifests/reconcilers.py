@@ -31,16 +31,16 @@ def warnings(before: Mapping[str, str], after: Mapping[str, str]) -> Iterator[st
                 f"warning: there is no longer a reconciler named {name}. If the previous version is installed, objects "
                 f"with the finalizer pysedna.io/{name} can no longer be deleted, and the operator no longer updates or "
                 f'deletes the children of that reconciler. If it was renamed, pass name="{name}" to manager.reconciler.'
-            ) + _how_to_list(name, kinds)
+            ) + _list_command_hint(name, kinds)
         for kind in (kind for kind in kinds if kind not in now.get(name, kinds)):
             yield (
                 f"warning: the reconciler {name} no longer owns {kind}. If the previous version is installed, the "
                 f"operator no longer updates or deletes its children of that kind. To get rid of them, keep the kind "
                 "in owns for one more release, in which reconcile no longer applies them."
-            ) + _how_to_list(name, [kind])
+            ) + _list_command_hint(name, [kind])
 
 
-def _how_to_list(name: str, kinds: Sequence[str]) -> str:
+def _list_command_hint(name: str, kinds: Sequence[str]) -> str:
     command = f"kubectl get {','.join(kinds)} --all-namespaces --selector pysedna.io/controller={name}"
     return f" To list the children:\n  {command}" if kinds else ""
 

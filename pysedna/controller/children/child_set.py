@@ -187,7 +187,7 @@ class ChildSet:
         named, blocked = self._name(given), ""
         for stage in named:
             if blocked:
-                self._put_off(stage, blocked)
+                self._postpone(stage, blocked)
                 continue
             self._apply_stage(stage)
             if stage is not named[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
@@ -217,7 +217,7 @@ class ChildSet:
                 run = plan.completed_run(self.owner, child)
                 outcome.stored = jobs.stand_in(child.manifest, run) if run else child.read
 
-    def _put_off(self, stage: Sequence[Wanted], reason: str) -> None:
+    def _postpone(self, stage: Sequence[Wanted], reason: str) -> None:
         for child in stage:
             self.outcomes[child.id] = Outcome(child.id, child.owns, self._if_listed(self._cached(child)), reason)
 

@@ -17,7 +17,7 @@ from workqueue import Clock
 
 ROUNDS = 10  # writes for the same cause without a delay
 FIRST_DELAY, LONGEST_DELAY = 5.0, 300.0
-_PEACE = 7200.0  # seconds without a write, after which the count starts again
+_RESET_AFTER = 7200.0  # seconds without a write, after which the count starts again
 _LIMIT = 2048
 
 
@@ -26,7 +26,7 @@ class _Fight(NamedTuple):
     time: float
     spec: object  # of the owner, from the second round on. Without the subresource, a status is a new generation too
     edit: int
-    has_rested: bool = False
+    was_stable: bool = False
 
 
 class Fights:
@@ -35,7 +35,7 @@ class Fights:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._lock = threading.Lock()
-        self._fights: TTLCache[tuple[str, ChildId, str], _Fight] = TTLCache(_LIMIT, _PEACE, clock.now)
+        self._fights: TTLCache[tuple[str, ChildId, str], _Fight] = TTLCache(_LIMIT, _RESET_AFTER, clock.now)
 
     def delay(self, owner: Owner, child: ChildId, write: Write) -> float:
         """Return the seconds until `write` may be sent."""
@@ -63,12 +63,12 @@ class Fights:
             self._fights.pop((owner.obj.uid, child, CHANGED), None)
             if child[:2] == ("", "Pod"):
                 self._fights.pop((owner.obj.uid, child, MISSING), None)
-            if (fight := self._fights.get(key := (owner.obj.uid, child, EDITED))) and not fight.has_rested:
-                self._fights[key] = fight._replace(has_rested=True)
+            if (fight := self._fights.get(key := (owner.obj.uid, child, EDITED))) and not fight.was_stable:
+                self._fights[key] = fight._replace(was_stable=True)
 
     def _continued(self, owner: Owner, child: ChildId, write: Write) -> _Fight | None:
         fight = self._fights.get((owner.obj.uid, child, write.cause))
-        if fight is None or (fight.has_rested and fight.edit != _edit(write)):  # the same edit again has been undone
+        if fight is None or (fight.was_stable and fight.edit != _edit(write)):  # the same edit again has been undone
             return None
         return fight if fight.rounds == 1 or fight.spec == owner.obj.get("spec") else None
 

@@ -97,7 +97,7 @@ def relation(child: Object, owner: Owner) -> Relation:
         return Relation.FOREIGN
     if all(marks.get(name) == value for name, value in owner.annotations(ChildId.of(child)).items()):
         return Relation.OWN
-    if rival_of(child, owner):
+    if other_reconciler_of(child, owner):
         return Relation.FOREIGN
     marked_by = {child.labels.get(CONTROLLER), marks.get(CONTROLLER)}
     only_ours = marked_by <= {None, owner.reconciler}
@@ -115,7 +115,7 @@ def relation(child: Object, owner: Owner) -> Relation:
     return Relation.FREE if owner.adopt is True and (named is None or is_copy) else Relation.FOREIGN
 
 
-def rival_of(child: Object, owner: Owner) -> str | None:
+def other_reconciler_of(child: Object, owner: Owner) -> str | None:
     """Return the name of another reconciler whose child this is. None if one of its two marks was edited."""
     name = child.labels.get(CONTROLLER)
     return name if name != owner.reconciler and name == child.annotations.get(CONTROLLER) else None
@@ -132,10 +132,10 @@ def owner_key(child: Object) -> ObjectKey | None:
     return ObjectKey(child.namespace, owner.name) if moved_together else None
 
 
-def why_foreign(child: Object, owner: Owner) -> str:
+def explain_foreign_child(child: Object, owner: Owner) -> str:
     """Explain why `owner` cannot have `child`, and what to do."""
     what, controller = ChildId.of(child), child.controller
-    if rival := rival_of(child, owner):
+    if rival := other_reconciler_of(child, owner):
         return (
             f"{what} belongs to the reconciler {rival}: use another name. "
             f"If that reconciler no longer exists, remove the label {CONTROLLER}"

@@ -65,7 +65,7 @@ def next_write(owner: Owner, wanted: Wanted, stored: Object | None) -> Write | N
         return Write("apply", with_version(body_of(owner, wanted, None), _ONLY_IF_ABSENT), "created", MISSING)
     relation = marks.relation(stored, owner)
     if relation is Relation.FOREIGN:
-        raise OwnershipConflict(marks.why_foreign(stored, owner))
+        raise OwnershipConflict(marks.explain_foreign_child(stored, owner))
     if stored.deletion_timestamp is not None:
         return None
     mark = _mark(owner, wanted, stored, relation)
@@ -109,7 +109,7 @@ def twin(owner: Owner, wanted: Wanted, stored: Object) -> Json:
     return body | {"spec": spec | {"ports": ports}}
 
 
-def is_only_a_twin(error: ApiError) -> bool:
+def may_be_name_or_quota_clash(error: ApiError) -> bool:
     """Whether a `twin` may have been refused only because the stored child has its name, or uses a quota."""
     if isinstance(error, ForbiddenError) and (quota := _QUOTA.search(error.message)):
         requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())

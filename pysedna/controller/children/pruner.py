@@ -56,7 +56,7 @@ class Pruner:
         doomed = [
             child
             for child in obsolete
-            if retention.is_in_the_way(child, unwritten)
+            if retention.blocks_wanted_child(child, unwritten)
             or not (only_obstacles or retention.is_still_needed(child, unwritten))
         ]
         self.left = sorted(child.id for child in left)
@@ -77,7 +77,7 @@ class Pruner:
         self._delete(doomed or (), children, _OWNER_DELETED)
         return doomed is not None
 
-    def delete_latecomers(self) -> None:
+    def delete_late_children(self) -> None:
         """Delete the children that were created after their owner was finalized, by a write that had timed out."""
         owner = self._writer.owner
         stored = self._engine.kinds.stored(owner, self._writer.resource)

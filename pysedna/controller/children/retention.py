@@ -117,7 +117,7 @@ def prunable(owner: Owner, unnamed: Iterable[Stored], others: Iterable[Stored]) 
     return [child for child in delete if child not in occupied], [*left, *occupied]
 
 
-def is_in_the_way(child: Stored, unwritten: Iterable[Unwritten]) -> bool:
+def blocks_wanted_child(child: Stored, unwritten: Iterable[Unwritten]) -> bool:
     """Whether a wanted child was refused for something that `child`, which is no longer named, may be holding."""
     errors = [each.error for each in unwritten if each.id[:2] == child.id[:2]]
     return any(isinstance(error, ApiError) and not error.retriable and _TAKEN.search(error.message) for error in errors)

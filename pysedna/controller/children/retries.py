@@ -91,7 +91,7 @@ class Retries:
         now = self._clock.now()
         for request in (*errors, *untried):
             before, error, (verb, child) = last[request], errors.get(request) or slow[0], request
-            if before.refusal is not None and _gist(before.refusal.error) == _gist(error):
+            if before.refusal is not None and _error_fingerprint(before.refusal.error) == _error_fingerprint(error):
                 error = before.refusal.error
             delay = min(2 * before.delay, LONGEST_DELAY) or FIRST_DELAY
             refusal = Refusal(verb, child.kind, child.key, error, bool(before.delay or slow))
@@ -117,6 +117,6 @@ def _key(owner: Owner, request: Request) -> tuple[str, int, Request]:
     return owner.obj.uid, owner.obj.generation, request
 
 
-def _gist(error: Exception) -> list[str]:
+def _error_fingerprint(error: Exception) -> list[str]:
     """Return the words without digits. A server may quote a whole spec, so this takes linear time."""
     return [type(error).__name__, *(word for word in str(error).split() if not re.search(r"\d", word))]

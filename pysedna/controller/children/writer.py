@@ -202,7 +202,7 @@ class ChildWriter:
         try:
             self.resource(wanted.kind).create(plan.twin(self.owner, wanted, stored), dry_run=True)
         except ApiError as error:
-            if not plan.is_only_a_twin(error):
+            if not plan.may_be_name_or_quota_clash(error):
                 raise
 
     def _check_takeover(self, child: Object, relation: Relation) -> None:
@@ -218,7 +218,7 @@ class ChildWriter:
             with suppress(ForbiddenError, ScopeError):
                 if get_live(self._owners(), ObjectKey.parse(child.annotations[marks.OWNER])) is None:
                     return
-            raise OwnershipConflict(marks.why_foreign(child, self.owner))
+            raise OwnershipConflict(marks.explain_foreign_child(child, self.owner))
 
     def _send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
         shard, resource, manager = self._engine.shard, self.resource(kind), self._engine.name

@@ -26,7 +26,7 @@ Informers = Callable[[], Iterable[SharedInformer]]
 class CatchUpMonitor:
     """A runnable of the leader that ends when its caches are current.
 
-    It fails if nothing can work after `patience` seconds and a cache has an error. That stops the manager and releases
+    It fails if nothing can work after `max_wait` seconds and a cache has an error. That stops the manager and releases
     the Lease, because another replica may do better.
 
     :param can_work: whether any controller of the leader has the caches that it needs
@@ -34,10 +34,10 @@ class CatchUpMonitor:
 
     name = "catch-up"
 
-    def __init__(self, informers: Informers, *, can_work: Callable[[], bool], patience: float, clock: Clock) -> None:
+    def __init__(self, informers: Informers, *, can_work: Callable[[], bool], max_wait: float, clock: Clock) -> None:
         self._informers = informers
         self._can_work = can_work
-        self._patience = patience
+        self._max_wait = max_wait
         self._clock = clock
         self._overdue = False
 
@@ -47,7 +47,7 @@ class CatchUpMonitor:
         next_warning = _OVERDUE
         while behind := [informer for informer in self._informers() if not informer.is_current()]:
             waited = self._clock.now() - elected
-            if waited >= self._patience and any(each.status().last_error for each in behind) and not self._can_work():
+            if waited >= self._max_wait and any(each.status().last_error for each in behind) and not self._can_work():
                 raise ControllerError(f"giving up the lease after {waited:.0f} s: {_describe(behind)}")
             # The manager reports the caches that have never synced.
             if waited >= next_warning and (synced := [informer for informer in behind if informer.has_synced()]):

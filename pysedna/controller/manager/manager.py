@@ -113,7 +113,7 @@ class ReconcilerOptions(WorkerOptions, total=False):
 
 
 class _Stop(Exception):
-    """The manager was told to stop."""
+    """The manager was asked to stop."""
 
 
 class Manager:
@@ -196,9 +196,9 @@ class Manager:
         self._abandoned = threading.Event()
         self._switch_interval = SwitchInterval()
         self._runtime = Runtime(self, name, partial(self._on_failure, Runtime.name))
-        self._surroundings = RunnableGroup(name, self._on_failure)
+        self._base_runnables = RunnableGroup(name, self._on_failure)
         self._lifespan_failure: RunnableFailed | None = None  # the inbox is not read during shutdown
-        self._surroundings.add(self._runtime)
+        self._base_runnables.add(self._runtime)
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
         self._events = EventBroadcaster(client, metrics=EventMetrics(self.registry))
@@ -207,9 +207,9 @@ class Manager:
         if leader_election is not None:
             lease = as_key(leader_election.lock)
             self._declarations.add_permits(lambda resources: election_permits(lease))
-            patience = 2 * leader_election.config.lease_duration
+            catch_up_timeout = 2 * leader_election.config.lease_duration
             self._monitor = CatchUpMonitor(
-                self._required_informers, can_work=self._can_lead, patience=patience, clock=self._clock
+                self._required_informers, can_work=self._can_lead, max_wait=catch_up_timeout, clock=self._clock
             )
             self._leaders.add(self._monitor)
             self._campaign = Campaign(
@@ -717,7 +717,7 @@ class Manager:
         """Start everything, run until `stop` is set, then stop everything. Blocks; call it only once.
 
         If the API server is unreachable, it waits for its caches: it logs the reason, and /readyz fails. Errors are
-        raised after everything was told to stop. After LeadershipLost and ShutdownTimeout, code of this manager may
+        raised after everything was asked to stop. After LeadershipLost and ShutdownTimeout, code of this manager may
         still be running: exit the process.
 
         In the main thread, it lowers `sys.setswitchinterval` while another thread computes, so that the caches keep up.
@@ -762,7 +762,7 @@ class Manager:
         if self._http is not None:
             self._http.start()
         self._events.start()
-        self._surroundings.start()
+        self._base_runnables.start()
         while not self._runtime.is_open.wait(_POLL):
             self._pause(stop, 0.0)
         with self._lock:
@@ -827,7 +827,7 @@ class Manager:
         return f"optional and not served: {', '.join(absent)}" if absent else None
 
     def _pause(self, stop: threading.Event | None, seconds: float) -> None:
-        """Wait for `seconds`. Raises _Stop if the manager was told to stop, or the error that ends it."""
+        """Wait for `seconds`. Raises _Stop if the manager was asked to stop, or the error that ends it."""
         try:
             message = self._inbox.get(block=seconds > 0, timeout=seconds or None)
         except Empty:
@@ -875,8 +875,8 @@ class Manager:
         """Leave the lifespans and close the event loop, when nothing uses them any more."""
         for group in (self._others, self._leaders):
             group.join()
-        self._surroundings.request_stop()
-        return self._surroundings.join(timeout)
+        self._base_runnables.request_stop()
+        return self._base_runnables.join(timeout)
 
     def _leader_gate(self) -> None:
         if self._campaign is not None:

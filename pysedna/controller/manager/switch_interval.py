@@ -52,7 +52,7 @@ class SwitchInterval:
         if self._short_until is not None and now < self._short_until:
             return
         self._restore()
-        if threading.current_thread() is not threading.main_thread() or not _interval_is(_DEFAULT):
+        if threading.current_thread() is not threading.main_thread() or not _has_switch_interval(_DEFAULT):
             return
         if all(self._gil_wait() >= _LONG_WAIT for _ in range(_PROBES)):
             _log.debug("a thread is computing: the switch interval is %g s for the next %g s", _SHORT, _HOLD)
@@ -60,10 +60,10 @@ class SwitchInterval:
             self._short_until = now + _HOLD
 
     def _restore(self) -> None:
-        if self._short_until is not None and _interval_is(_SHORT):
+        if self._short_until is not None and _has_switch_interval(_SHORT):
             sys.setswitchinterval(_DEFAULT)
         self._short_until = None
 
 
-def _interval_is(seconds: float) -> bool:
+def _has_switch_interval(seconds: float) -> bool:
     return math.isclose(sys.getswitchinterval(), seconds)

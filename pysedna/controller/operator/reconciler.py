@@ -64,7 +64,7 @@ class ObjectReconciler:
         statuses = StatusWriter(spec.name, fields, custom=is_custom(spec.kind), shard=shard)
         engine = Engine(spec.name, spec.adopt, kinds, Fights(clock), Retries(clock), shard)
         self._shared = Shared(spec, engine, statuses, verdicts)
-        predicates = [statuses.is_cause_to_reconcile, self._is_more_than_our_finalizer, *own.predicates]
+        predicates = [statuses.should_reconcile, self._is_not_own_finalizer_update, *own.predicates]
         self.watches = [replace(own, predicates=predicates, observers=[self._observe]), *kinds.watches]
         self._lock = threading.Lock()
         self._finalized: LRUCache[ObjectKey, Object] = LRUCache(_FINALIZED_LIMIT)
@@ -77,7 +77,7 @@ class ObjectReconciler:
         obj = cache.informer.lister.get(key)
         if obj is not None and self._is_partial():
             obj = get_live(attempt.client.resource(cache.kind), key)  # the function expects all of it
-        self._delete_latecomers(key, obj, attempt)
+        self._delete_late_children(key, obj, attempt)
         if obj is None or (self._shard is not None and not self._shard.has(obj)):
             if self.spec.forget is not None:
                 self.spec.forget(key)
@@ -104,7 +104,7 @@ class ObjectReconciler:
     def _is_partial(self) -> bool:
         return bool(self._cache.options.metadata_only or self._cache.informer.transform)
 
-    def _is_more_than_our_finalizer(self, event: Event) -> bool:
+    def _is_not_own_finalizer_update(self, event: Event) -> bool:
         """A predicate. The reconcile that has added the finalizer has gone on, and may have asked for a delay."""
         old, new, finalizer = event.old, event.new, self._shared.engine.finalizer
         if old is None or new is None or finalizer in old.finalizers or finalizer not in new.finalizers:
@@ -144,9 +144,9 @@ class ObjectReconciler:
                 *(obj.kind, obj.key, " and ".join(others)),
             )
 
-    def _delete_latecomers(self, key: ObjectKey, current: Object | None, attempt: Attempt) -> None:
+    def _delete_late_children(self, key: ObjectKey, current: Object | None, attempt: Attempt) -> None:
         """Only owners that this process has finalized count: any other may be about to be restored from a backup."""
         with self._lock:
             owner = self._finalized.get(key)
         if owner is not None and (current is None or current.uid != owner.uid):
-            ChildSet(self._shared.engine, owner, attempt).pruner.delete_latecomers()
+            ChildSet(self._shared.engine, owner, attempt).pruner.delete_late_children()

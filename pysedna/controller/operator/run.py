@@ -40,7 +40,7 @@ class Shared:
 
     :param warned: the ignored fields that the log has named
     :param left: by the uid of an owner, the children that the log has named as left
-    :param refused: by the uid of an object, why the log has said that its status cannot be written
+    :param refused: by the uid of an object, the logged reason why its status cannot be written
     """
 
     spec: ReconcilerSpec
@@ -208,7 +208,7 @@ class Run:
             return Report(name, None if sets_ready else combined, left)
 
         if left is not None:
-            self._warn_of_left(left)
+            self._warn_of_remaining_children(left)
         client = self._attempt.client_for(_STATUS_SECONDS)
         self._shared.statuses.write(draft, change or self._change(), report, client)
         if change is None:
@@ -220,7 +220,7 @@ class Run:
             self._draft.current = self._children.owner.obj
         return self._draft
 
-    def _warn_of_left(self, left: Sequence[ChildId]) -> None:
+    def _warn_of_remaining_children(self, left: Sequence[ChildId]) -> None:
         obj = self._draft.obj
         if (
             self._shared.left.pop(obj.uid, ()) != left

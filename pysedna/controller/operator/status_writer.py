@@ -87,7 +87,7 @@ class StatusWriter:
         self._replaced: dict[ObjectKey, list[str]] = {}  # the versions that our writes replace, until their events
         self._unsaved: dict[str, Change] = {}  # by uid, after the server has failed
 
-    def is_cause_to_reconcile(self, event: Event) -> bool:
+    def should_reconcile(self, event: Event) -> bool:
         """A predicate that drops the changes of a status that would start an endless loop.
 
         Those are our own write, whose message may have a time in it, and another reconciler's answer to our verdict.
@@ -129,20 +129,20 @@ class StatusWriter:
         """Store `change` and `report`. If the schema refuses the report, the change is stored without it."""
         resource = client.resource(draft.obj.api_version, draft.obj.kind)
         try:
-            self._write_what_fits(resource, draft, change, report)
+            self._write_accepted_fields(resource, draft, change, report)
         except RequestError as error:
             if is_temporary(error) and change.old != change.new:
                 self._unsaved[draft.obj.uid] = change
             raise
         self._unsaved.pop(draft.obj.uid, None)
 
-    def _write_what_fits(self, resource: Resource, draft: Draft, change: Change, report: Reporter | None) -> None:
+    def _write_accepted_fields(self, resource: Resource, draft: Draft, change: Change, report: Reporter | None) -> None:
         fields = self.fields
         try:
             self._write(resource, draft, change, report, fields)
         except InvalidError as error:
             if missing := _required_but_empty(error, draft.before, change.new):
-                self._write_what_fits(resource, draft, Change(change.old, change.new | missing), report)
+                self._write_accepted_fields(resource, draft, Change(change.old, change.new | missing), report)
             elif not fields:
                 raise
             elif not (

@@ -402,9 +402,9 @@ class Controller:
         with self._lock:
             self._failures += 1
             self._last_error = message
-            gist = re.sub(r"\d+", "", message)  # without times, versions and counts
-            if not (repeated := self._logged.get(key) == gist):
-                self._logged[key] = gist
+            fingerprint = re.sub(r"\d+", "", message)  # without times, versions and counts
+            if not (repeated := self._logged.get(key) == fingerprint):
+                self._logged[key] = fingerprint
         if repeated:
             attempt.log.debug("reconcile failed again: %s", message)
             return

@@ -24,7 +24,7 @@ class Runtime:
     """A runnable that keeps the lifespans open while it runs. Thread-safe.
 
     :param manager: the argument of the lifespans
-    :param on_early_end: told why a lifespan has ended while it was open, as a task group may. The others stay open
+    :param on_early_end: called with the cause if a lifespan ends early, as a task group may. The others stay open
     """
 
     name = "lifespan"

@@ -52,8 +52,8 @@ class Caller:
         except (CallError, TimeoutError, OSError, aiohttp.ClientError) as error:
             raise CallError(f'failed to call webhook: Post "{url}{query}": {_reason(error)}') from error
         if not 200 <= status <= 206:  # as in Kubernetes
-            said = text.decode(errors="replace").strip()
-            unknown = f'an error on the server ("{said}") has prevented the request from succeeding'
+            body_text = text.decode(errors="replace").strip()
+            unknown = f'an error on the server ("{body_text}") has prevented the request from succeeding'
             raise CallError(f"failed to call webhook: {_MESSAGES.get(status, unknown)}")
         return text
 

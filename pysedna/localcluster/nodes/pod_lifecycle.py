@@ -47,7 +47,7 @@ def sync_pod(
     deleting = metadata.get("deletionTimestamp") is not None
     if deleting:
         timestamps = {"stop": now, **timestamps}
-        until = _grace_over(pod, now, options, timestamps)
+        until = _grace_deadline(pod, now, options, timestamps)
         if until <= now:
             return SyncResult(
                 final_status(status, spec, now, options.stop_exit_code), None, is_removable(metadata), timestamps
@@ -67,7 +67,7 @@ def sync_pod(
     return SyncResult(status, min(times, default=None), False, timestamps)
 
 
-def _grace_over(pod: Mapping[str, Any], now: float, options: NodeOptions, timestamps: Timestamps) -> float:
+def _grace_deadline(pod: Mapping[str, Any], now: float, options: NodeOptions, timestamps: Timestamps) -> float:
     grace = pod["metadata"].get("deletionGracePeriodSeconds")
     seconds = options.stop_seconds if grace is None else min(options.stop_seconds, float(grace))
     return timestamps.get("stop", now) + seconds

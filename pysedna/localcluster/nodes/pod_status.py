@@ -160,7 +160,7 @@ def _conditions(status: Json, spec: Mapping[str, Any], now: float) -> Json:
     ]
     for type, holds, reason, message in facts:
         conditions = set_condition(conditions, type, holds, reason=reason, message=message, now=stamp)
-    return {**status, "conditions": [_tidy(condition) for condition in conditions]}
+    return {**status, "conditions": [_without_empty_fields(condition) for condition in conditions]}
 
 
 def _uninitialized(status: Json, spec: Mapping[str, Any]) -> list[str]:
@@ -182,5 +182,5 @@ def _all(missing: list[str], reason: str, what: str) -> tuple[bool, str, str]:
     return (False, reason, f"{what}: [{' '.join(missing)}]") if missing else (True, "", "")
 
 
-def _tidy(condition: Json) -> Json:
+def _without_empty_fields(condition: Json) -> Json:
     return {name: value for name, value in condition.items() if value != ""}

@@ -20,7 +20,7 @@ _MAX_CONNECTIONS = 256  # per port of a Service. As with kube-proxy, timeouts ar
 
 
 class Services:
-    """What a pod is told about Services when it starts."""
+    """The information about Services that a pod gets when it starts."""
 
     def __init__(self, services: Lister) -> None:
         self._services = services

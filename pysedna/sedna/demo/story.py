@@ -251,8 +251,8 @@ def children_are_collected(story: Story) -> str:
         for obj in story.recorder.query(partial(History.live, kind=kind)):
             story.note(f"deleting {kind} {obj.name}")
             story.resource(kind).delete(obj.key, propagation="Background")
-    patience = max(story.timeout, COLLECTION_SECONDS)
-    story.recorder.wait_for("all children to be deleted", lambda seen: not _children(seen), patience)
+    timeout = max(story.timeout, COLLECTION_SECONDS)
+    story.recorder.wait_for("all children to be deleted", lambda seen: not _children(seen), timeout)
     if (left := _inputs(story)) != inputs:
         raise StepFailed(f"expected the models and datasets to remain: {inputs}, found {left}")
     job = _edge_key(story, "federatedlearningjob", JOB)

@@ -35,10 +35,10 @@ class EdgeSink(Protocol):
         :raises InsecureConnection: if an object has credentials that the connections may not carry.
         """
 
-    def told_since(self, node: str, key: Key) -> float | None:
-        """Return when a node was told the claimed content of an object, by `time.monotonic()`. Thread-safe.
+    def delivered_since(self, node: str, key: Key) -> float | None:
+        """Return when a node received the claimed content of an object, by `time.monotonic()`. Thread-safe.
 
-        None if the node has no connection, or has yet to be told.
+        None if the node has no connection, or has not received it yet.
 
         :param node: the name of the Node.
         :param key: the object, which need not be the owner of the claim.
@@ -58,13 +58,13 @@ class NullSink(EdgeSink):
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
         pass
 
-    def told_since(self, node: str, key: Key) -> float | None:
+    def delivered_since(self, node: str, key: Key) -> float | None:
         return None
 
 
 @dataclass(frozen=True, slots=True)
 class NodeStatus:
-    """`outstanding`: the number of objects that the node has yet to be told about."""
+    """`outstanding`: the number of objects that have yet to be sent to the node."""
 
     connected: bool
     outstanding: int
@@ -84,7 +84,7 @@ class Claims(EdgeSink):
         self._nodes: dict[str, EdgeNode] = {}
         self._claims: dict[tuple[str, Key], dict[Key, EdgeObject]] = {}  # for each object on a node: by owner
         self._claimed: dict[Key, set[tuple[str, Key]]] = {}
-        self._heard: set[Key] | None = set()  # the owners that have claimed; None when that no longer matters
+        self._claimants: set[Key] | None = set()  # the owners that have claimed; None when that no longer matters
         self._awaited: set[Key] = set()
         self._leftovers: dict[Key, set[str]] = {}
 
@@ -108,7 +108,7 @@ class Claims(EdgeSink):
         :param owners: jobs and Datasets. An empty claim counts too.
         """
         with self._lock:
-            return self._heard is None or self._heard.issuperset(owners)
+            return self._claimants is None or self._claimants.issuperset(owners)
 
     def restore(self, ledger: Mapping[str, Record], existing: Iterable[Key]) -> None:
         """Take over from an earlier manager, before the first node connects.
@@ -118,16 +118,16 @@ class Claims(EdgeSink):
             claimed. A Model, which belongs to no single job, stays until all have.
         """
         with self._lock:
-            present, heard = set(existing), self._heard or set()
-            self._awaited = {key for key in present - heard if key.kind != "model"}
-            self._heard = None
+            present, claimants = set(existing), self._claimants or set()
+            self._awaited = {key for key in present - claimants if key.kind != "model"}
+            self._claimants = None
             for name, record in ledger.items():
                 if record:
                     self._node(name).restore(record)
                 for key in record:
                     self._leftovers.setdefault(key, set()).add(name)
             decided = self._leftovers.keys() - (present if self._awaited else set())
-            self._release(decided | (heard & self._leftovers.keys()))
+            self._release(decided | (claimants & self._leftovers.keys()))
 
     def next(self, node: str, now: float) -> Send | Save | Wait:
         """Return what to do for a node now. See `EdgeNode.next`.
@@ -220,10 +220,10 @@ class Claims(EdgeSink):
             state.on_report(key)
             return state.wants(key) and state.memory(key) >= needs
 
-    def told_since(self, node: str, key: Key) -> float | None:
+    def delivered_since(self, node: str, key: Key) -> float | None:
         with self._lock:
             state = self._nodes.get(node)
-            return None if state is None else state.told_since(key)
+            return None if state is None else state.delivered_since(key)
 
     def withheld(self, owner: Key) -> str | None:
         with self._lock:
@@ -268,8 +268,8 @@ class Claims(EdgeSink):
 
     def _note(self, owner: Key) -> set[str]:
         """Note that an owner has claimed, and return the nodes from which leftovers can now be deleted."""
-        if self._heard is not None:
-            self._heard.add(owner)
+        if self._claimants is not None:
+            self._claimants.add(owner)
             return set()
         if not self._leftovers:
             return set()

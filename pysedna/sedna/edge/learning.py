@@ -105,9 +105,9 @@ def edge_learning_job(
     epoch = [] if decides else [str(base.get("round", 0))]
     rehearsal = None
     if decides and current == (EVAL, WAITING):
-        patient = {**spec, "trainSpec": {**spec["trainSpec"], "trigger": _NEVER}}
+        never_triggered = {**spec, "trainSpec": {**spec["trainSpec"], "trigger": _NEVER}}
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
-        rehearsal = content([starting_point, waiting], patient, base.get("samples", 0))
+        rehearsal = content([starting_point, waiting], never_triggered, base.get("samples", 0))
     is_new = current == (TRAIN, WAITING) and not base.get("round") and not base.get("start")
     # Sedna's manager names the directory for hot updates at all times.
     is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")

@@ -26,7 +26,7 @@ class EdgeMetrics(Collector):
             "pysedna_edge_connected", "1 if the local controller of the node is connected, else 0", labels=["node"]
         )
         outstanding = GaugeMetricFamily(
-            "pysedna_edge_outstanding_objects", "Objects that the node has yet to be told about", labels=["node"]
+            "pysedna_edge_outstanding_objects", "Objects that have yet to be sent to the node", labels=["node"]
         )
         for name, status in self._nodes().items():
             connected.add_metric([name], float(status.connected))

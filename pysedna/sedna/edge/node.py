@@ -1,4 +1,4 @@
-"""`EdgeNode`: what a node should have, what its local controller was told, and what to send next. Pure.
+"""`EdgeNode`: what a node should have, what was sent to its local controller, and what to send next. Pure.
 
 The protocol has no acknowledgements, but a local controller answers a WebSocket ping only after it has read the frames
 before it. So frames are sent one at a time, each followed by a ping. To have read a frame is not to have handled it: a
@@ -13,8 +13,8 @@ local controller handles frames concurrently, and crashes if there are many at o
 
 A new connection may lead to a local controller that has restarted and knows nothing, so everything is sent again.
 
-Before an object is sent for the first time, the ledger must say so (`Save`). Otherwise nobody would delete the object
-from the node if the job was deleted while another manager took over. An object waits if its namespace has no
+Before an object is sent for the first time, the ledger must say so (`Save`). Otherwise the object would be left behind
+on the node if the job was deleted while another manager took over. An object waits if its namespace has no
 room in the ledger (see `Shares`). Namespaces take turns, so one that has many changes does not delay the others.
 
 New credentials are sent only after the node's identity was checked again, because they may replace stolen ones.
@@ -65,9 +65,9 @@ class Wait:
 
 @dataclass(frozen=True, slots=True)
 class _Delivery:
-    """What the local controller was told about an object.
+    """What was sent to the local controller about an object.
 
-    `content` is None if it was told nothing on this connection. `since` is the time at which it had read the content,
+    `content` is None if nothing was sent on this connection. `since` is the time at which it had read the content,
     `repeat` the time at which to repeat it. `keys` are those of the first insert, None if that may have been sent on
     an earlier connection.
     """
@@ -87,7 +87,7 @@ _RANKS = {"dataset": 0, "model": 1}
 
 @dataclass(frozen=True, slots=True)
 class _Task:
-    """A frame that is due at a time. `repeats`: the local controller was told the same before.
+    """A frame that is due at a time. `repeats`: the same frame was sent before.
 
     `removes`: the frame deletes an object, or prepares that.
     """
@@ -122,7 +122,7 @@ class EdgeNode:
     def __init__(self) -> None:
         self.connected = False
         self._wanted: dict[Key, EdgeObject] = {}
-        self._told: dict[Key, _Delivery] = {}
+        self._deliveries: dict[Key, _Delivery] = {}
         self._open: set[Key] = set()  # keys that may need a frame, now or later
         self._undecided: set[Key] = set()
         self._in_flight: _Task | None = None
@@ -142,7 +142,7 @@ class EdgeNode:
         Objects that nothing claims stay on the node until `release` is called for them.
         """
         self._saved = dict(record)
-        self._told = {key: _Delivery(identity) for key, identity in record.items()}
+        self._deliveries = {key: _Delivery(identity) for key, identity in record.items()}
         self._undecided = record.keys() - self._wanted.keys()
         self._shares = Shares(record)
         for key in self._wanted:
@@ -163,7 +163,7 @@ class EdgeNode:
         if obj is None:
             self._wanted.pop(key, None)
             self._companions.pop(key, None)
-            if key not in self._told:
+            if key not in self._deliveries:
                 self._close(key)
                 return
         else:
@@ -192,30 +192,38 @@ class EdgeNode:
         """Return whether the node should have this object, and so may report on it.
 
         This includes what an earlier manager sent until it is decided: a node reports as soon as it is connected again.
-        Until the node is told of a new identity, its reports are about the old one.
+        Until the node receives a new identity, its reports are about the old one.
         """
-        wanted, told = self._wanted.get(key), self._told.get(key)
+        wanted, delivery = self._wanted.get(key), self._deliveries.get(key)
         if wanted is None:
             return key in self._undecided
-        return not self._shares.is_waiting(key) if told is None else told.identity == wanted.identity
+        return not self._shares.is_waiting(key) if delivery is None else delivery.identity == wanted.identity
 
     def memory(self, key: Key) -> Memory:
         """Return how much the local controller is known to remember of an object."""
-        told = self._told.get(key)
-        return Memory.UNKNOWN if told is None or told.deleted else told.memory
+        delivery = self._deliveries.get(key)
+        return Memory.UNKNOWN if delivery is None or delivery.deleted else delivery.memory
 
-    def told_since(self, key: Key) -> float | None:
+    def delivered_since(self, key: Key) -> float | None:
         """Return since when the local controller has known what it should about an object; None if it may not."""
-        wanted, told = self._wanted.get(key), self._told.get(key)
-        if not self.connected or wanted is None or told is None or told.deleted or told.content != wanted.content:
+        wanted, delivery = self._wanted.get(key), self._deliveries.get(key)
+        if (
+            not self.connected
+            or wanted is None
+            or delivery is None
+            or delivery.deleted
+            or delivery.content != wanted.content
+        ):
             return None
-        return told.since
+        return delivery.since
 
     def connect(self, now: float) -> None:
         """A connection has begun. The local controller may have forgotten everything, or just been sent an object."""
         self.connected, self._in_flight, self._quiet_until = True, None, now + GAP
-        self._told = {key: _Delivery(told.identity, not_before=now + SETTLE) for key, told in self._told.items()}
-        self._open = self._wanted.keys() | self._told.keys()
+        self._deliveries = {
+            key: _Delivery(delivery.identity, not_before=now + SETTLE) for key, delivery in self._deliveries.items()
+        }
+        self._open = self._wanted.keys() | self._deliveries.keys()
         if self._failure is not None:
             self._failure = replace(self._failure, retry=now)
 
@@ -246,7 +254,7 @@ class EdgeNode:
             return Wait(None if soonest == math.inf else soonest - now)
         task = min(ready, key=lambda task: (task.repeats, self._served.get(task.send.key.namespace, 0.0), task.order))
         if task.send.operation == "insert" and not task.repeats:
-            self._told[task.send.key] = self._after_insert(task.send)
+            self._deliveries[task.send.key] = self._after_insert(task.send)
         self._in_flight, self._served[task.send.key.namespace] = task, now
         return task.send
 
@@ -259,12 +267,12 @@ class EdgeNode:
         key, wanted = task.send.key, self._wanted.get(task.send.key)
         inserted = task.send.operation == "insert"
         rehearses = inserted and wanted is not None and task.send.content == wanted.rehearsal
-        told = self._told[key]
-        self._told[key] = replace(
-            told,
+        delivery = self._deliveries[key]
+        self._deliveries[key] = replace(
+            delivery,
             deleted=not inserted,
             not_before=now + (REHEARSE if rehearses else SETTLE),
-            since=told.since if task.repeats else now,
+            since=delivery.since if task.repeats else now,
             repeat=None if task.repeats else now + REPEAT,
         )
         self._open.add(key)
@@ -273,9 +281,9 @@ class EdgeNode:
 
     def on_report(self, key: Key) -> None:
         """The local controller reported on an object, so it has handled the last frame about it."""
-        told = self._told.get(key)
-        if told is not None and not told.deleted:
-            self._told[key] = replace(told, repeat=None)
+        delivery = self._deliveries.get(key)
+        if delivery is not None and not delivery.deleted:
+            self._deliveries[key] = replace(delivery, repeat=None)
 
     def on_saved(self, record: Record) -> None:
         """The ledger has this record."""
@@ -288,11 +296,11 @@ class EdgeNode:
     @property
     def is_empty(self) -> bool:
         """Whether this state can be dropped: the node is away, and neither has nor should have anything."""
-        return not (self.connected or self._wanted or self._told or self._saved or self._saving)
+        return not (self.connected or self._wanted or self._deliveries or self._saved or self._saving)
 
     @property
     def outstanding(self) -> int:
-        """The number of objects that the node has yet to be told about."""
+        """The number of objects that have yet to be sent to the node."""
         changes = (key for key in self._open if not self._shares.is_waiting(key) and self._change(key) is not None)
         return self._shares.waiting + sum(1 for _ in changes)
 
@@ -329,63 +337,63 @@ class EdgeNode:
             self._open.discard(key)
             return None
         if (wanted := self._wanted.get(key)) is not None and wanted.may_exist:
-            self._told.setdefault(key, _Delivery(wanted.identity))
-        told, change = self._told.get(key), self._change(key)
+            self._deliveries.setdefault(key, _Delivery(wanted.identity))
+        delivery, change = self._deliveries.get(key), self._change(key)
         if change is not None:
             if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:
                 return _Task(math.inf, change)
             # A parting is no removal for a local controller that may have restarted: it needs the job's Models first.
-            parts = told is not None and told.content is not None and self._is_outdated(key)
+            parts = delivery is not None and delivery.content is not None and self._is_outdated(key)
             removes = change.operation == "delete" or parts
-            return _Task(told.not_before if told else 0.0, change, removes=removes)
-        if told is not None and told.repeat is not None:
-            again = Send("delete", key) if told.deleted else Send("insert", key, told.content or b"{}")
-            return _Task(told.repeat, again, repeats=True, removes=told.deleted)
-        if told is not None and told.deleted:
-            if now < told.not_before:  # to be remembered until then, in case the object comes back
-                return _Task(told.not_before, Send("delete", key), repeats=True, removes=True)
-            del self._told[key]
+            return _Task(delivery.not_before if delivery else 0.0, change, removes=removes)
+        if delivery is not None and delivery.repeat is not None:
+            again = Send("delete", key) if delivery.deleted else Send("insert", key, delivery.content or b"{}")
+            return _Task(delivery.repeat, again, repeats=True, removes=delivery.deleted)
+        if delivery is not None and delivery.deleted:
+            if now < delivery.not_before:  # to be remembered until then, in case the object comes back
+                return _Task(delivery.not_before, Send("delete", key), repeats=True, removes=True)
+            del self._deliveries[key]
         self._close(key)
         return None
 
     def _close(self, key: Key) -> None:
         """Note that an object needs no frame. If it is gone, others may take its place in the ledger."""
         self._open.discard(key)
-        if key not in self._wanted and key not in self._told:
+        if key not in self._wanted and key not in self._deliveries:
             self._open.update(self._shares.release(key))
 
     def _change(self, key: Key) -> Send | None:
         """Return the frame that brings the local controller closer to what it should have."""
-        wanted, told = self._wanted.get(key), self._told.get(key)
+        wanted, delivery = self._wanted.get(key), self._deliveries.get(key)
         if wanted is None:
-            return None if told is None or told.deleted or key in self._undecided else Send("delete", key)
-        if told is None or told.deleted:
+            return None if delivery is None or delivery.deleted or key in self._undecided else Send("delete", key)
+        if delivery is None or delivery.deleted:
             return Send("insert", key, wanted.rehearsal or wanted.content)
         if self._is_outdated(key):
-            if wanted.parting is None or wanted.parting == told.content:
+            if wanted.parting is None or wanted.parting == delivery.content:
                 return Send("delete", key)
             return Send("insert", key, wanted.parting)
-        return None if told.content == wanted.content else Send("insert", key, wanted.content)
+        return None if delivery.content == wanted.content else Send("insert", key, wanted.content)
 
     def _is_outdated(self, key: Key) -> bool:
         """Whether the object on the node must be deleted before the wanted one is sent."""
-        wanted, told = self._wanted.get(key), self._told.get(key)
-        if wanted is None or told is None or told.deleted:
+        wanted, delivery = self._wanted.get(key), self._deliveries.get(key)
+        if wanted is None or delivery is None or delivery.deleted:
             return False
-        memory = told.memory if told.keys in (None, wanted.keys) else Memory.UNKNOWN
-        return told.identity != wanted.identity or memory < wanted.needs
+        memory = delivery.memory if delivery.keys in (None, wanted.keys) else Memory.UNKNOWN
+        return delivery.identity != wanted.identity or memory < wanted.needs
 
     def _lose_samples(self, dataset: Key) -> None:
         """The jobs of a deleted Dataset do not notice when it comes back."""
         for key, wanted in self._wanted.items():
-            if wanted.dataset == dataset and key in self._told:
-                self._told[key] = replace(self._told[key], memory=Memory.UNKNOWN)
+            if wanted.dataset == dataset and key in self._deliveries:
+                self._deliveries[key] = replace(self._deliveries[key], memory=Memory.UNKNOWN)
                 self._open.add(key)
 
     def _after_insert(self, send: Send) -> _Delivery:
-        wanted, told = self._wanted[send.key], self._told.get(send.key)
-        if told is not None and not told.deleted:
-            return replace(told, content=send.content, since=None)
+        wanted, delivery = self._wanted[send.key], self._deliveries.get(send.key)
+        if delivery is not None and not delivery.deleted:
+            return replace(delivery, content=send.content, since=None)
         return _Delivery(wanted.identity, send.content, wanted.needs, keys=wanted.keys)
 
     def _save(self, record: Record) -> Save:
@@ -395,5 +403,5 @@ class EdgeNode:
         return Save(record)
 
     def _record(self, inserts: Iterable[Send] = ()) -> Record:
-        record = {key: told.identity for key, told in self._told.items()}
+        record = {key: delivery.identity for key, delivery in self._deliveries.items()}
         return record | {send.key: self._after_insert(send).identity for send in inserts}

@@ -12,7 +12,7 @@ from pysedna.sedna.api.lifelong_learning import KnowledgeBase, KnownClasses, Kno
 from pysedna.sedna.edge.errors import BadReport
 from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.model_metrics import is_number, status_metrics
-from pysedna.sedna.edge.screening import RelatedObjects, has_turn, screen
+from pysedna.sedna.edge.screening import RelatedObjects, may_end_state, screen
 from pysedna.sedna.edge.stages import FAILED, put, put_report, state
 
 Status: TypeAlias = Mapping[str, Any]
@@ -36,7 +36,7 @@ def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects
     fields = status_change(kind, status, report.content, now)
     if fields is None or REPORTED[kind] is not _stage:
         return fields
-    if not has_turn(report.node, obj, related):
+    if not may_end_state(report.node, obj, related):
         return None
     try:
         fields = _stage(status, screen(report.content, obj, lambda name: related.spec("Model", name).get("url")), now)
@@ -111,7 +111,7 @@ def _models(content: Mapping[str, Any]) -> list[Any]:
 
 
 def _of_workers(content: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return what the workers told the local controller."""
+    """Return what the workers reported to the local controller."""
     output = content.get("output")
     info = output.get("ownerInfo") if isinstance(output, dict) else None
     return info if isinstance(info, dict) else {}

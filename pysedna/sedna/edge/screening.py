@@ -53,7 +53,7 @@ class RelatedObjects(Protocol):
         """Return the nodes of the pods with these labels."""
 
 
-def has_turn(node: str | None, job: Mapping[str, Any], related: RelatedObjects) -> bool:
+def may_end_state(node: str | None, job: Mapping[str, Any], related: RelatedObjects) -> bool:
     """Return whether a node may end the current state of a job.
 
     The node of the Dataset starts a stage, and the node of the stage's worker reports the result.

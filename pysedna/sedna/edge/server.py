@@ -48,7 +48,7 @@ CHECK_GAP = 1.0  # the least seconds between them, however often credentials cha
 RETRY = (1.0, 30.0)  # seconds between attempts to write to the ledger: the first and the longest pause
 
 SaveRecord = Callable[[str, Record], None]
-PATIENCE = 5.0  # seconds without any answer after which a connection counts as dead
+RESPONSE_TIMEOUT = 5.0  # seconds without any answer after which a connection counts as dead
 KEEPALIVE = 10.0  # seconds between pings while there is nothing to send
 SLOWEST = 10_000  # bytes per second that a line must manage
 FULL = 0.1  # seconds until a report is offered again that was not accepted
@@ -324,7 +324,7 @@ class Connection:
             if isinstance(step, Send):
                 text = encode(step.operation, step.key, step.content)
                 transfer = len(text) / SLOWEST
-                async with asyncio.timeout(PATIENCE + transfer):
+                async with asyncio.timeout(RESPONSE_TIMEOUT + transfer):
                     await self._socket.send_str(text)
                 await self._ping(transfer)
                 self._claims.acknowledge(self.node, time.monotonic())
@@ -351,13 +351,13 @@ class Connection:
         self._pings += 1
         payload = str(self._pings).encode()
         pong = self._pongs[payload] = asyncio.get_running_loop().create_future()
-        patience = PATIENCE + transfer
+        max_wait = RESPONSE_TIMEOUT + transfer
         try:
-            async with asyncio.timeout(patience):
+            async with asyncio.timeout(max_wait):
                 await self._socket.ping(payload)
             while not pong.done():
                 before = self._read_frames
-                await asyncio.wait({pong}, timeout=patience)
+                await asyncio.wait({pong}, timeout=max_wait)
                 if not pong.done() and not self._congested and self._read_frames == before:
                     raise TimeoutError
             if pong.cancelled():

@@ -37,8 +37,8 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
             return Readiness(True, "Usable", message, _UNCOUNTED)
         if obstacle := sink.withheld(Key.of(dataset)):
             return Readiness(False, NOT_SENT, obstacle, requeue_after=COUNT_SECONDS)
-        told = sink.told_since(spec["nodeName"], Key.of(dataset))
-        return _readiness(dataset, stored, 0.0 if told is None else manager.clock.now() - told)
+        delivered = sink.delivered_since(spec["nodeName"], Key.of(dataset))
+        return _readiness(dataset, stored, 0.0 if delivered is None else manager.clock.now() - delivered)
 
     return add_reference_controller(
         manager, DATASET, lambda name: Input("spec.url", dataset=name), check, options=options

@@ -76,7 +76,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
             },
             inputs=[*inputs, Input("TRAIN_DATASET_URL", dataset=worker.dataset.name)],
             index=index,
-            at_edge=True,  # the local controller of its node is told about the job
+            at_edge=True,  # the local controller of its node receives the job
             host_network=True,
             must_succeed=TRAIN in must_succeed,
         )

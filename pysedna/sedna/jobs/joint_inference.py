@@ -52,7 +52,7 @@ def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Wo
                 "LC_SERVER": options.local_controller_server,
             },
             inputs=[Input("MODEL_URL", model=edge.model.name, download=True)],
-            at_edge=True,  # the local controller of its node is told about the job
+            at_edge=True,  # the local controller of its node receives the job
             # What else replaces the worker when it changes, besides its template and its inputs:
             shape={"hardExampleMining": {"name": mining.name, "parameters": parameters}},
             autoscaling=edge.hpa,

@@ -13,9 +13,9 @@ from pysedna.sedna.status.refusals import shared_causes
 from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, Worker
 
 FAILED_FOR = 24 * 3600.0  # a job that failed longer ago is history, not news
-PATIENCE = 60.0  # seconds for which warnings about a new pod are normal
+WARNING_GRACE = 60.0  # seconds for which warnings about a new pod are normal
 
-LOOK = "Look at the job's events to find out more."
+SEE_EVENTS = "Look at the job's events to find out more."
 _ADVICE = {
     "NameTaken": "Use another name for the job, or wait if an old worker is being deleted.",
     "OldWorkersRunning": "Wait, or delete the old pods if their node does not come back.",
@@ -62,7 +62,7 @@ def _failures(job: Job) -> Iterator[Finding]:
     """A round that fails again and again looks healthy during each attempt."""
     if job.round is not None and job.round.failures > 1 and (last := job.round.failure) is not None:
         title = f"The current round of {job.name} has failed {job.round.failures} times"
-        yield job_finding(job, title, last.message, f"The manager keeps trying. {LOOK}", since=last.since)
+        yield job_finding(job, title, last.message, f"The manager keeps trying. {SEE_EVENTS}", since=last.since)
 
 
 def _end_findings(job: Job, now: float) -> Iterator[Finding]:
@@ -87,7 +87,7 @@ def _condition(job: Job, condition: Condition) -> Iterator[Finding]:
         yield from shared
         return
     title = f"{job.name} cannot start" if job.state == "starting" else f"{job.name} runs, but not as its spec says"
-    advice = "Correct the job's spec." if condition.reason in _SPEC else _ADVICE.get(condition.reason, LOOK)
+    advice = "Correct the job's spec." if condition.reason in _SPEC else _ADVICE.get(condition.reason, SEE_EVENTS)
     yield job_finding(job, title, condition.message, advice, since=condition.since)
 
 
@@ -101,9 +101,9 @@ def _worker(job: Job, worker: Worker, nodes: Mapping[str, Node], now: float) -> 
         yield _missing_node(worker, job)
     elif worker.state == "trouble":
         yield from _trouble(job, worker)
-    elif worker.reason not in ("", TERMINATING) and now - unix_time(worker.since, now) > PATIENCE:
+    elif worker.reason not in ("", TERMINATING) and now - unix_time(worker.since, now) > WARNING_GRACE:
         title = f"{worker_name(worker)} of {job.name} does not start"
-        yield from shared_causes(worker.message, job, worker.since) or [worker_finding(job, worker, title, LOOK)]
+        yield from shared_causes(worker.message, job, worker.since) or [worker_finding(job, worker, title, SEE_EVENTS)]
 
 
 def _trouble(job: Job, worker: Worker) -> Iterator[Finding]:
@@ -116,7 +116,7 @@ def _trouble(job: Job, worker: Worker) -> Iterator[Finding]:
     if shared := shared_causes(worker.message, job, worker.since):
         yield from shared
         return
-    verb, advice = _TROUBLE.get(worker.reason, ("does not run", LOOK))
+    verb, advice = _TROUBLE.get(worker.reason, ("does not run", SEE_EVENTS))
     if "OOMKilled" in worker.message:
         advice = "The container ran out of memory. Raise its memory limit, or make the batches smaller."
     yield worker_finding(job, worker, f"{worker_name(worker)} of {job.name} {verb}", advice)

@@ -39,10 +39,10 @@ from pysedna.sedna.status.web import StatusPage
 _log = logging.getLogger(__name__)
 IDLE = 60.0
 BRIEF = 3.0  # seconds; shorter failures are normal when the API server ends its watches
-ASK_AGAIN = 30.0  # seconds between two requests for the warnings about pods
+WARNINGS_INTERVAL = 30.0  # seconds between two requests for the warnings about pods
 EDITS = 10  # jobs per snapshot that are read to find out when they were edited
 _DOWN = ("refused", "connection", "tls", "unavailable")  # kinds of failures if the API server does not work
-_ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # and those that somebody has to correct
+_ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # kinds of failures that an admin must fix
 
 Links = Callable[[], Mapping[str, NodeStatus]]
 FIRST = 1.0  # seconds that the first reader waits for the nodes
@@ -151,7 +151,7 @@ class ManagerView:
 
     def _jobs(self, pairs: Pairs, now: float, *, may_ask: bool) -> tuple[Job, ...]:
         jobs = self._rows.update(pairs, self._warnings, now)
-        if may_ask and now - self._asked > ASK_AGAIN and (self._warnings or is_stuck(jobs, now)):
+        if may_ask and now - self._asked > WARNINGS_INTERVAL and (self._warnings or is_stuck(jobs, now)):
             self._warnings, self._asked = read_warnings(self._manager.client, self._namespaces), now
             jobs = self._rows.update(pairs, self._warnings, now)
         return jobs

@@ -1,6 +1,6 @@
 """Turns API objects into the parts of a `Snapshot`. Pure.
 
-Whoever reaches the status page can read it. So it contains no pod templates, and of messages neither credentials in
+The status page needs no login. So it contains no pod templates, and of messages neither credentials in
 URLs nor more than `LIMIT` characters.
 """
 
@@ -317,8 +317,8 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
         message = failure_message(pod)
     elif phase is PodState.WAITING:
         waits = (bad.get("state") or {}).get("waiting") or {}
-        told = waits.get("reason") or "", waits.get("message") or _progress(pod)
-        reason, message = warnings.get(pod.uid, told)
+        from_status = waits.get("reason") or "", waits.get("message") or _progress(pod)
+        reason, message = warnings.get(pod.uid, from_status)
         bad = bad or _running_init_container(pod)
     elif phase is PodState.STOPPING:
         reason = TERMINATING

@@ -15,8 +15,8 @@ from informers.objects.timestamps import rfc3339, unix_time
 from pysedna.sedna.edge import stages
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.edge_controller import HOT_UPDATE_SECONDS
-from pysedna.sedna.jobs.learning.trigger import first_chance, is_met, training_samples
-from pysedna.sedna.status.causes import LOOK, job_finding, worker_finding, worker_name
+from pysedna.sedna.jobs.learning.trigger import earliest_start, is_met, training_samples
+from pysedna.sedna.status.causes import SEE_EVENTS, job_finding, worker_finding, worker_name
 from pysedna.sedna.status.snapshot import ENDED, Dataset, Finding, Job, Node, Round, Snapshot, StoppingPod, Training
 
 # The time limits, in seconds.
@@ -132,7 +132,7 @@ def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
     if job.state == "starting":
         detail = next((condition.message for condition in reversed(job.conditions) if condition.message), "")
         title = f"{job.name} has not started yet"
-        yield Wait(job_finding(job, title, detail, LOOK, since=max(job.since, stopped)), SLOW, True)
+        yield Wait(job_finding(job, title, detail, SEE_EVENTS, since=max(job.since, stopped)), SLOW, True)
         return
     busy = [worker for worker in job.workers if worker.state not in ENDED]
     ended = [worker for worker in job.workers if all(worker.type != other.type for other in busy)]
@@ -214,7 +214,7 @@ def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wa
         advice = _local_log(dataset.node)
         if not is_met(condition, most - loss):
             advice += " It rounds down each batch of new samples, so it may count fewer."
-        due = rfc3339(first_chance(timer, unix_time(since, 0.0)))
+        due = rfc3339(earliest_start(timer, unix_time(since, 0.0)))
         yield wait(message, advice, due, STEP if is_certain else SLOW)
     elif not training.share or (least > condition.threshold and not is_met(condition, math.inf)):
         advice = "Correct trainSpec.trigger or dataset.trainProb in the job's spec."

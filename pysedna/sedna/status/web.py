@@ -1,6 +1,6 @@
 """Serves the status page: the page itself and the state that it shows.
 
-It needs no login, so other web sites must not be able to read it through the browser of somebody who can. Hence the
+It needs no login, so other web sites must not be able to read it through the browser of a user who can. Hence the
 check of the Host header: a foreign name that leads to this address is an attack (DNS rebinding). The page gets text
 from the cluster; its Content-Security-Policy allows only its own script and style, and no text to become markup.
 """

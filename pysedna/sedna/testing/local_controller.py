@@ -185,7 +185,7 @@ class LocalController:
                 await self._socket.close()
 
     def _notify(self, connection: ClientWebSocketResponse | None = None, *, refused: int | None = None) -> None:
-        """Something has happened: tell those who wait."""
+        """Wake the threads that wait for a change."""
         with self._changed:
             self._socket, self.refused = connection, refused
             self._changed.notify_all()

@@ -42,7 +42,7 @@ class LocalControllerState:
         self.revoked_keys = self._learning.revoked_keys
         """The values of ACCESS_KEY_ID that the store refuses. A job that was set up with one takes no step."""
         self._last = float("-inf")
-        self._last_about: dict[Key, float] = {}
+        self._last_frame_at: dict[Key, float] = {}
         self._deleted: dict[Key, float] = {}
 
     def handle(self, frame: str, now: float) -> Report | None:
@@ -52,9 +52,9 @@ class LocalControllerState:
         key = Key(header["resourceKind"], header["namespace"], header["resourceName"])
         if now - self._last < BURST:
             raise LocalControllerCrashed(f"{key}: sent {now - self._last:.3f} s after another frame")
-        if now - self._last_about.get(key, float("-inf")) < SETTLE:
+        if now - self._last_frame_at.get(key, float("-inf")) < SETTLE:
             raise LocalControllerCrashed(f"{key}: sent twice within {SETTLE} s")
-        self._last = self._last_about[key] = now
+        self._last = self._last_frame_at[key] = now
         if header["operation"] == "insert":
             self._insert(key, json.loads(base64.b64decode(message["content"])))
         elif header["operation"] == "delete":
@@ -86,7 +86,7 @@ class LocalControllerState:
         self._deleted.clear()
         self._counted.clear()
         self._learning.restart()
-        self._last_about.clear()
+        self._last_frame_at.clear()
         self._last = float("-inf")
 
     def _count(self, key: Key) -> Report | None:

@@ -14,8 +14,8 @@ class RecordingSink(EdgeSink):
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._claims: dict[Key, dict[str, list[EdgeObject]]] = {}
-        self.told: dict[tuple[str, Key], float] = {}
-        """What `told_since` returns for each node and object. A test fills it."""
+        self.delivered: dict[tuple[str, Key], float] = {}
+        """What `delivered_since` returns for each node and object. A test fills it."""
 
     @property
     def claims(self) -> dict[Key, dict[str, list[EdgeObject]]]:
@@ -30,5 +30,5 @@ class RecordingSink(EdgeSink):
             if claim:
                 self._claims[owner] = claim
 
-    def told_since(self, node: str, key: Key) -> float | None:
-        return self.told.get((node, key))
+    def delivered_since(self, node: str, key: Key) -> float | None:
+        return self.delivered.get((node, key))

@@ -33,7 +33,7 @@ def main(parent: int, directory: str, command: list[str]) -> int:
     process = _start(command)
     os.write(1, b"%d\n" % process.pid)
     os.close(1)
-    orphaned = _attend(process, ended_read, lost)
+    orphaned = _forward_signals(process, ended_read, lost)
     if orphaned:
         process.kill()
     status = process.wait()
@@ -70,7 +70,7 @@ def _start(command: list[str]) -> subprocess.Popen[bytes]:
     return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, preexec_fn=die_with_supervisor)
 
 
-def _attend(process: subprocess.Popen[bytes], ended: int, lost: int) -> bool:
+def _forward_signals(process: subprocess.Popen[bytes], ended: int, lost: int) -> bool:
     """Forward signals until the command exits (returns False) or the parent does (returns True)."""
     poll = select.poll()
     for descriptor in (0, ended, lost):

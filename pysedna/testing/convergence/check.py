@@ -98,7 +98,7 @@ def assert_converges(
         from pysedna.testing.convergence.simulation import idle_manager, with_watched_kinds
     steps = scenario if isinstance(scenario, list | tuple) else None
     _validate(steps, others, services, ignore, skip, quiet, budget)
-    definitions = [*_definitions_beside(setup), *kinds]
+    definitions = [*_definitions_in_module(setup), *kinds]
     shared = with_watched_kinds(
         Scenario(
             setup,
@@ -140,7 +140,7 @@ def assert_converges(
     return search.coverage
 
 
-def _definitions_beside(setup: object) -> list[Mapping[str, Any]]:
+def _definitions_in_module(setup: object) -> list[Mapping[str, Any]]:
     """Return the definitions that `pysedna run` would install."""
     names = getattr(setup, "__globals__", {})
     found = [names.get("CRD"), *(names["CRDS"] if isinstance(names.get("CRDS"), list | tuple) else ())]

@@ -30,7 +30,7 @@ _TRAP = (
     "Kubernetes (https://github.com/kubernetes/kubernetes/issues/67250): by default, an outdated pod is replaced only "
     "when it is ready. Set podManagementPolicy to Parallel, or let the controller delete the pod."
 )
-_TRAP_ADVICE = 'If somebody is to delete the pod by hand, pass skip=["rollback"].'
+_TRAP_ADVICE = 'If users are expected to delete the pod by hand, pass skip=["rollback"].'
 
 
 class Story(NamedTuple):
@@ -119,14 +119,14 @@ class Explorer:
             value, edited, created = choice
             if name not in coverage.fields:
                 coverage.fields.append(name)
-            yield self._there_and_back(base, field, value, edited, is_good=not created.chapters[1].errors)
+            yield self._edit_and_revert(base, field, value, edited, is_good=not created.chapters[1].errors)
             reaches_pods |= _pods(created) != _pods(self._run_of(base))
         if reaches_pods and not search.skips("rollback"):
             values = [value for way in edits.changes(field, [BROKEN]) for value in way]
             for value in [value for value in values if BROKEN in edits.texts_in(value)][:1]:
                 broken = edits.put(base, self._schema, field.path, value)
                 if self._create_directly(broken) is not None:
-                    yield self._there_and_back(base, field, value, broken, is_good=False)
+                    yield self._edit_and_revert(base, field, value, broken, is_good=False)
         is_group = isinstance(field.value, dict) and ("properties" in field.schema or not field.schema)
         if not is_group and name not in coverage.fields and name not in coverage.fields_left_out:
             coverage.fields_left_out.append(name)
@@ -146,15 +146,15 @@ class Explorer:
             _, edited, run = refused
             error = run.chapters[1].errors[0]
             is_made_up = edits.texts_in(edited) - edits.texts_in(base) - edits.texts_in(field.schema.get("enum", []))
-            is_told = (
+            is_reported = (
                 isinstance(error, TemporaryError | TerminalError) or states.title(edited) in run.chapters[1].unready
             )
-            if not is_made_up and not is_told and not isinstance(error, NotFoundError):
+            if not is_made_up and not is_reported and not isinstance(error, NotFoundError):
                 self._search.accept(self._search.play(replace(run.scenario, tolerated=())))
             self._note_refusal(field.name, describe_exception(error))
         return refused
 
-    def _there_and_back(self, base: Json, field: edits.Field, value: Any, edited: Json, *, is_good: bool) -> Story:
+    def _edit_and_revert(self, base: Json, field: edits.Field, value: Any, edited: Json, *, is_good: bool) -> Story:
         self._counts[field.name] += 1
         title = f"remove {field.name}" if value is edits.ABSENT else f"set {field.name} to {_show(value)}"
         steps = [self._create(base), self._update(title, edited), self._update("take that back", base)]

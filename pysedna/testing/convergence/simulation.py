@@ -77,7 +77,7 @@ def play(
         return _Simulation(scenario, faults, SimulatedClock(traveller.shift), shifted).play()
 
 
-class _Overtaken(Exception):
+class _StepInterrupted(Exception):
     """The next step comes before the cluster is at rest."""
 
 
@@ -108,7 +108,7 @@ class _Simulation:
         try:
             with outside.intercepted(self._scenario.services, self._call):
                 self._finish_step()
-                while self._step < len(self._scenario.steps) and not self._has_seen_enough():
+                while self._step < len(self._scenario.steps) and not self._may_stop_early():
                     self._step += 1
                     self._play_step()
                 for record in self._primaries() if then_delete else ():
@@ -123,12 +123,12 @@ class _Simulation:
         self._run.cost += sum(len(chapter.versions) for chapter in self._run.chapters)
         return self._run
 
-    def _has_seen_enough(self) -> bool:
+    def _may_stop_early(self) -> bool:
         run, chapter = self._run, self._run.chapters[-1]
         is_over = bool(run.faults) and all(fault.step <= self._step for fault in run.faults) and not self._late
         return chapter.is_restored or (is_over and chapter.state is not None and bool(self._scenario.name))
 
-    def _tell(self, line: str) -> None:
+    def _trace_line(self, line: str) -> None:
         lines = self._run.chapters[-1].lines
         if self._heading:
             lines.append(self._heading)
@@ -141,7 +141,7 @@ class _Simulation:
         happens = fault in self._run.faults and fault not in self._run.possible
         self._run.possible.setdefault(fault, place or (self._place if isinstance(target, int) else fault.target))
         if happens:
-            self._tell(f"FAULT: {fault.describe()}")
+            self._trace_line(f"FAULT: {fault.describe()}")
         return happens
 
     # Steps
@@ -169,10 +169,10 @@ class _Simulation:
         chapter.lines += chapter.inputs
         chapter.trace.update(chapter.inputs)
         if not extended:
-            with suppress(_Overtaken):
+            with suppress(_StepInterrupted):
                 self._finish_step()
         elif self._down:
-            self._go_on_alone()
+            self._run_without_overlap()
         else:
             self._work(_LAG_SECONDS)
         # A step that responds to the controller cannot overtake it. One that it refuses keeps the earlier children.
@@ -206,7 +206,7 @@ class _Simulation:
             self._disturb_objects()
         while self._late and self._late[0][0] <= self._step:
             _, controller, request = self._late.pop(0)
-            self._tell(f"the old leader's write arrives: {_describe(request)}")
+            self._trace_line(f"the old leader's write arrives: {_describe(request)}")
             with suppress(ApiError):
                 self._send(request, controller)
             self._settle()
@@ -221,7 +221,7 @@ class _Simulation:
 
     def _disturb_objects(self) -> None:
         world = self._world
-        for record in () if world.reactions else self._primaries():  # nobody would repeat the reactions
+        for record in () if world.reactions else self._primaries():  # the reactions would not run again
             held = "deletionTimestamp" in record.metadata or record.manifest["metadata"].get("finalizers")
             if (
                 record.repeatable
@@ -239,7 +239,7 @@ class _Simulation:
                     resource.delete(record.key)
                     self._settle()
                 if survey.is_updated(record) and (patch := record.edit()) and self._inject("edit-child", title):
-                    self._tell(f"patch {title} with {patch}")
+                    self._trace_line(f"patch {title} with {patch}")
                     resource.patch(record.key, patch, field_manager="kubectl-edit")
                     self._settle()
         if self._step and self._primaries() and not world.reactions and self._inject("restore"):
@@ -252,14 +252,14 @@ class _Simulation:
 
     def _collect_garbage(self) -> None:
         for record in self._world.collect_garbage():
-            self._tell(f"the cluster cleans up {states.title(record.obj)}")
+            self._trace_line(f"the cluster cleans up {states.title(record.obj)}")
 
     def _move(self) -> bool:
         """Let the cluster and the other controllers take one step. Return whether anything has changed."""
         world, chapter, version = self._world, self._run.chapters[-1], self._store.version
         moves = world.next_moves()
         if moves and self._may_overlap and self._inject("overlap", self._moves + 1, extended=True, place=self._place):
-            raise _Overtaken
+            raise _StepInterrupted
         known = len(chapter.versions)
         for move in moves:
             world.make(move)
@@ -272,14 +272,14 @@ class _Simulation:
             return False
         self._moves += 1
         self._place = f"the cluster changes {', '.join(dict.fromkeys(map(states.title, chapter.versions[known:])))}"
-        self._tell(self._place)
+        self._trace_line(self._place)
         chapter.trace.update(f"{verb} {states.title(obj)}" for verb, obj, _ in moves if verb in ("create", "delete"))
         if self._moves > _MOVES:
             raise Violation(f"nothing comes to rest: {self._place} again and again")
         self._clock.advance(_MOVE_SECONDS)
         return True
 
-    def _go_on_alone(self) -> None:
+    def _run_without_overlap(self) -> None:
         self._may_overlap = False
         self._collect_garbage()
         while self._move():
@@ -320,15 +320,15 @@ class _Simulation:
     def _restart(self, *, waits: bool = True) -> None:
         self._process.close()
         if waits:
-            self._go_on_alone()
-        self._tell("the controller starts afresh")
+            self._run_without_overlap()
+        self._trace_line("the controller starts afresh")
         self._clock.advance(1.0)
         self._process, self._down = self._start(), False
 
     def _settle(self) -> None:
         self._work(self._scenario.quiet)
         while lag := self._process.connection.lag:
-            self._tell(f"the cache of {', '.join(lag)} catches up")
+            self._trace_line(f"the cache of {', '.join(lag)} catches up")
             lag.clear()
             self._work(self._scenario.quiet)
 
@@ -365,7 +365,7 @@ class _Simulation:
         with suppress(Crash):
             error = self._process.reconcile(controller, key)
             if error is not None and repr(error) != repr(before):
-                self._tell(f"raises {describe_exception(error)}  ({(line := user_line(controller, error))})")
+                self._trace_line(f"raises {describe_exception(error)}  ({(line := user_line(controller, error))})")
                 if isinstance(error, AttributeError | LookupError | NameError | TypeError):
                     self._run.slips.setdefault(line, describe_exception(error))
         self._controller, self._heading = None, ""
@@ -392,7 +392,7 @@ class _Simulation:
         self._writes += 1
         self._place = f"{write}  ({user_line(controller)})"
         self._run.chapters[-1].trace.add(self._place)
-        self._tell(f"write {self._writes}: {self._place}")
+        self._trace_line(f"write {self._writes}: {self._place}")
         return self._writes
 
     @contextmanager
@@ -455,7 +455,7 @@ class _Simulation:
         try:
             response = self._world.server.call(request, None)
         except ApiError as error:
-            self._tell(f"  the server answers with {type(error).__name__}")
+            self._trace_line(f"  the server answers with {type(error).__name__}")
             self._invalid = [error] if isinstance(error, InvalidError) else []
             raise
         finally:

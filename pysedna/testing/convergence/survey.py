@@ -37,7 +37,7 @@ def complete(chapter: Chapter, world: World, ignore: Sequence[str]) -> None:
             if (state := readiness(obj)).ready:
                 chapter.ready.add(title)
             elif obj.get("status", {}).get("observedGeneration", 0) >= 0 and state.state == "InProgress":
-                chapter.unready[title] = state.message  # -1 is the default for a status that nobody has written
+                chapter.unready[title] = state.message  # -1 is the default for a status that was never written
     chapter.stale = set(world.stale_pods())
     chapter.blocking = {states.title(pod): workloads.is_unschedulable(pod) for pod in workloads.blocking_pods(objects)}
 

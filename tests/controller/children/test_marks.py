@@ -76,7 +76,7 @@ def test_an_owner_moves_only_with_a_child_of_its_own_namespace(
     ],
 )
 def test_a_conflict_names_the_other_owner(child: Object, explanation: str) -> None:
-    assert explanation in marks.why_foreign(child, Owner(APP, "shop"))
+    assert explanation in marks.explain_foreign_child(child, Owner(APP, "shop"))
 
 
 def test_only_marks_are_removed_from_metadata() -> None:

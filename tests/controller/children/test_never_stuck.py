@@ -7,7 +7,7 @@ import pytest
 
 from informers import ApiError, ForbiddenError
 from pysedna.controller import TemporaryError
-from pysedna.controller.children.plan import is_only_a_twin
+from pysedna.controller.children.plan import may_be_name_or_quota_clash
 from pysedna.testing import Cluster
 from tests.controller.children.apps import (
     DAEMON_SET,
@@ -220,7 +220,7 @@ def test_a_service_is_replaced_only_if_its_node_port_is_free_or_its_own(control_
 @pytest.mark.parametrize(("requested", "fits"), [("1500m", True), ("3", False)])
 def test_a_child_is_not_replaced_by_one_that_exceeds_the_whole_quota(requested: str, fits: bool) -> None:
     amounts = f"requested: cpu={requested},pods=1, used: cpu=1,pods=1, limited: cpu=2,pods=1"
-    assert is_only_a_twin(ForbiddenError(f'pods "a" is forbidden: exceeded quota: team, {amounts}')) is fits
+    assert may_be_name_or_quota_clash(ForbiddenError(f'pods "a" is forbidden: exceeded quota: team, {amounts}')) is fits
 
 
 def finish(app: App, outcome: str) -> None:

@@ -42,7 +42,7 @@ FILTERED = {
 
 
 @pytest.mark.parametrize(("type_", "old", "new", "held", "expected"), FILTERED.values(), ids=FILTERED)
-def test_the_filter_depends_on_the_state_last_delivered_to_the_handler(type_, old, new, held, expected):
+def test_the_filter_depends_on_the_last_delivered_state(type_, old, new, held, expected):
     def parse(text):
         return None if text is None else pod("a", text[0], "u", app="x" if text[1] == "+" else "y")
 

@@ -28,7 +28,7 @@ ELSEWHERE = {
     "external-dns#1458: a broken stream has no time-out":
         "../transport/test_watch.test_a_server_that_outlives_its_time_is_taken_for_dead",
     "kubernetes#140890, #139716, #135895, #129408, openyurt#2745: a server that never ends the streamed list hangs all":
-        "../transport/test_streamed_lists.test_watch_list_support_is_remembered_for_the_next_reader",
+        "../transport/test_streamed_lists.test_watch_list_support_is_remembered_across_readers",
     "kubernetes-client/python#868, #819, #2223, #728, #700: a watch that fails loses events, or hangs":
         f"{REFLECTOR}.test_after_any_failure_the_sink_equals_the_source",
     "kopf#585, #787, #996, #1145, #957, #1276: operators are told nothing after some hours":
@@ -60,7 +60,7 @@ ELSEWHERE = {
     "controller-runtime#1464, #403, #343, #1622, kuberay#715: the cache does not have what was just written":
         f"{LIFE}.test_wait_for_reads_your_writes",
     "kubernetes#137314, client-go#1326, #121474, #89880: a slow handler takes all memory":
-        f"{INFORMER}.test_a_slow_handler_has_a_bounded_buffer_and_blocks_no_other_handler",
+        f"{INFORMER}.test_a_slow_handler_is_bounded_and_blocks_no_other",
     "kubernetes#136509, #137282: adding a handler and stopping wait for each other":
         f"{LIFE}.test_handlers_may_come_and_go_while_events_flow",
     "kubernetes#93641: a handler that failed once is never called again":
@@ -95,7 +95,7 @@ ELSEWHERE = {
     "python: stop() waits for a list in flight": "test_informer_http.test_stop_ends_a_request_that_gets_no_answer",
     "python: a stop may be lost between two watches":
         f"{REFLECTOR}.test_a_stop_while_the_watch_is_opened_closes_it",
-    "python: one slow handler holds the watch up": f"{INFORMER}.test_a_slow_handler_has_a_bounded_buffer_and_blocks_no_other_handler",
+    "python: one slow handler holds the watch up": f"{INFORMER}.test_a_slow_handler_is_bounded_and_blocks_no_other",
     "python: after a lost version the world is added again":
         f"{CORE}.test_synthetic_added_events_do_not_move_the_version",
     "python: who changes an object changes the cache": "../objects/test_object.test_nothing_in_it_can_be_changed",

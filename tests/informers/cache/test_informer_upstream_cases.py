@@ -33,7 +33,7 @@ ELSEWHERE = {
     "TestFIFOCache": f"{INDEXER}.test_replace_swaps_the_whole_content",
     "TestCacheWithTransformer": f"{FIFO}.test_the_transform_runs_once_on_entry_and_not_on_tombstones_or_sync",
     "TestIndex": f"{INDEXER}.test_an_object_moves_between_index_values",
-    "TestKeyError": f"{INDEXER}.test_what_is_no_object_is_refused",
+    "TestKeyError": f"{INDEXER}.test_the_indexer_refuses_a_value_that_is_not_an_object",
     "TestCacheTransactionShouldIndexErrors": f"{INDEXER}.test_a_failing_index_function_leaves_everything_as_it_was",
     "TestThreadSafeStoreDeleteRemovesEmptySetsFromIndex":
         f"{INDEXER}.test_the_last_key_of_a_value_takes_the_value_with_it",
@@ -52,7 +52,7 @@ ELSEWHERE = {
     "TestSingleFileTracker, TestAsyncTracker": f"{INFORMER}.test_has_synced_has_two_levels",
     "TestResourceEventHandlerFuncs": f"{HANDLERS}.test_functions_that_are_not_given_are_skipped",
     "TestResourceEventHandlerDetailedFuncs": f"{HANDLERS}.test_each_event_calls_its_function_and_on_event",
-    "TestFilteringResourceEventHandler": f"{HANDLERS}.test_the_filter_depends_on_the_state_last_delivered_to_the_handler",
+    "TestFilteringResourceEventHandler": f"{HANDLERS}.test_the_filter_depends_on_the_last_delivered_state",
     "TestNameForHandler": f"{HANDLERS}.test_a_handler_is_named_after_its_functions",
     # delta_fifo_test.go, the_real_fifo_test.go, fifo_test.go
     "TestDeltaFIFO_basic": f"{FIFO}.test_basic_every_key_pops_once_and_in_order_with_concurrent_adds",
@@ -126,7 +126,7 @@ ELSEWHERE = {
     "TestReflectorReplacesStoreOnUnsafeDelete":
         f"{PROTOCOL}.test_another_error_in_the_stream_relists_after_a_wait",
     "TestReflectorRespectStoreTransformer": f"{INFORMER}.test_cache_and_handlers_see_transformed_objects",
-    "TestIsUnsupportedTableObject": "../rest/test_decoder.test_a_body_that_is_not_a_list_is_refused_and_quoted_in_the_error",
+    "TestIsUnsupportedTableObject": "../rest/test_decoder.test_a_body_that_is_not_a_list_is_refused_and_quoted",
     # reflector_watchlist_test.go, reflector_data_consistency_detector_test.go, consistency_detector_test.go
     "TestNewReflectorWithDisablementWatchList": f"{REFLECTOR}.test_a_server_without_watch_list_is_listed",
     "TestInitialEventsEndBookmarkTicker":
@@ -143,7 +143,7 @@ ELSEWHERE = {
     "TestWatchList/429 is retried": f"{PROTOCOL}.test_a_streamed_list_is_tried_again_after_a_passing_failure",
     "TestWatchList/stream stopped before sync": f"{PROTOCOL}.test_a_streamed_list_cut_three_times_is_not_tried_again",
     "TestWatchList/stream stopped after sync": f"{REFLECTOR}.test_a_dropped_watch_goes_on_from_the_last_version",
-    "TestWatchList/the annotation must be true": f"{STREAMED}.test_watch_list_support_is_remembered_for_the_next_reader",
+    "TestWatchList/the annotation must be true": f"{STREAMED}.test_watch_list_support_is_remembered_across_readers",
     "TestReflectorDataConsistencyDetector": (
 "../testing/test_history_checker.test_a_cache_is_compared_with_a_fresh_list"
 ),

@@ -258,7 +258,7 @@ def test_a_filter_turns_entering_into_add_and_leaving_into_delete_with_the_old_o
     ]  # fmt: skip
 
 
-def test_a_slow_handler_has_a_bounded_buffer_and_blocks_no_other_handler(source, informers, recorder):
+def test_a_slow_handler_is_bounded_and_blocks_no_other(source, informers, recorder):
     busy, go_on = threading.Event(), threading.Event()
     slow: list[Event] = []
 

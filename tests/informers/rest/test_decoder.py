@@ -52,7 +52,7 @@ def test_an_empty_list_comes_in_several_spellings(body):
 @pytest.mark.parametrize(
     "body", [b"", b"not json", b"[]", b'{"items":[{]}', b'{"kind":"Status"}', b'{"items":{}}', b'{"items":[]}', b"\xff"]
 )
-def test_a_body_that_is_not_a_list_is_refused_and_quoted_in_the_error(body):
+def test_a_body_that_is_not_a_list_is_refused_and_quoted(body):
     with pytest.raises(MalformedResponseError):
         decoder.page(body)
 

@@ -21,7 +21,7 @@ UNTRUSTED = TlsError("the certificate is not accepted")
 @pytest.fixture(autouse=True)
 def patient(monkeypatch):
     """Requests wait for a configuration that is due, however busy the machine."""
-    monkeypatch.setattr("informers.transport.credentials._PATIENCE", 30.0)
+    monkeypatch.setattr("informers.transport.credentials._RELOAD_WAIT", 30.0)
 
 
 class Tokens:
@@ -83,7 +83,7 @@ def test_an_expired_configuration_is_loaded_before_the_request():
 
 
 def test_a_request_does_not_wait_for_a_slow_plugin_while_the_old_credential_may_be_good(monkeypatch):
-    monkeypatch.setattr("informers.transport.credentials._PATIENCE", 0.01)
+    monkeypatch.setattr("informers.transport.credentials._RELOAD_WAIT", 0.01)
     finish = threading.Event()
 
     class Slow(Tokens):

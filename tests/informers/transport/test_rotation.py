@@ -45,7 +45,7 @@ def named(seen: list[str]):
 def at_once(monkeypatch):
     """What is rotated is read again before every request, instead of once a minute."""
     monkeypatch.setattr("informers.transport.config._RELOAD_SECONDS", 0.0)
-    monkeypatch.setattr("informers.transport.credentials._PATIENCE", 30.0)
+    monkeypatch.setattr("informers.transport.credentials._RELOAD_WAIT", 30.0)
 
 
 def test_a_token_file_is_read_again(serve_tls, kubeconfig, tmp_path, at_once):

@@ -51,7 +51,7 @@ def informers_of():
 
 
 @pytest.mark.parametrize("streams", [refuse, say_nothing, end_bookmark_without_its_mark])
-def test_watch_list_support_is_remembered_for_the_next_reader(serve, connect, informers_of, streams):
+def test_watch_list_support_is_remembered_across_readers(serve, connect, informers_of, streams):
     def handle(connection, request):
         if "sendInitialEvents" in request.path:
             streams(connection)

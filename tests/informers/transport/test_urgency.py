@@ -49,7 +49,7 @@ def test_idle_connections_are_not_used_after_they_were_dropped(serve, connect):
 
 
 def test_an_urgent_request_does_not_wait_for_a_credential_plugin(monkeypatch):
-    monkeypatch.setattr("informers.transport.credentials._PATIENCE", 2 * TIMEOUT)
+    monkeypatch.setattr("informers.transport.credentials._RELOAD_WAIT", 2 * TIMEOUT)
     finish = threading.Event()
 
     class Slow(Tokens):

@@ -211,7 +211,7 @@ def paused(until: int, **options: bool) -> Simulation:
 
 def test_a_short_pause_changes_nothing() -> None:
     simulation = paused(until=20)
-    assert (simulation.believers(), counts(simulation)) == (["c1"], (0, 0, 0))
+    assert (simulation.believed_leaders(), counts(simulation)) == (["c1"], (0, 0, 0))
 
 
 @pytest.mark.parametrize(
@@ -242,7 +242,7 @@ def test_optimistic_locking_lets_one_candidate_win() -> None:
 def test_without_optimistic_locking_all_candidates_win() -> None:
     simulation = Simulation(SimConfig(), "c1", "c2", "c3", cas=False, snapshot_reads=True)
     simulation.tick()
-    assert simulation.believers() == ["c1", "c2", "c3"]
+    assert simulation.believed_leaders() == ["c1", "c2", "c3"]
     simulation.tick(20)
     assert moves(simulation)[3:] == [("c1", 2, "stops"), ("c2", 2, "stops")]
     assert (simulation.overlap, simulation.double_acts) == (2, 4)
@@ -256,12 +256,12 @@ def test_a_bad_store_does_not_lead_to_two_leaders(store: dict[str, int]) -> None
     for name in ("c1", "c2"):
         simulation.set_store(name, **store)  # type: ignore[arg-type]
     simulation.tick(40)
-    assert simulation.believers() == ["c1"]
+    assert simulation.believed_leaders() == ["c1"]
     simulation.partition("c1")
     simulation.tick(60)
     simulation.set_store("c2")  # a standby that never sees the latest version cannot replace it
     simulation.tick(20)
-    assert simulation.believers() == ["c2"]
+    assert simulation.believed_leaders() == ["c2"]
     assert simulation.overlap == 0
 
 

@@ -103,15 +103,15 @@ def test_the_last_frame_is_repeated_unless_the_node_reports_on_the_object() -> N
 def test_delivered_since_is_the_time_when_the_current_content_was_first_sent() -> None:
     player, key = Player(), named("job/j").key
     player.claim("job/j", named("job/j", "1"))
-    assert player.claims.told_since(NODE, key) is None
+    assert player.claims.delivered_since(NODE, key) is None
     player.until(40.0)
-    assert player.claims.told_since(NODE, key) == pytest.approx(0.0, abs=1.0), "repeating it changes nothing"
+    assert player.claims.delivered_since(NODE, key) == pytest.approx(0.0, abs=1.0), "repeating it changes nothing"
     player.claim("job/j", named("job/j", "2"))
-    assert player.claims.told_since(NODE, key) is None
+    assert player.claims.delivered_since(NODE, key) is None
     player.until(50.0)
-    assert player.claims.told_since(NODE, key) == pytest.approx(40.0, abs=1.0)
+    assert player.claims.delivered_since(NODE, key) == pytest.approx(40.0, abs=1.0)
     player.claims.disconnect(NODE)
-    assert player.claims.told_since(NODE, key) is None
+    assert player.claims.delivered_since(NODE, key) is None
 
 
 def test_an_object_with_another_identity_replaces_the_old_one_after_a_second() -> None:

@@ -137,7 +137,7 @@ def test_a_wait_for_a_node_ends_when_the_node_is_stopped(start_edge: StartEdge) 
 def test_a_second_client_of_the_same_name_is_refused_while_the_first_answers(
     start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", TIMEOUT)
+    monkeypatch.setattr("pysedna.sedna.edge.server.RESPONSE_TIMEOUT", TIMEOUT)
     edge = start_edge()
     with edge.node("edge-0") as first, edge.node("edge-0") as second:
         assert (first.connected, second.refused) == (True, 409)
@@ -189,7 +189,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
         await ping(connection, transfer)
 
     monkeypatch.setattr(Connection, "_ping", ping_behind_the_reports)
-    monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", FULL)
+    monkeypatch.setattr("pysedna.sedna.edge.server.RESPONSE_TIMEOUT", FULL)
     edge.claims.claim(JOB, {"edge-0": [edge_object(job())], "edge-1": [edge_object(job())]})
     edge.full.set()
     node = edge.node("edge-0")
@@ -200,7 +200,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
         node.wait_for_objects(JOB)
         edge.wait_for_refusals(5)  # several times the patience
         assert "edge-0 does not answer" not in caplog.text
-        monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", TIMEOUT)
+        monkeypatch.setattr("pysedna.sedna.edge.server.RESPONSE_TIMEOUT", TIMEOUT)
         edge.full.clear()
         assert [report.content["round"] for report in edge.reports(100)] == list(range(100))
 
@@ -208,7 +208,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
 def test_a_second_client_replaces_the_first_if_that_no_longer_answers(
     start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pysedna.sedna.edge.server.PATIENCE", 0.2)
+    monkeypatch.setattr("pysedna.sedna.edge.server.RESPONSE_TIMEOUT", 0.2)
     edge = start_edge()
 
     def connect_again() -> None:

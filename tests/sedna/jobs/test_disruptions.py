@@ -58,7 +58,7 @@ def test_the_status_is_the_same_in_both_states_of_a_crash_loop(running: Any) -> 
 
 
 @pytest.mark.parametrize(
-    ("policy", "name", "code", "is_trouble"),
+    ("policy", "name", "code", "has_problem"),
     [
         ("Always", "main", 0, True),
         ("Always", "init", 0, False),
@@ -67,9 +67,9 @@ def test_the_status_is_the_same_in_both_states_of_a_crash_loop(running: Any) -> 
         ("Never", "main", 1, True),
     ],
 )
-def test_an_exit_is_trouble_unless_the_container_is_done(policy: str, name: str, code: int, is_trouble: bool) -> None:
+def test_an_exit_is_trouble_unless_the_container_is_done(policy: str, name: str, code: int, has_problem: bool) -> None:
     field = "initContainerStatuses" if name == "init" else "containerStatuses"
     status = {"phase": "Running", field: [{"name": name, "state": {"terminated": {"exitCode": code}}}]}
     spec = {"restartPolicy": policy, "initContainers": [{"name": "init"}]}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": spec, "status": status}
-    assert (pod_problem(Object.from_dict(pod)) is not None) is is_trouble
+    assert (pod_problem(Object.from_dict(pod)) is not None) is has_problem

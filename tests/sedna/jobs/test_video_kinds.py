@@ -184,7 +184,7 @@ def test_models_and_datasets_say_whether_jobs_can_use_them() -> None:
 def test_a_dataset_is_ready_when_its_node_has_counted_samples_at_its_url() -> None:
     cluster, told = world.Cluster(), None
     obstacle: str | None = None
-    sink = SimpleNamespace(told_since=lambda node, key: told, withheld=lambda key: obstacle)
+    sink = SimpleNamespace(delivered_since=lambda node, key: told, withheld=lambda key: obstacle)
     manager = world.HandManager(cluster, [dataset.setup], recorder=FakeRecorder(), sink=sink)
     cluster.create(make.dataset("data"))
 

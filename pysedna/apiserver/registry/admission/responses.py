@@ -18,7 +18,7 @@ class CallError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """What a webhook said. `error` is set if it denied the request."""
+    """The response of a webhook. `error` is set if it denied the request."""
 
     error: ApiError | None = None
     patch: list[Json] = field(default_factory=list)
@@ -77,11 +77,11 @@ def _verdict(name: str, uid: str, review: _Review, *, mutating: bool) -> Verdict
 
 
 def _denial(name: str, status: _Status) -> ApiError:
-    said = f'admission webhook "{name}" denied the request'
+    denial = f'admission webhook "{name}" denied the request'
     reason = status.message or status.reason
-    said = f"{said}: {reason}" if reason else f"{said} without explanation"
+    denial = f"{denial}: {reason}" if reason else f"{denial} without explanation"
     code = max(status.code or 0, 400)
-    return ApiError.from_status({**msgspec.to_builtins(status), "message": said, "code": code}, http_status=400)
+    return ApiError.from_status({**msgspec.to_builtins(status), "message": denial, "code": code}, http_status=400)
 
 
 def internal_error(problem: object) -> InternalError:

@@ -110,7 +110,7 @@ def execute(file: str, terminal: str, *command: str) -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     adopt()
     try:
-        pid, questions = surroundings.start_beside(launch, command, terminal=terminal == "tty")
+        pid, questions = surroundings.exec_in_container(launch, command, terminal=terminal == "tty")
         addresses = Addresses(questions, launch["address"], launch["ports"])
         exited = pidfd_open(pid)
         waiting = [exited, container, *([] if questions is None else [questions])]

@@ -33,7 +33,7 @@ _RECEIVE, _SEND, _CONTINUE = 0xC0502100, 0xC0182101, 1
 _ASK, _ALLOW = 0x7FC00000, 0x7FFF0000
 
 
-def ask_first() -> int | None:
+def intercept_calls() -> int | None:
     """Let the kernel ask about the calls of this process and its children. Returns where; None if it cannot."""
     if os.uname().machine not in _SYSTEM_CALLS:
         return None

@@ -40,7 +40,7 @@ class Log:
         return bool(data)
 
     def drain(self, source: int) -> None:
-        """Copy the rest, when nobody can write any more."""
+        """Copy the rest, after the last writer has exited."""
         os.set_blocking(source, False)
         try:
             while self.copy(source):

@@ -26,7 +26,7 @@ def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> 
     `root` is an empty directory. Where the directory of a target does not exist, it is created in memory, next to
     everything that its parent contains.
     """
-    _leave_the_others()
+    _unshare_namespaces()
     _mount("none", "/", None, _RECURSIVE | _PRIVATE)
     _mount("tmpfs", root, "tmpfs", 0)
     mirrored = set[str]()
@@ -53,7 +53,7 @@ def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> 
     os.rmdir("/.old")
 
 
-def _leave_the_others() -> None:
+def _unshare_namespaces() -> None:
     uid, gid = os.getuid(), os.getgid()
     _call("unshare", _NEW_MOUNTS | _NEW_HOST_NAME | (_NEW_USER if uid else 0))
     if uid:

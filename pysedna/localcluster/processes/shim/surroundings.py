@@ -13,10 +13,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
     from typing import Any, NoReturn
 
-    from pysedna.localcluster.processes.shim.addresses import ask_first
+    from pysedna.localcluster.processes.shim.addresses import intercept_calls
     from pysedna.localcluster.processes.shim.mounts import enter_private_mounts
 else:
-    from addresses import ask_first
+    from addresses import intercept_calls
     from mounts import enter_private_mounts
 
 _PR_SET_PDEATHSIG = 1
@@ -51,7 +51,7 @@ def start(launch: dict[str, Any]) -> Started:
     return Started(pid, output, _receive(near), error.decode())
 
 
-def start_beside(launch: dict[str, Any], command: Sequence[str], *, terminal: bool) -> tuple[int, int | None]:
+def exec_in_container(launch: dict[str, Any], command: Sequence[str], *, terminal: bool) -> tuple[int, int | None]:
     """Run another command in the same surroundings, on the standard streams of this process.
 
     Returns its process ID and where the kernel asks its questions.
@@ -67,7 +67,7 @@ def start_beside(launch: dict[str, Any], command: Sequence[str], *, terminal: bo
             os.login_tty(os.dup(0))
             environment = {"TERM": "xterm", **environment}
         _enter(launch)
-        _send(far, ask_first())
+        _send(far, intercept_calls())
         far.close()
         os.execvpe(command[0], [*command], environment)
     except OSError as error:
@@ -84,7 +84,7 @@ def _run(launch: dict[str, Any], output: int, error_writer: int, channel: _socke
         nothing = os.open("/dev/null", os.O_RDONLY)
         for source, target in ((nothing, 0), (output, 1), (output, 2)):
             os.dup2(source, target)
-        _send(channel, ask_first())
+        _send(channel, intercept_calls())
         os.execvpe(launch["argv"][0], launch["argv"], launch["env"])
     except OSError as error:
         os.write(error_writer, f"cannot run {launch['argv'][0]}: {error.strerror or error}".encode())

@@ -43,7 +43,7 @@ class Worker:
     :param replicas: the number of its pods in a service; with None, it belongs to the user or an autoscaler.
     :param port: the worker listens there, and a Service leads to all workers of its type.
     :param exclusive: the worker is stopped before its replacement starts, because the two would read the same camera.
-    :param at_edge: the same, and the local controller of its node is told about the job.
+    :param at_edge: the same, and the local controller of its node receives the job.
     :param host_network: use the network of the node, whatever the template says.
     :param independent: its pod is not replaced when another worker of the job changes.
     :param must_succeed: the job is complete when all workers with this mark have succeeded.

@@ -192,15 +192,15 @@ class LearningClaims:
     ) -> Result | None:
         """Let the stage fail if the answer is overdue."""
         key, now = job.object.key, self._clock.now()
-        told = self._sink.told_since(expected.node, Key.of(job.object))
-        if told is None:
+        delivered = self._sink.delivered_since(expected.node, Key.of(job.object))
+        if delivered is None:
             return Result(requeue_after=CHECK_SECONDS)
         started = now
         if timer is not None and timer.expected == expected:
             # Raises while the API server is away: the answer may have arrived, and be waiting to be written.
             context.client.resource(self._kind.resource).get(key)
             if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
-                started = max(timer.started, told)
+                started = max(timer.started, delivered)
         left = started + expected.seconds - now
         if left > 0:
             self._timers[key] = _Timer(expected, started, now)

@@ -104,9 +104,9 @@ class LearnsInRounds(Lifecycle):
         }
         last, before = conditions[-1], job.conditions[-1] if job.conditions else {}
         detail = (last.get("reason", ""), last.get("message", ""))
-        is_trouble = problem is not None or last.get("type") == stages.FAILED
-        is_news = is_trouble and detail != (before.get("reason", ""), before.get("message", ""))
-        events += [StatusEvent("Warning", *detail)] if is_news else []
+        has_problem = problem is not None or last.get("type") == stages.FAILED
+        is_new = has_problem and detail != (before.get("reason", ""), before.get("message", ""))
+        events += [StatusEvent("Warning", *detail)] if is_new else []
         return StatusChange(fields, conditions, [*events, *_overwrite_warning(job, found)])
 
     def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:

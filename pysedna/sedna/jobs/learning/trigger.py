@@ -28,7 +28,7 @@ def is_met(condition: TriggerCondition, value: float) -> bool:
     return condition.operator in _OPERATORS[0 if abs(difference) < _EQUAL else 1 if difference > 0 else -1]
 
 
-def first_chance(timer: Timer | None, since: float) -> float:
+def earliest_start(timer: Timer | None, since: float) -> float:
     """Return the first Unix time from `since` on at which the timer allows a start for long enough to be noticed.
 
     The window includes its last minute. It is in the time zone of the local controller, which is UTC in Sedna's image.

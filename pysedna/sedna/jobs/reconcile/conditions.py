@@ -126,7 +126,7 @@ def clear(conditions: Sequence[Condition], type: str, *, now: str) -> list[Condi
 
 
 def warn(conditions: Sequence[Condition], type: str, *, reason: str, message: str, now: str) -> ConditionUpdate:
-    """Set a condition that reports a problem, with an event unless it said the same before."""
+    """Set a condition that reports a problem, with an event unless the condition is unchanged."""
     message = status_message(message)
     old = find(conditions, type) or {}
     known = (old.get("status"), old.get("reason"), old.get("message")) == ("True", reason, message)

@@ -59,7 +59,7 @@ def add_job_controller(
     :param manager: a manager that has not started yet.
     :param kind: the spec, the workers and the lifecycle of the jobs.
     :param options: the settings of the operator; None for the defaults.
-    :param sink: takes what edge nodes need to know. With None, they are not told about jobs.
+    :param sink: takes what edge nodes need to know. With None, no jobs are sent to them.
     """
     options = options if options is not None else JobOptions()
     owns = [Owns(POD, update=False, strict=False), Owns(SERVICE, prune=False)]
@@ -229,7 +229,7 @@ class JobReconciler(Generic[S]):
             refusal = Refusal("delete", job.kind, key, error, persistent=last is not None)
             if plan.model_status is not None:
                 refusal = replace(refusal, verb="update", kind=MODEL[1], key=plan.model_status[0])
-            if last is not None and _gist(last.refusal.error) == _gist(error):
+            if last is not None and _error_fingerprint(last.refusal.error) == _error_fingerprint(error):
                 refusal = replace(refusal, error=last.refusal.error)
             delay = min(2 * last.delay, _RETRY_SECONDS) if last is not None else 1.0
             self._failed[key] = _Failure(version, refusal, delay, self._clock.now() + delay)
@@ -276,6 +276,6 @@ def _write_problem(children: Children, absent: Sequence[tuple[GroupVersionKind, 
     )
 
 
-def _gist(error: Exception) -> list[str]:
+def _error_fingerprint(error: Exception) -> list[str]:
     """The words without digits: another request id or time does not make another error."""
     return [word for word in str(error).split() if not any(map(str.isdigit, word))]

@@ -311,6 +311,6 @@ def _final_status(job: Job[Any], observed: Observed, types: ConditionTypes, now:
     if not isinstance(seen, int) or job.generation <= seen:
         return StatusChange(fields, job.conditions)
     message = "the spec was changed after the job had finished, which has no effect: create a new job to run it again"
-    is_news = not is_true(job.conditions, SPEC_CHANGED)
+    is_new = not is_true(job.conditions, SPEC_CHANGED)
     conditions = set_condition(job.conditions, SPEC_CHANGED, True, now=now, reason="JobFinished", message=message)
-    return StatusChange(fields, conditions, [StatusEvent("Warning", "JobFinished", message)] if is_news else [])
+    return StatusChange(fields, conditions, [StatusEvent("Warning", "JobFinished", message)] if is_new else [])

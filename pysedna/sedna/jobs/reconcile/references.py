@@ -80,6 +80,6 @@ def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) 
     conditions = set_condition(
         before, READY, ready.status, now=now, reason=reason, message=message, observed_generation=seen.generation
     )
-    told = find(before, READY) or {}
-    is_news = ready.status is False and (told.get("reason"), told.get("message")) != (reason, message)
-    return StatusChange(ready.fields, conditions, [StatusEvent("Warning", reason, message)] if is_news else [])
+    previous = find(before, READY) or {}
+    is_new = ready.status is False and (previous.get("reason"), previous.get("message")) != (reason, message)
+    return StatusChange(ready.fields, conditions, [StatusEvent("Warning", reason, message)] if is_new else [])

@@ -32,7 +32,7 @@ const capital = (words) => words[0].toUpperCase() + words.slice(1);
 const kindName = (kind) => kind.replace(/(?<=.)(Job|Service)$/, "").replace(/(?<=.)[A-Z]/g, (letter) => " " + letter.toLowerCase());
 const managerName = (identity) => identity.replace(/_\d+_[0-9a-f]{8}$/, "");
 
-/* A word of a shell command. Characters that nobody sees, or that change the order of others, are shown as "?". */
+/* A word of a shell command. Characters that are invisible, or change the order of others, are shown as "?". */
 function quoted(word) {
   const seen = word.replace(/[\0-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g, "?");
   return /^[\w@%+=:,.\/-]+$/.test(seen) ? seen : `'${seen.replaceAll("'", "'\\''")}'`;
