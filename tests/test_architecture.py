@@ -102,7 +102,7 @@ def test_no_package_reads_private_parts_of_another_package() -> None:
     assert wrong == []
 
 
-def test_only_metrics_modules_know_prometheus() -> None:
+def test_only_metrics_modules_import_prometheus() -> None:
     users = {module for module, path in MODULES.items() for target, _ in imports(path) if "prometheus_client" in target}
     assert {module for module in users if module.rpartition(".")[2] != "metrics"} == set()
 

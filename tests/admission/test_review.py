@@ -128,7 +128,7 @@ class _UnreadableError(Exception):
 
 
 @pytest.mark.parametrize("error", [SystemExit(2), OSError("\udcff"), _UnreadableError()])
-def test_whatever_a_handler_raises_the_request_is_rejected(
+def test_any_exception_in_a_handler_rejects_the_request(
     certificate: Certificate, error: BaseException, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
@@ -167,7 +167,7 @@ def test_a_decision_with_a_value_of_the_wrong_type_rejects_the_request(
         (patch({}), {"operation": "DELETE", "object": None}, "DELETE has no object to change"),
     ],
 )
-def test_an_answer_that_makes_no_sense_rejects_the_request(
+def test_an_invalid_handler_result_rejects_the_request(
     certificate: Certificate, answer: Any, members: Json, message: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     response = ask(certificate, lambda request: answer, **members)

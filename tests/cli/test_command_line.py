@@ -74,7 +74,7 @@ def test_the_definitions_of_all_kinds_with_a_controller_are_printed_as_yaml() ->
 
 
 @pytest.mark.slow
-def test_a_closed_pipe_is_no_traceback() -> None:
+def test_a_closed_pipe_prints_no_traceback() -> None:
     result = subprocess.run(
         ["bash", "-c", f"{sys.executable} -m pysedna crds | head -n 1"], capture_output=True, text=True, check=True
     )
@@ -109,7 +109,7 @@ def test_a_full_disk_is_one_line() -> None:
         "webhook",
     ],
 )
-def test_each_command_explains_itself(command: str) -> None:
+def test_each_command_has_help(command: str) -> None:
     result = CliRunner().invoke(cli, [command, "--help"])
     assert result.exit_code == 0
     assert "usage:" in result.output.lower()
@@ -139,7 +139,7 @@ def test_the_command_line_itself_imports_nothing_heavy() -> None:
     assert result.stdout.strip() == "[]"
 
 
-def test_an_unknown_controller_is_refused_with_the_names_there_are() -> None:
+def test_an_unknown_controller_is_refused_with_the_available_names() -> None:
     result = CliRunner().invoke(cli, ["manager", "--controllers", "federatedlearningjob,nonsense"])
     assert result.exit_code == 2
     assert "nonsense" in result.output
@@ -161,7 +161,7 @@ def test_an_unknown_controller_is_refused_with_the_names_there_are() -> None:
         ("--local-controller-server", "localhost:9100"),
     ],
 )
-def test_an_option_that_cannot_be_meant_is_wrong_usage_and_named(option: str, value: str) -> None:
+def test_an_invalid_option_is_a_usage_error_that_names_it(option: str, value: str) -> None:
     result = run("manager", option, value)
     assert result.returncode == 2
     assert "Traceback" not in result.stderr
@@ -184,7 +184,7 @@ def test_the_help_names_the_address_that_workers_use_by_default() -> None:
     assert JobOptions().local_controller_server in CliRunner().invoke(cli, ["manager", "--help"]).output
 
 
-def test_a_kubeconfig_that_cannot_be_used_is_one_line(tmp_path: Path) -> None:
+def test_an_unusable_kubeconfig_gives_a_one_line_error(tmp_path: Path) -> None:
     path = tmp_path / "config"
     path.write_text("{not yaml: [")
     result = run("manager", "--kubeconfig", str(path))
@@ -266,7 +266,7 @@ def test_a_manager_uses_the_context_that_is_named(tmp_path: Path, refused: str) 
         assert any(refused.removeprefix("http://") in line for line in process.stdout)
 
 
-def test_the_debug_log_is_ours_alone(tmp_path: Path, refused: str) -> None:
+def test_debug_logging_is_enabled_only_for_our_loggers(tmp_path: Path, refused: str) -> None:
     kubeconfig = write_kubeconfig(tmp_path / "config", refused)
     with started("manager", "--kubeconfig", kubeconfig, "--http", "", "--log-level", "debug") as process:
         assert process.stdout is not None

@@ -36,7 +36,7 @@ def test_the_class_follows_the_reason_and_else_the_code(reason, code, expected):
 
 
 @pytest.mark.parametrize("body", [{}, {"code": "x", "reason": 5, "message": None, "details": [], "metadata": 3}])
-def test_any_body_makes_an_error(body):
+def test_any_response_body_can_be_converted_to_an_error(body):
     error = ApiError.from_status(body, http_status=409)
     assert isinstance(error, ConflictError)
     assert error.message
@@ -46,12 +46,12 @@ def test_a_404_without_a_reason_does_not_say_that_an_object_does_not_exist():
     assert type(ApiError.from_status({"message": "default backend - 404"}, http_status=404)) is ApiError
 
 
-def test_a_name_that_is_taken_is_no_conflict_of_versions():
+def test_already_exists_is_not_a_version_conflict():
     assert not issubclass(errors.AlreadyExistsError, ConflictError)
     assert issubclass(ExpiredError, GoneError)
 
 
-def test_status_bodies_go_both_ways():
+def test_status_bodies_round_trip():
     cause = {"reason": "FieldValueInvalid", "message": "bad", "field": "spec.x"}
     error = errors.InvalidError("it is bad", details={"name": "x", "kind": "Pod", "causes": [cause]}, retry_after=2)
     body = error.to_status()

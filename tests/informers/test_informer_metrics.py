@@ -43,7 +43,7 @@ def test_a_scrape_shows_the_informers_numbers(informers):
     assert value("informer_handler_pending", handler=handler) == 0
 
 
-def test_informers_of_one_name_are_added_up_and_dead_ones_go():
+def test_informers_of_one_name_are_summed_and_dead_ones_are_dropped():
     from informers import SharedInformer
 
     provider = PrometheusMetricsProvider()

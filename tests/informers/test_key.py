@@ -25,7 +25,7 @@ def test_a_key_is_a_plain_tuple_to_dicts_and_sorting():
     assert sorted([ObjectKey("b", "a"), ObjectKey("a", "z")])[0] == ("a", "z")
 
 
-def test_both_forms_of_a_key_are_taken():
+def test_both_forms_of_a_key_are_accepted():
     key = ObjectKey("a", "b")
     assert as_key(key) is key
     assert as_key("a/b") == key

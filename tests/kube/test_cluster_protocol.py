@@ -153,7 +153,7 @@ def test_a_subresource_that_a_definition_lacks_is_not_a_missing_object(
         parts.patch(part.key, {"status": {}}, subresource="status")
 
 
-def test_a_cache_sees_the_objects_go_when_their_definition_is_deleted(
+def test_a_cache_sees_objects_deleted_along_with_their_definition(
     cluster: Cluster, namespace: str, definition: dict[str, Any]
 ) -> None:
     cluster.install_crds([definition])

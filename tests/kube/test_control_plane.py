@@ -223,7 +223,7 @@ def test_after_a_compaction_an_old_continue_token_is_refused_with_a_new_one(plan
     assert len(maps.list(namespace="default").items) >= 3
 
 
-def test_the_controllers_go_on_after_a_restart(plane: ControlPlane) -> None:
+def test_the_controllers_resume_after_a_restart(plane: ControlPlane) -> None:
     plane.restart_api_server()
     name = f"later-{secrets.token_hex(4)}"
     plane.client.resource("v1", "Namespace").create({"metadata": {"name": name}})
@@ -261,7 +261,7 @@ def test_an_existing_cluster_is_used_and_left_without_our_users(plane: ControlPl
     assert plane.client.raw("GET", "/readyz") == b"ok"
 
 
-def test_an_existing_cluster_is_not_ours_to_disturb(existing: ControlPlane) -> None:
+def test_an_existing_cluster_cannot_be_disturbed(existing: ControlPlane) -> None:
     with existing:
         for disturb in (existing.freeze, existing.kill_api_server, existing.compact, existing.restart_api_server):
             with pytest.raises(ExternalClusterError, match="USE_EXISTING_CLUSTER"):

@@ -214,7 +214,7 @@ def throttle(plane: ControlPlane, namespace: str, user: User, webhook: str) -> N
     plane.install_webhooks([configuration], url=webhook)
 
 
-def test_two_never_lead_and_the_next_leader_is_there_in_time(
+def test_leaders_never_overlap_and_failover_is_in_time(
     control_plane: ControlPlane,
     own_namespace: str,
     refusing_webhook: str,

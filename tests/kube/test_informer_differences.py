@@ -349,7 +349,7 @@ def test_a_handler_that_is_slower_than_the_events(stage: Stage, informer: Callab
     assert len(lines(there)) == 2 + 50
 
 
-def test_a_handler_asks_for_a_resync_the_informer_for_none(
+def test_a_handler_gets_resyncs_although_the_informer_has_no_period(
     stage: Stage, informer: Callable[..., SharedInformer]
 ) -> None:
     recorder, again = ours.Recorder(), threading.Event()
@@ -362,7 +362,7 @@ def test_a_handler_asks_for_a_resync_the_informer_for_none(
     assert lines(there) == ["add a-1@101 initial", "add b-1@102 initial"]
 
 
-def test_an_informer_asked_of_a_running_factory(server: Server, stage: Stage) -> None:
+def test_an_informer_requested_from_a_running_factory_syncs(server: Server, stage: Stage) -> None:
     _, url = stage.open(TWO, "here")
     with Client.from_url(url, timeout=SECONDS) as client, SharedInformerFactory(client, namespace="ns") as factory:
         factory.start()

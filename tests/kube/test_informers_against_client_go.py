@@ -47,7 +47,9 @@ def client_go(build_program: Callable[..., Path]) -> Iterator[ClientGo]:
 @pytest.mark.kube
 @pytest.mark.timeout(900)  # the first build compiles client-go
 @pytest.mark.parametrize("first", range(0, SESSIONS, BLOCK))
-def test_both_end_equal_by_legal_histories(first: int, server: Server, client_go: ClientGo) -> None:
+def test_both_informers_reach_the_same_state_through_valid_histories(
+    first: int, server: Server, client_go: ClientGo
+) -> None:
     for outcome in play_seeds(range(first, first + BLOCK), server, client_go):
         assert not outcome.wrong, f"python -m tests.kube.informer_sessions {outcome.script.seed}\n{outcome}"
 
@@ -61,7 +63,7 @@ def test_rare_scenarios_match_client_go(script: Script, server: Server, client_g
 
 
 @pytest.mark.parametrize("seed", range(SESSIONS, SESSIONS + 20))
-def test_ours_alone(seed: int, server: Server) -> None:
+def test_our_informer_passes_the_checker_without_client_go(seed: int, server: Server) -> None:
     """A few where there is no Go."""
     script = generate(seed)
     session = Session(script)

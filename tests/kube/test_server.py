@@ -112,7 +112,7 @@ def test_a_forked_child_does_not_keep_the_server_alive(tmp_path: Path) -> None:
         os.kill(parent.forked, signal.SIGKILL)
 
 
-def test_a_killed_supervisor_takes_its_server_along(tmp_path: Path) -> None:
+def test_killing_a_supervisor_kills_its_server(tmp_path: Path) -> None:
     parent = Parent(tmp_path)
     os.kill(parent.supervisor, signal.SIGKILL)
     eventually(lambda: gone(parent.server))
@@ -180,7 +180,7 @@ def test_a_server_that_is_not_ready_in_time_is_reported_with_the_failure_of_the_
         server.wait_until(ready, timeout=0)
 
 
-def test_the_log_goes_on_over_restarts_and_the_tail_is_of_the_last(server: Server) -> None:
+def test_the_log_continues_across_restarts_and_the_tail_is_from_the_last_run(server: Server) -> None:
     for word in ("first", "second"):
         server.start(("echo", word))
         eventually(lambda: not server.running)

@@ -42,7 +42,7 @@ def test_programs_are_named_one_by_one_or_by_folder() -> None:
     ("text", "seconds"),
     [("20s", 20.0), ("1m30s", 90.0), ("1.5s", 1.5), ("250ms", 0.25), ("1h", 3600.0), (".5m", 30.0), ("", 60.0)],
 )
-def test_time_outs_are_in_the_spelling_of_go(text: str, seconds: float) -> None:
+def test_timeouts_use_gos_duration_format(text: str, seconds: float) -> None:
     settings = Settings.from_environment({"HOME": "/", "KUBEBUILDER_CONTROLPLANE_START_TIMEOUT": text})
     assert settings.start_timeout == pytest.approx(seconds)
 

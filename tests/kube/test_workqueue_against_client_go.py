@@ -273,7 +273,7 @@ class Comparison:
 @pytest.mark.kube
 @pytest.mark.slow
 @pytest.mark.timeout(900)  # the first build compiles client-go
-def test_a_thousand_histories_are_answered_as_client_go_does(
+def test_a_thousand_histories_match_client_go(
     histories: list[History], play_there: Play, play_here: Play, limiter_here: BuildLimiter
 ) -> None:
     comparison = Comparison(play_there, play_here, limiter_here)

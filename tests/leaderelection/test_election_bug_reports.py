@@ -47,10 +47,10 @@ ELSEWHERE = {
         f"{CORE}.test_release_empties_the_holder_and_keeps_the_term",
     "kubernetes#22775, #61151, bootkube#156: replicas with the same identity all lead":
         f"{CORE}.test_a_record_with_our_identity_that_we_did_not_write_counts_as_another_holder",
-    "external-provisioner#690: the identity is the host name": f"{MANAGER}.test_identities_made_up_differ",
+    "external-provisioner#690: the identity is the host name": f"{MANAGER}.test_generated_identities_differ",
     "HAMi#2154: node-1 takes itself for node-10": f"{CORE}.test_identities_are_compared_exactly",
     "controller-runtime#2873: an elector that cannot be created hangs the manager":
-        f"{MANAGER}.test_an_unsafe_configuration_is_refused_when_the_manager_is_made",
+        f"{MANAGER}.test_an_unsafe_configuration_is_refused_when_the_manager_is_created",
     "cilium#42920: stop hooks run past the deadline, so two operators act":
         f"{MANAGER}.test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act",
     "controller-runtime#2719: a candidate that shuts down starts its controllers":

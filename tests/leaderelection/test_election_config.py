@@ -93,7 +93,7 @@ def test_failover_bound() -> None:
 
 
 @pytest.mark.parametrize("drift", [-0.1, 1, 2, math.nan])
-def test_a_drift_that_makes_no_sense_is_refused(drift: float) -> None:
+def test_an_invalid_drift_is_refused(drift: float) -> None:
     with pytest.raises(ValueError, match="drift"):
         Config().margin(drift=drift)
     with pytest.raises(ValueError, match="drift"):
@@ -106,7 +106,7 @@ def test_a_drift_that_makes_no_sense_is_refused(drift: float) -> None:
     retry=st.floats(0.01, 1000),
     timeout=st.one_of(st.none(), st.floats(0.01, 1000)),
 )
-def test_whatever_is_valid_is_safe_with_perfect_clocks(
+def test_every_valid_config_is_safe_with_perfect_clocks(
     lease: int, deadline: float, retry: float, timeout: float | None
 ) -> None:
     config = Config(lease, deadline, retry, timeout)

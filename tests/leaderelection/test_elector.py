@@ -134,7 +134,7 @@ def test_stopped_while_it_acquires_the_lock_is_given_back_unused(arena: Arena, l
     assert lock.record.holder == ""
 
 
-def test_an_acquisition_of_unknown_outcome_is_given_back_too(arena: Arena, lock: MemoryLock) -> None:
+def test_an_acquisition_of_unknown_outcome_is_released_too(arena: Arena, lock: MemoryLock) -> None:
     lock.fail_next("update", after=True)
     one = arena.candidate("a")
     one.start()

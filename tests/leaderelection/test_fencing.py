@@ -73,9 +73,7 @@ def test_a_late_write_of_an_old_leader_is_rejected(cluster: Cluster, namespace: 
     assert maps.get(key)["data"]["step"] == "of the new leader"
 
 
-def test_the_first_write_of_a_new_leader_comes_on_top_of_a_late_one_of_the_old(
-    cluster: Cluster, namespace: str
-) -> None:
+def test_the_first_write_of_a_new_leader_follows_a_late_write_of_the_old_one(cluster: Cluster, namespace: str) -> None:
     maps, key = cluster.client.resource(MAP), ObjectKey(namespace, "plan")
     old, new = term(7), term(8, number=2)
     late = [step("late write of the old leader")]

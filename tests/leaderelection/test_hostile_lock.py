@@ -31,7 +31,7 @@ class LyingLock(MemoryLock):
 
 @pytest.mark.parametrize("answer", ["garbage", 5, {}, object()], ids=["str", "int", "dict", "object"])
 @pytest.mark.parametrize("verb", ["get", "update"])
-def test_an_answer_that_is_no_record_is_a_failed_attempt_and_survived(arena: Arena, verb: str, answer: Any) -> None:
+def test_a_response_that_is_not_a_record_counts_as_a_failed_attempt(arena: Arena, verb: str, answer: Any) -> None:
     lock = LyingLock(verb, answer)
     one = arena.candidate("a", lock=lock).start()
     arena.until(lambda: one.elector.failed_attempts >= 1, within=0.1)
@@ -122,7 +122,7 @@ def test_a_leader_whose_write_is_answered_with_another_holder_stops_at_once() ->
     assert me.loss == "'other' holds the lock"
 
 
-def test_a_standby_sees_a_renewal_also_under_a_version_that_stands_still() -> None:
+def test_a_standby_sees_a_renewal_even_if_the_version_does_not_change() -> None:
     me = ElectorCore("me", Config(15, 10, 2))
     me.campaign()
     for now in range(0, 60, 2):
@@ -132,7 +132,7 @@ def test_a_standby_sees_a_renewal_also_under_a_version_that_stands_still() -> No
 
 
 @pytest.mark.parametrize("version", ["9" * 5000, "abc", "", "-5", "²"])
-def test_a_version_that_is_no_version_gives_a_token_all_the_same(version: str) -> None:
+def test_an_unparsable_version_still_gives_a_token(version: str) -> None:
     assert _token(Record("me", version=Version("u", version))).resource_version == 0
 
 
@@ -171,7 +171,7 @@ def test_an_elector_that_was_ended_by_a_callback_that_exits_does_not_lead(lock: 
 
 
 @pytest.mark.parametrize("timeout", [math.nan, -1])
-def test_a_worker_timeout_that_is_no_time_is_refused(lock: MemoryLock, timeout: float) -> None:
+def test_an_invalid_worker_timeout_is_refused(lock: MemoryLock, timeout: float) -> None:
     with pytest.raises(ElectionConfigError, match="worker_timeout"):
         LeaderElector(lock, "a", on_started_leading=lambda _: None, worker_timeout=timeout)
 

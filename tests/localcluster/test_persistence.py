@@ -39,7 +39,7 @@ threading.Event().wait()
 """
 
 
-def test_everything_comes_back_as_it_was_and_versions_go_on(
+def test_a_restart_restores_all_objects_and_versions_continue(
     serve: Callable[..., Api], tmp_path: Path, widgets: Json
 ) -> None:
     state = tmp_path / "state"
@@ -184,9 +184,7 @@ def test_a_file_cut_short_is_refused(tmp_path: Path) -> None:
         ("PRAGMA user_version = 9", [], "has layout 9, but this version of pysedna needs layout 1"),
     ],
 )
-def test_content_that_cannot_be_true_is_refused(
-    tmp_path: Path, statement: str, values: list[Any], problem: str
-) -> None:
+def test_an_inconsistent_state_file_is_refused(tmp_path: Path, statement: str, values: list[Any], problem: str) -> None:
     path = sound(tmp_path / "state")
     execute(path, statement, *values)
     assert re.search(problem, refuse(path))
@@ -215,7 +213,7 @@ def test_a_second_server_on_the_file_is_refused(tmp_path: Path) -> None:
         StateFile(path)
 
 
-def test_a_write_that_cannot_be_kept_is_not_acknowledged(serve: Callable[..., Api], tmp_path: Path) -> None:
+def test_a_write_that_cannot_be_persisted_is_not_acknowledged(serve: Callable[..., Api], tmp_path: Path) -> None:
     api = serve(state=tmp_path / "state")
 
     def fail(event: object) -> None:

@@ -74,7 +74,7 @@ def test_processes_in_cgroups_inside_a_container_belong_to_it(tmp_path: Path) ->
     assert processes(str(tmp_path / "ended")) == []
 
 
-def test_only_new_containers_make_the_finder_walk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_new_containers_make_the_finder_walk_the_cgroups(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     finder = CgroupFinder(str(tmp_path))
     first = make(tmp_path / "kubepods/pod1" / container(1))
     assert finder.find([container(1), container(2)]) == {container(1): first}

@@ -18,11 +18,11 @@ def connected(peers: str, waiting: int = 9) -> Connections[int]:
 @pytest.mark.parametrize(
     ("peers", "now", "evicted"), [("abc", 5, []), ("abcd", 5, [0]), ("abcc", 5, [2]), ("abcd", 0.9, [])]
 )
-def test_the_oldest_connection_of_the_busiest_peer_gives_way(peers: str, now: float, evicted: list[int]) -> None:
+def test_the_oldest_connection_of_the_busiest_peer_is_evicted(peers: str, now: float, evicted: list[int]) -> None:
     assert connected(peers).make_room(now) == evicted
 
 
-def test_active_and_idle_connections_do_not_give_way() -> None:
+def test_active_and_idle_connections_are_not_evicted() -> None:
     connections = connected("aaaa")
     connections.enter(0, Phase.ACTIVE, 0)
     connections.enter(1, Phase.IDLE, 0)
@@ -55,7 +55,7 @@ def test_at_most_half_of_the_connections_stay_open() -> None:
 
 
 @given(st.lists(st.tuples(st.integers(0, 3), st.integers(0, 500))))
-def test_the_largest_connections_give_way_only_when_memory_is_short(steps: list[tuple[int, int]]) -> None:
+def test_the_largest_connections_are_evicted_only_when_memory_is_short(steps: list[tuple[int, int]]) -> None:
     connections, sizes = connected("aaaa"), dict.fromkeys(range(4), 0)
     for number, size in steps:
         if number in sizes:

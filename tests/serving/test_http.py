@@ -105,7 +105,7 @@ def test_a_request_beyond_a_limit_is_refused_before_it_ends(site: Site, name: st
 
 
 @pytest.mark.parametrize("sent", [b"", POST, SMALL[:-1], LARGE_RESPONSE], ids=["silent", "headers", "body", "reader"])
-def test_a_slow_client_gives_way_but_an_idle_one_does_not(site: Site, sent: bytes) -> None:
+def test_a_slow_client_is_evicted_but_an_idle_one_is_not(site: Site, sent: bytes) -> None:
     site.start(connections=2)
     idle = site.send(SMALL)
     assert status(idle) == 200

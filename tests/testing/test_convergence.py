@@ -123,7 +123,7 @@ def test_a_correct_controller_passes_and_leaves_no_thread(
     ("condition", "differs"),
     [({"status": "False"}, False), ({"status": "True"}, True), ({"status": "False", "reason": "Error"}, True)],
 )
-def test_only_a_cleared_condition_is_as_good_as_none(condition: Json, differs: bool) -> None:
+def test_only_a_cleared_condition_equals_an_absent_one(condition: Json, differs: bool) -> None:
     app = {"kind": "App", "metadata": {"name": "a", "uid": "1"}}
     other = app | {"status": {"conditions": [{"type": "Pending", **condition}]}}
     assert (snapshot([app], None, ()) != snapshot([other], None, ())) == differs

@@ -135,7 +135,7 @@ def test_a_deleted_namespace_stays_until_a_test_finalizes_it():
         namespaces.get("ns")
 
 
-def test_custom_kinds_are_made_known():
+def test_custom_kinds_can_be_registered():
     client = FakeClient(kinds=[("x.io/v1", "Policy"), CRD])
     infos = {info.kind: info for info in client.resources()}
     assert (infos["Policy"].plural, infos["Policy"].namespaced) == ("policies", True)

@@ -51,7 +51,7 @@ RESTS: dict[str, tuple[list[Json], str, list[str]]] = {
 
 
 @pytest.mark.parametrize(("history", "state", "images"), RESTS.values(), ids=RESTS)
-def test_a_workload_comes_to_rest(history: list[Json], state: str, images: list[str]) -> None:
+def test_a_workload_converges(history: list[Json], state: str, images: list[str]) -> None:
     objects = play(*history).objects()
     assert readiness(objects[0]).state == state
     assert [obj["spec"]["containers"][0]["image"] for obj in objects if obj["kind"] == "Pod"] == images

@@ -53,7 +53,7 @@ def test_ageing_needs_more_than_the_maximum_age(age: float, served: bool) -> Non
     assert ("old" in handed) is served
 
 
-def test_adding_again_does_not_make_younger_and_a_delay_is_no_age() -> None:
+def test_adding_again_does_not_reset_the_age_and_a_delay_does_not_count_as_age() -> None:
     core = state(max_priority_age=10)
     core.add("old", -1, 0)
     core.add_after("waited", 8, -1, 0)
@@ -66,7 +66,7 @@ def test_adding_again_does_not_make_younger_and_a_delay_is_no_age() -> None:
     assert "waited" not in handed
 
 
-def test_a_rise_of_priority_does_not_make_younger() -> None:
+def test_raising_the_priority_does_not_reset_the_age() -> None:
     core = state(max_priority_age=10)
     core.add("old", -1, 0)
     for index in range(20):

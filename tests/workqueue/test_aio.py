@@ -376,7 +376,7 @@ def test_drain_returns_true_when_everything_ready_and_in_process_is_done() -> No
     run(main())
 
 
-def test_drain_gives_false_on_timeout_and_can_be_asked_again() -> None:
+def test_drain_returns_false_on_timeout_and_can_be_called_again() -> None:
     async def main() -> None:
         clock = FakeClock(100)
         queue: AsyncWorkQueue[str] = AsyncWorkQueue(clock=clock)

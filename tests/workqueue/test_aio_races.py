@@ -101,7 +101,7 @@ def test_wait_for_that_gives_up_leaves_nothing_in_process() -> None:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_whatever_is_cancelled_when_each_item_is_handed_to_one_task(seed: int) -> None:
+def test_each_item_is_handed_to_one_task_under_any_cancellation(seed: int) -> None:
     chance = random.Random(seed)
 
     async def main() -> None:

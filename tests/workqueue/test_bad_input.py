@@ -20,7 +20,7 @@ NOT_INTEGERS: dict[str, Any] = {"string": "high", "float": 1.5, "NaN": math.nan,
 @pytest.mark.parametrize("priority", NOT_INTEGERS.values(), ids=NOT_INTEGERS)
 @pytest.mark.parametrize("call", ["add", "add_after", "add_rate_limited"])
 @pytest.mark.parametrize("already", [(), ("b",)], ids=["empty", "ready"])
-def test_a_priority_that_is_no_integer_is_refused_and_the_queue_goes_on(
+def test_a_non_integer_priority_is_refused_and_the_queue_keeps_working(
     priority: Any, call: str, already: tuple[str, ...]
 ) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=FakeClock())

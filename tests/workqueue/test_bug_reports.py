@@ -45,7 +45,7 @@ ELSEWHERE = {
     "controller-runtime#3066: the depth is negative for an item that waited and was added":
         "workqueue/test_upstream_cases.test_a_waiting_item_that_is_added_now_counts_once",
     "kubernetes#68179: depth and time in the queue are wrong":
-        "workqueue/test_metrics.test_the_numbers_are_those_of_client_go",
+        "workqueue/test_metrics.test_the_metric_values_match_client_go",
     "controller-runtime#3330: what becomes due stands behind lower priorities":
         "workqueue/test_upstream_cases.test_an_item_that_becomes_due_goes_before_ready_items_of_lower_priority",
 }  # fmt: skip
@@ -60,7 +60,7 @@ def test_reports_covered_elsewhere_refer_to_existing_tests(report: str) -> None:
 # -- the end
 
 
-def test_a_shutdown_ends_a_drain_at_whatever_moment_it_comes(background: Background) -> None:
+def test_a_shutdown_ends_a_drain_at_any_moment(background: Background) -> None:
     """kubernetes#119554: ShutDown between two steps of ShutDownWithDrain lets it wait for ever."""
     for _ in range(100):
         queue: WorkQueue[str] = WorkQueue()
@@ -73,7 +73,7 @@ def test_a_shutdown_ends_a_drain_at_whatever_moment_it_comes(background: Backgro
         assert drained() is False
 
 
-def test_a_drain_hears_of_the_last_done_although_getters_wait_too(background: Background) -> None:
+def test_the_last_done_wakes_a_drain_although_getters_wait_too(background: Background) -> None:
     """kubernetes#141079: one waiter is woken when the queue becomes idle, which may be the wrong one."""
     for _ in range(50):
         queue: WorkQueue[str] = WorkQueue()

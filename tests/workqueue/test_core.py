@@ -111,7 +111,7 @@ def test_due_at_the_very_done_means_a_rerun() -> None:
     assert core.done("a", 2)[1]
 
 
-def test_not_due_in_process_goes_on_waiting_after_done() -> None:
+def test_an_item_in_process_that_is_not_yet_due_keeps_waiting_after_done() -> None:
     core = state()
     core.add("a", None, 0)
     take(core)
@@ -204,7 +204,7 @@ def test_higher_priority_first() -> None:
     assert drain(core) == ["high", "mid", "mid2", "low"]
 
 
-def test_a_delayed_item_stands_where_its_due_time_puts_it() -> None:
+def test_a_delayed_item_is_ordered_by_its_due_time() -> None:
     core = state()
     core.add_after("due at 2", 2, None, 0)
     core.add_after("due at 4", 4, None, 0)
@@ -214,7 +214,7 @@ def test_a_delayed_item_stands_where_its_due_time_puts_it() -> None:
     assert drain(core, 9) == ["added at 1", "due at 2", "added at 3", "due at 4", "added at 5"]
 
 
-def test_ties_go_by_call_order() -> None:
+def test_ties_are_broken_by_call_order() -> None:
     core = state()
     core.add_after("x", 5, None, 0)
     core.add_after("y", 4, None, 1)
@@ -378,7 +378,7 @@ def test_shutdown_keeps_ready_and_due_items_and_drops_and_counts_delayed_ones() 
     assert core.idle
 
 
-def test_a_rerun_asked_for_before_shutdown_still_comes() -> None:
+def test_a_rerun_requested_before_shutdown_is_still_handed_out() -> None:
     core = state()
     core.add("a", None, 0)
     take(core)

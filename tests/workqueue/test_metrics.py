@@ -23,7 +23,7 @@ class Reader:
         return self.registry.get_sample_value(f"workqueue_{metric}", {"name": name})
 
 
-def test_the_numbers_are_those_of_client_go(clock: FakeClock) -> None:
+def test_the_metric_values_match_client_go(clock: FakeClock) -> None:
     provider = PrometheusMetricsProvider()
     read = Reader(provider.registry)
     queue: WorkQueue[str] = WorkQueue("q", clock=clock, metrics=provider)
@@ -104,7 +104,7 @@ def test_a_queue_without_a_name_is_not_reported() -> None:
     assert Reader(provider.registry)("adds_total", "") is None
 
 
-def test_queues_of_one_name_are_added_up_and_a_gone_one_keeps_its_counters() -> None:
+def test_queues_of_one_name_are_summed_and_a_deleted_one_keeps_its_counters() -> None:
     provider = PrometheusMetricsProvider()
     read = Reader(provider.registry)
     first: WorkQueue[str] = WorkQueue("q", metrics=provider)

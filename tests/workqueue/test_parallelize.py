@@ -18,7 +18,7 @@ def test_each_piece_is_done_exactly_once(pieces: int, workers: int, chunk_size: 
     assert sorted(seen) == list(range(pieces))
 
 
-def test_all_pieces_are_tried_and_failures_come_as_one_group_in_order() -> None:
+def test_all_pieces_are_tried_and_failures_are_raised_as_one_group_in_order() -> None:
     seen: list[int] = []
 
     def fn(piece: int) -> None:
@@ -61,6 +61,6 @@ def test_an_exit_in_a_worker_is_not_lost() -> None:
 
 
 @pytest.mark.parametrize(("workers", "pieces", "chunk_size"), [(0, 1, 1), (1, -1, 1), (1, 1, 0)])
-def test_numbers_that_make_no_sense_are_refused(workers: int, pieces: int, chunk_size: int) -> None:
+def test_invalid_numbers_are_refused(workers: int, pieces: int, chunk_size: int) -> None:
     with pytest.raises(ValueError, match="must be at least"):
         parallelize(workers, pieces, lambda piece: None, chunk_size=chunk_size)

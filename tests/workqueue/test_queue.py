@@ -393,7 +393,7 @@ def test_drain_waits_for_a_rerun(background: Background) -> None:
     assert drained() is True
 
 
-def test_drain_gives_false_on_timeout_and_can_be_asked_again(background: Background) -> None:
+def test_drain_returns_false_on_timeout_and_can_be_called_again(background: Background) -> None:
     clock = FakeClock(100)  # at 0, a deadline and a timeout are the same number
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add("a")

@@ -74,7 +74,7 @@ def test_exponential_never_overflows_and_is_exact(base: float, maximum: float, c
     assert 0 <= delay <= maximum
 
 
-def test_fast_slow_goes_slow_after_the_fast_attempts_per_item() -> None:
+def test_fast_slow_uses_the_slow_delay_after_the_fast_attempts_per_item() -> None:
     limiter: ItemFastSlowRateLimiter[str] = ItemFastSlowRateLimiter(0.005, 10, 3)
     assert delays(limiter, "one", 5) == [0.005, 0.005, 0.005, 10, 10]
     assert limiter.num_requeues("one") == 5
@@ -84,7 +84,7 @@ def test_fast_slow_goes_slow_after_the_fast_attempts_per_item() -> None:
     assert limiter.when("one") == 0.005
 
 
-def test_max_of_asks_all_and_gives_the_longest() -> None:
+def test_max_of_asks_all_limiters_and_returns_the_longest_delay() -> None:
     fast_slow: ItemFastSlowRateLimiter[str] = ItemFastSlowRateLimiter(0.005, 3, 3)
     exponential: ItemExponentialFailureRateLimiter[str] = ItemExponentialFailureRateLimiter(0.001, 1)
     limiter: MaxOfRateLimiter[str] = MaxOfRateLimiter(fast_slow, exponential)
@@ -220,7 +220,7 @@ class Three:
         return 3
 
 
-def test_a_limit_may_be_whatever_stands_for_an_integer(clock: FakeClock) -> None:
+def test_a_limit_may_be_any_integer_like_value(clock: FakeClock) -> None:
     queue: WorkQueue[int] = WorkQueue(clock=clock)
     for item in range(9):
         queue.add(item)

@@ -39,11 +39,11 @@ ELSEWHERE = {
         "test_rate_limiters.test_exponential_doubles_per_item_until_forgotten",
     "TestItemExponentialFailureRateLimiterOverFlow": "test_rate_limiters.test_exponential_table",
     "TestItemFastSlowRateLimiter":
-        "test_rate_limiters.test_fast_slow_goes_slow_after_the_fast_attempts_per_item",
-    "TestMaxOfRateLimiter": "test_rate_limiters.test_max_of_asks_all_and_gives_the_longest",
+        "test_rate_limiters.test_fast_slow_uses_the_slow_delay_after_the_fast_attempts_per_item",
+    "TestMaxOfRateLimiter": "test_rate_limiters.test_max_of_asks_all_limiters_and_returns_the_longest_delay",
     "TestWithMaxWaitRateLimiter": "test_rate_limiters.test_with_max_wait_cuts_the_delay",
     # client-go: metrics_test.go, parallelizer_test.go
-    "TestMetrics": "test_metrics.test_the_numbers_are_those_of_client_go",
+    "TestMetrics": "test_metrics.test_the_metric_values_match_client_go",
     "TestParallelizeUntil": "test_parallelize.test_each_piece_is_done_exactly_once",
     # controller-runtime: priorityqueue_test.go
     "returns an item": "test_queue.test_get_polls_with_a_timeout_of_zero",
@@ -136,7 +136,9 @@ def test_all_that_was_added_before_shutdown_is_handed_out_and_nothing_after(
 
 
 @pytest.mark.parametrize("ending", ENDINGS)
-def test_an_item_that_its_worker_adds_again_is_never_in_two_hands(ending: str, background: Background) -> None:
+def test_an_item_that_its_worker_adds_again_is_never_processed_concurrently(
+    ending: str, background: Background
+) -> None:
     """TestAddWhileProcessing: 50 items, 10 consumers that each add an item again the first time."""
     queue: WorkQueue[int] = WorkQueue()
     guard, in_hand, troubles = threading.Lock(), set(), []
@@ -205,7 +207,7 @@ def test_shut_down_does_not_wait_for_items_in_process(queue: WorkQueue[str], bac
 # -- client-go: delaying_queue_test.go
 
 
-def test_a_delayed_item_comes_once(queue: WorkQueue[str], clock: FakeClock) -> None:
+def test_a_delayed_item_is_handed_out_once(queue: WorkQueue[str], clock: FakeClock) -> None:
     """TestSimpleQueue"""
     queue.add_after("foo", 0.05)
     assert len(queue) == 0
@@ -388,7 +390,7 @@ def test_an_item_that_becomes_due_goes_before_ready_items_of_lower_priority(
     assert (metrics("depth"), metrics("adds_total"), metrics("retries_total")) == (1, 2, 1)
 
 
-def test_an_add_of_a_waiting_item_wakes_who_waits_for_it(
+def test_adding_a_delayed_item_without_delay_wakes_a_getter(
     measured: WorkQueue[str], metrics: Metrics, clock: FakeClock, background: Background
 ) -> None:
     """TestWaitingItemIsReturnedRightAfterReadWithoutAfter"""

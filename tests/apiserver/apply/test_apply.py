@@ -155,7 +155,7 @@ def test_an_update_takes_the_fields_that_it_changes_from_all_others() -> None:
     assert shared.update("d", size=None).owners == {"a": {"replicas"}}
 
 
-def test_the_first_apply_records_who_wrote_before() -> None:
+def test_the_first_apply_records_earlier_writers() -> None:
     shared = Shared().update("a", size="1")
     shared.managers = {}
     shared.apply("b", replicas=1)

@@ -63,7 +63,7 @@ def test_the_state_of_its_owners_decides_whether_a_dependent_is_collected(
     assert judge(subject, owners, []) == verdict
 
 
-def test_a_dependent_with_dependents_goes_in_the_foreground_when_its_owner_waits() -> None:
+def test_a_dependent_with_dependents_is_deleted_in_the_foreground_when_its_owner_waits() -> None:
     assert judge(obj("rs", "a"), {"a": WAITING}, [obj("pod", "rs")]) == Delete("Foreground")
 
 
@@ -79,13 +79,13 @@ def test_an_owner_waits_for_the_dependents_that_block_it() -> None:
     assert owner_step(owner, []) == OwnerStep(done=FOREGROUND)
 
 
-def test_a_dependent_that_does_not_block_is_not_waited_for_but_goes_too() -> None:
+def test_a_non_blocking_dependent_is_deleted_but_not_waited_for() -> None:
     child = obj("c", "o", block=False)
     owner = obj("o", finalizers=(FOREGROUND,), deleting=True)
     assert owner_step(owner, [child]) == OwnerStep(examine=(child,), done=FOREGROUND)
 
 
-def test_an_owner_that_orphans_lets_go_of_its_dependents_first() -> None:
+def test_an_owner_that_orphans_releases_its_dependents_first() -> None:
     owner = obj("o", finalizers=(ORPHAN,), deleting=True)
     child = obj("c", "o")
     assert owner_step(owner, [child]) == OwnerStep(release=(child,))

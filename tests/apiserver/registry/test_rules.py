@@ -62,7 +62,7 @@ def test_a_rule_compares_the_fields_of_its_value(rule: str, good: Json, bad: Jso
         ({"message": "too much", "messageExpression": "string(self.max)"}, "too much"),
     ],
 )
-def test_the_message_is_the_most_precise_one_that_there_is(texts: dict[str, str], expected: str) -> None:
+def test_the_most_specific_message_is_used(texts: dict[str, str], expected: str) -> None:
     assert said(schema("self.min < 5", **texts), {"min": 7}) == [f"spec: Invalid value: {expected}"]
 
 

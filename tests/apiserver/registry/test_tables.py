@@ -62,7 +62,7 @@ def state(**members: Any) -> dict[str, Any]:
         (state(running={}, ready=True), "Running"),
     ],
 )
-def test_the_status_of_a_pod_tells_its_trouble_first(status: dict[str, Any], cell: str) -> None:
+def test_the_status_column_of_a_pod_shows_its_problem_first(status: dict[str, Any], cell: str) -> None:
     assert tables.cells(built_in("Pod"), pod(**status), now=NOW)[2] == cell
 
 

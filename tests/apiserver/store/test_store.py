@@ -203,7 +203,7 @@ def test_an_update_keeps_server_set_fields(store: Store) -> None:
         store.update(PODS, KEY, change(new, metadata={"deletionTimestamp": "x"}))
 
 
-def test_a_write_that_changes_nothing_makes_no_version(store: Store) -> None:
+def test_a_no_op_write_keeps_the_resource_version(store: Store) -> None:
     old = add(store, "a", data={"x": 1})
     assert store.update(CONFIG_MAPS, KEY, old).version == 2
     assert store.version == 2
@@ -488,7 +488,7 @@ def test_field_selectors_choose_by_name_namespace_and_the_types_fields(store: St
 # The shell's side
 
 
-def test_bytes_are_made_once(store: Store) -> None:
+def test_an_object_is_serialized_once(store: Store) -> None:
     add(store, "a")
     stored = store.get(CONFIG_MAPS, KEY)
     assert stored.raw is stored.raw is store.list(CONFIG_MAPS).items[0].raw

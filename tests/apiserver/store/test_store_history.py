@@ -102,7 +102,7 @@ def test_entering_a_selector_is_added_and_leaving_it_is_deleted_with_the_last_ma
     assert items[2].stored.object["metadata"]["resourceVersion"] == "5"
 
 
-def test_a_bookmark_says_how_far_the_watch_has_come(store: Store) -> None:
+def test_a_bookmark_carries_the_current_version_of_the_watch(store: Store) -> None:
     watch = store.watch(CONFIG_MAPS, resource_version="1")
     add(store, "n", NODES)
     assert seen(watch) == []
@@ -139,7 +139,7 @@ def test_the_history_is_bounded_and_drops_its_oldest_quarter() -> None:
     assert len(seen(store.watch(CONFIG_MAPS, resource_version="4"))) == 6
 
 
-def test_the_journal_comes_before_the_effect_and_can_refuse_it() -> None:
+def test_the_journal_is_written_first_and_can_refuse_a_write() -> None:
     events: list[Event] = []
 
     def journal(event: Event) -> None:

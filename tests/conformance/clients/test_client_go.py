@@ -32,7 +32,7 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-def test_a_program_on_client_go_finds_every_rule_to_hold(program: Path, cluster: Cluster, namespace: str) -> None:
+def test_a_client_go_program_passes_all_its_checks(program: Path, cluster: Cluster, namespace: str) -> None:
     cluster.install_crds(definition for definition in crds() if definition["spec"]["names"]["kind"] == "Model")
     command = [str(program), "--kubeconfig", cluster.kubeconfig, "--namespace", namespace]
     done = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)

@@ -148,7 +148,7 @@ def resources(api: Api, path: str) -> dict[str, Json]:
     return {resource["name"]: resource for resource in found["resources"]}
 
 
-def test_discovery_tells_groups_and_their_preferred_versions(api: Api, group: str) -> None:
+def test_discovery_lists_groups_and_their_preferred_versions(api: Api, group: str) -> None:
     assert api.get("/api").json["versions"] == ["v1"]
     groups = {group["name"]: group for group in api.get("/apis").json["groups"]}
     for name in ("apps", "coordination.k8s.io", "apiextensions.k8s.io", group):
@@ -190,7 +190,7 @@ def test_discovery_lists_the_names_and_verbs_of_a_kind(
     assert set(found["verbs"]) == verbs - ({"deletecollection"} if kind == "Namespace" else set())
 
 
-def test_discovery_tells_of_subresources(api: Api, group: str) -> None:
+def test_discovery_lists_subresources(api: Api, group: str) -> None:
     core, apps, own = resources(api, "/api/v1"), resources(api, "/apis/apps/v1"), resources(api, f"/apis/{group}/v1")
     assert set(core["pods/status"]["verbs"]) == {"get", "patch", "update"}
     assert (core["pods/binding"]["kind"], core["pods/binding"]["verbs"]) == ("Binding", ["create"])

@@ -23,7 +23,7 @@ def fill(api: Api, path: str, *names: str, **labels: str) -> None:
 # Pages
 
 
-def test_pages_go_to_the_end_of_one_version_while_writes_go_on(api: Api, maps: str) -> None:
+def test_pages_stay_at_one_version_during_concurrent_writes(api: Api, maps: str) -> None:
     fill(api, maps, *"abcde")
     page = api.get(maps, limit=2)
     version, found = page.version, page.names
@@ -296,7 +296,7 @@ def test_a_missing_resource_is_404(api: Api, namespace: str, path: str, message:
     assert (status["message"], status.get("details", {})) == (message, details)
 
 
-def test_a_name_that_is_not_there_is_404_in_its_group(api: Api, namespace: str, group: str) -> None:
+def test_a_missing_name_is_404_with_its_group(api: Api, namespace: str, group: str) -> None:
     for path, kind, of in [
         (f"/apis/apps/v1/namespaces/{namespace}/deployments/d", "deployments", "apps"),
         (f"/apis/{group}/v1/namespaces/{namespace}/widgets/d", "widgets", group),
@@ -319,7 +319,7 @@ def test_a_group_that_is_not_served_is_404_in_plain_text(api: Api) -> None:
         assert (answer.status, answer.text) == (404, "404 page not found\n")
 
 
-def test_a_list_in_a_namespace_that_is_not_there_is_empty(api: Api) -> None:
+def test_a_list_in_a_missing_namespace_is_empty(api: Api) -> None:
     assert api.get("/api/v1/namespaces/absent/pods").names == []
 
 

@@ -88,7 +88,7 @@ def test_a_delete_carries_the_last_state_and_a_new_version(api: Api, maps: str) 
     assert int(metadata["resourceVersion"]) > int(last.version)
 
 
-def test_a_finalizer_makes_of_a_delete_a_change_and_then_the_delete(api: Api, maps: str) -> None:
+def test_deleting_an_object_with_a_finalizer_sends_modified_and_then_deleted(api: Api, maps: str) -> None:
     body = {"metadata": {"name": "a", "finalizers": ["example.com/hold"]}}
     stream = api.watch(maps, resourceVersion=api.post(maps, body).version)
     api.delete(f"{maps}/a")
@@ -121,7 +121,7 @@ def test_a_no_op_write_sends_no_event(api: Api, maps: str) -> None:
     assert stream.seen(1) == [("ADDED", "c")]
 
 
-def test_a_status_is_an_event_too(api: Api, pods: str) -> None:
+def test_a_status_update_sends_an_event(api: Api, pods: str) -> None:
     stream = api.watch(pods, resourceVersion=api.post(pods, unscheduled_pod("a")).version)
     api.patch(f"{pods}/a/status", {"status": {"message": "hello"}})
     event = stream.next()
@@ -197,7 +197,7 @@ def test_one_object_is_watched_by_its_name(api: Api, maps: str) -> None:
 
 
 @pytest.mark.parametrize("query", [{}, {"resourceVersion": ""}, {"resourceVersion": "0"}])
-def test_without_a_version_the_present_comes_first(api: Api, maps: str, query: Json) -> None:
+def test_a_watch_without_a_version_begins_with_the_existing_objects(api: Api, maps: str, query: Json) -> None:
     add(api, maps, "a")
     last = add(api, maps, "b")
     api.get(maps, resourceVersion=last)  # "0" shows what the server's cache holds, which holds that now
@@ -207,7 +207,7 @@ def test_without_a_version_the_present_comes_first(api: Api, maps: str, query: J
     assert stream.seen(1) == [("ADDED", "c")]
 
 
-def test_the_present_also_comes_if_another_kind_was_written_last(api: Api, maps: str, pods: str) -> None:
+def test_existing_objects_are_also_sent_if_another_kind_was_written_last(api: Api, maps: str, pods: str) -> None:
     add(api, maps, "a")
     assert api.post(pods, unscheduled_pod("b")).status == 201
     assert api.watch(maps).seen(1) == [("ADDED", "a")]
@@ -256,7 +256,7 @@ def test_the_present_may_be_left_out(api: Api, maps: str) -> None:
 
 
 @pytest.mark.slow
-def test_bookmarks_tell_the_version_and_nothing_more(api: Api, maps: str) -> None:
+def test_bookmarks_carry_only_the_version(api: Api, maps: str) -> None:
     begin = start(api, maps)
     add(api, maps, "a", on="no")
     events: list[Json] = []
@@ -282,7 +282,7 @@ def test_bookmarks_tell_the_version_and_nothing_more(api: Api, maps: str) -> Non
         {"resourceVersionMatch": "NotOlderThan", "resourceVersion": "1"},
     ],
 )
-def test_initial_events_and_a_match_go_together(api: Api, maps: str, query: Json) -> None:
+def test_send_initial_events_requires_a_resource_version_match(api: Api, maps: str, query: Json) -> None:
     answer = api.get(maps, watch="true", **query)
     assert answer.refused(422, "Invalid")["details"]["kind"] == "ListOptions"
     assert answer.causes == [("FieldValueForbidden", "resourceVersionMatch")]
@@ -291,7 +291,7 @@ def test_initial_events_and_a_match_go_together(api: Api, maps: str, query: Json
 # Ends
 
 
-def test_a_watch_ends_in_good_order_after_its_timeout(api: Api, maps: str) -> None:
+def test_a_watch_ends_cleanly_after_its_timeout(api: Api, maps: str) -> None:
     add(api, maps, "a")
     # A busy server may need the whole second to begin.
     eventually(lambda: [event["type"] for event in api.watch(maps, timeoutSeconds="1")] == ["ADDED"])
@@ -327,7 +327,7 @@ def test_a_present_from_the_future_is_an_error_event(api: Api, maps: str) -> Non
     assert status["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
 
 
-def test_a_definition_that_goes_shows_its_objects_deleted_and_ends_their_watches(
+def test_deleting_a_definition_sends_deletes_for_its_objects_and_ends_their_watches(
     api: Api, group: str, widgets: str, widget: Callable[..., Json]
 ) -> None:
     for name in "ab":

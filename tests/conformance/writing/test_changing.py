@@ -99,7 +99,7 @@ def test_an_update_cannot_change_the_identity_of_an_object(api: Api, maps: str, 
         assert "generation" not in written
 
 
-def test_a_write_that_changes_nothing_makes_no_version(api: Api, maps: str, made: Json) -> None:
+def test_a_no_op_write_keeps_the_resource_version(api: Api, maps: str, made: Json) -> None:
     assert api.replace(f"{maps}/a", made) == made
     assert api.merge(f"{maps}/a", {"data": {"b": "1"}}) == made
     assert api.json_patch(f"{maps}/a", [{"op": "add", "path": "/data/b", "value": "1"}]) == made

@@ -73,7 +73,7 @@ def test_dependents_are_collected_transitively_after_their_owner(
     assert not gone("other")
 
 
-def test_whose_owners_are_absent_from_the_start_is_collected(add: Family, gone: Callable[[str], bool]) -> None:
+def test_an_object_created_with_absent_owners_is_collected(add: Family, gone: Callable[[str], bool]) -> None:
     add("child", {"apiVersion": "v1", "kind": "ConfigMap", "name": "never", "uid": "no-such-uid"})
     eventually(lambda: gone("child"))
 
@@ -85,7 +85,7 @@ def test_an_owner_is_known_by_its_uid_and_not_by_its_name(add: Family, gone: Cal
     assert not gone("owner")
 
 
-def test_of_two_owners_one_goes_and_the_child_stays_without_that_reference(
+def test_a_child_with_two_owners_survives_the_deletion_of_one_and_loses_that_reference(
     api: Api, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     first, second = add("first"), add("second")

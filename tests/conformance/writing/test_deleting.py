@@ -46,7 +46,7 @@ def test_a_missing_object_cannot_be_deleted(api: Api, maps: str) -> None:
     assert said["details"] == {"name": "a", "kind": "configmaps"}
 
 
-def test_the_old_way_to_say_orphan_is_done_or_refused(api: Api, maps: str) -> None:
+def test_the_deprecated_orphan_option_is_honored_or_refused(api: Api, maps: str) -> None:
     api.create(maps, _held())
     said = api.delete(f"{maps}/a", {"orphanDependents": True})
     assert said.get("code") == 400 or "orphan" in said["metadata"]["finalizers"]
@@ -100,7 +100,7 @@ def test_an_object_that_is_being_deleted_takes_no_new_finalizers(
     api.merge(f"{maps}/a", {"metadata": {"finalizers": None}})
 
 
-def test_a_mark_cannot_be_taken_back(api: Api, maps: str) -> None:
+def test_a_deletion_timestamp_cannot_be_removed(api: Api, maps: str) -> None:
     api.create(maps, _held())
     marked = api.delete(f"{maps}/a")
     metadata = {"deletionTimestamp": None, "deletionGracePeriodSeconds": None, "labels": {"a": "b"}}
@@ -135,7 +135,7 @@ def test_a_pod_on_a_node_is_given_time(api: Api, core: str) -> None:
     assert api.get(path)["code"] == 404
 
 
-def test_a_pod_without_a_node_and_one_that_has_ended_go_at_once(api: Api, core: str) -> None:
+def test_unscheduled_and_finished_pods_are_deleted_at_once(api: Api, core: str) -> None:
     free = bound_pod("free")
     # Nothing binds it meanwhile: the clusters of these cases have no nodes.
     del free["spec"]["nodeName"]
@@ -174,7 +174,7 @@ def test_an_unknown_propagation_is_refused(api: Api, maps: str) -> None:
     assert api.get(f"{maps}/a")["kind"] == "ConfigMap"
 
 
-def test_a_collection_is_deleted_as_its_selectors_say(api: Api, core: str, maps: str) -> None:
+def test_delete_collection_honors_selectors(api: Api, core: str, maps: str) -> None:
     for name, labels in {"a": {"x": "1"}, "b": {"x": "2"}, "c": {}}.items():
         api.create(maps, {"metadata": {"name": name, "labels": labels}})
     api.create(maps, _held("held", labels={"x": "1"}))
@@ -196,7 +196,7 @@ def test_a_collection_is_deleted_as_its_selectors_say(api: Api, core: str, maps:
 
 @pytest.mark.slow
 @pytest.mark.needs_cluster
-def test_a_namespace_goes_after_all_that_is_in_it(api: Api, core: str, maps: str) -> None:
+def test_a_namespace_is_deleted_after_its_content(api: Api, core: str, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
     api.create(maps, _held("held"))
     api.create(f"{core}/secrets", {"metadata": {"name": "s"}})
@@ -229,7 +229,7 @@ def test_a_namespace_goes_after_all_that_is_in_it(api: Api, core: str, maps: str
 
 @pytest.mark.slow
 @pytest.mark.needs_cluster
-def test_the_pods_of_a_namespace_go_before_the_rest(api: Api, core: str, maps: str) -> None:
+def test_the_pods_of_a_namespace_are_deleted_before_its_other_objects(api: Api, core: str, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
     body = bound_pod()
     body["metadata"]["finalizers"] = [FINALIZER]

@@ -58,7 +58,7 @@ def _lease(holder: str, **spec: Any) -> Json:
     return {"metadata": {"name": "l"}, "spec": {**held, **spec}}
 
 
-def test_of_two_that_take_a_lease_at_the_same_version_one_has_it(api: Api, leases: str) -> None:
+def test_only_one_of_two_updates_of_a_lease_at_the_same_version_succeeds(api: Api, leases: str) -> None:
     free = api.create(leases, _lease(""))
     assert free["spec"]["renewTime"] == "2026-01-02T03:04:05.678901Z"
     mine = api.replace(f"{leases}/l", {**free, "spec": {**free["spec"], "holderIdentity": "a"}})
@@ -81,7 +81,7 @@ def test_a_lease_is_not_replaced_without_its_version(api: Api, leases: str) -> N
     ("spec", "field"),
     [({"leaseDurationSeconds": 0}, "spec.leaseDurationSeconds"), ({"leaseTransitions": -1}, "spec.leaseTransitions")],
 )
-def test_a_lease_that_makes_no_sense_is_refused(api: Api, leases: str, spec: Json, field: str) -> None:
+def test_an_invalid_lease_is_refused(api: Api, leases: str, spec: Json, field: str) -> None:
     said = api.create(leases, _lease("a", **spec))
     assert (said["code"], said["reason"]) == (422, "Invalid")
     assert [cause["field"] for cause in said["details"]["causes"]] == [field]

@@ -217,7 +217,7 @@ def test_a_given_order_of_elements_is_kept(api: Api, deployment: str) -> None:
         {"spec": {"template": {"spec": {"containers": {"name": "main"}}}}},
     ],
 )
-def test_a_strategic_patch_that_makes_no_sense_is_refused(api: Api, deployment: str, patch: Json) -> None:
+def test_an_invalid_strategic_patch_is_refused(api: Api, deployment: str, patch: Json) -> None:
     before = api.get(deployment)["spec"]
     said = api.strategic(deployment, patch)
     assert said["status"] == "Failure"

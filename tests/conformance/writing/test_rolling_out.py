@@ -166,7 +166,7 @@ def test_old_replica_sets_are_kept_up_to_the_history_limit(api: Api, apps: str, 
     eventually(lambda: set(roll.replicas()) == {"busybox:2", "busybox:3"})
 
 
-def test_a_pod_of_a_replica_set_that_goes_is_made_again(api: Api, core: str, apps: str, roll: Workload) -> None:
+def test_a_deleted_pod_of_a_replica_set_is_recreated(api: Api, core: str, apps: str, roll: Workload) -> None:
     api.create(f"{apps}/replicasets", workload("r", replicas=2))
     eventually(lambda: len(roll.pods()) == 2)
     [first, _] = (pod["metadata"]["name"] for pod in roll.pods())
@@ -176,7 +176,9 @@ def test_a_pod_of_a_replica_set_that_goes_is_made_again(api: Api, core: str, app
     roll.until(lambda: api.get(f"{apps}/replicasets/r")["status"].get("readyReplicas") == 2)
 
 
-def test_a_deployment_takes_its_replica_sets_and_pods_with_it(api: Api, core: str, apps: str, roll: Workload) -> None:
+def test_deleting_a_deployment_deletes_its_replica_sets_and_pods(
+    api: Api, core: str, apps: str, roll: Workload
+) -> None:
     api.create(f"{apps}/deployments", workload(replicas=2))
     eventually(lambda: len(roll.pods()) == 2)
     api.delete(roll.path, {"propagationPolicy": "Foreground"})

@@ -88,7 +88,7 @@ def test_the_default_of_a_status_appears_in_every_response_until_a_status_is_wri
     assert api.merge(f"{widgets}/w/status", {"status": None})["status"] == default
 
 
-def test_absent_fields_get_their_defaults_where_their_parent_is_there(api: Api, define: Define, widget: Make) -> None:
+def test_absent_fields_are_defaulted_if_their_parent_exists(api: Api, define: Define, widget: Make) -> None:
     spec = _object(
         mode={"type": "string", "default": "a"},
         inner=_object(size={"type": "integer", "default": 3}),
@@ -195,7 +195,7 @@ def test_a_value_that_breaks_a_rule_is_named_with_its_field(api: Api, define: De
         assert said["message"] == f'Widget.{group} "w" is invalid: spec.{where}: {message}'
 
 
-def test_every_fault_has_a_cause_of_its_own(api: Api, define: Define, widget: Make) -> None:
+def test_every_violation_has_a_separate_cause(api: Api, define: Define, widget: Make) -> None:
     widgets = define({**RULES, "required": ["size"]})
     said = api.create(widgets, widget(mode="c", needy={}, flag=1))
     causes = {(cause["field"], cause["reason"]) for cause in said["details"]["causes"]}
@@ -523,7 +523,7 @@ def test_a_definition_is_refused_with_the_field_that_is_wrong(
 
 
 @pytest.mark.slow
-def test_a_definition_takes_its_objects_with_it(api: Api, define: Define, widget: Make, namespace: str) -> None:
+def test_deleting_a_definition_deletes_its_objects(api: Api, define: Define, widget: Make, namespace: str) -> None:
     widgets = define()
     body = widget()
     body["metadata"]["finalizers"] = ["example.com/hold"]

@@ -69,7 +69,7 @@ def test_neither_another_child_nor_a_new_spec_has_to_wait() -> None:
     [("denied (request 2)", True), ("exceeded quota", False), ("a" * 1_000_000, False)],
     ids=["another number", "other words", "a word that quadratic work would take hours for"],
 )
-def test_the_error_changes_only_with_its_words(second: str, kept: bool) -> None:
+def test_the_error_changes_only_when_its_message_changes(second: str, kept: bool) -> None:
     clock = FakeClock()
     retries = Retries(clock)
     seen: list[Any] = []

@@ -152,7 +152,7 @@ def test_a_large_wave_uses_a_bounded_number_of_threads() -> None:
     assert len(threads) == THREADS + 1
 
 
-def test_kinds_are_written_in_waves_and_deleted_the_other_way(app: App) -> None:
+def test_kinds_are_written_in_waves_and_deleted_in_reverse_order(app: App) -> None:
     client = cast(FakeClient, app.client)
     webhook = child(("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration"))
     children = [child(("v1", "Namespace")), child(MAP), workload(), webhook]

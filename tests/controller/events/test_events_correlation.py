@@ -76,7 +76,7 @@ def test_an_occurrence_that_differs_creates_a_new_event(other: EventRecord) -> N
     assert write.patch is None
 
 
-def test_a_version_of_the_object_makes_no_new_event() -> None:
+def test_a_new_version_of_the_object_creates_no_new_event() -> None:
     record = Recorded()
     record(occurrence(obj={**POD, "metadata": {**POD["metadata"], "resourceVersion": "1"}}))
     write = record(occurrence(obj={**POD, "metadata": {**POD["metadata"], "resourceVersion": "2"}}))
@@ -116,7 +116,7 @@ def test_events_are_no_longer_aggregated_after_ten_quiet_minutes() -> None:
     assert apart.body["message"] == "again"
 
 
-def test_a_source_may_say_25_things_at_once_about_an_object_then_one_each_five_minutes() -> None:
+def test_a_source_may_send_a_burst_of_25_events_per_object_then_one_per_five_minutes() -> None:
     record = Recorded()
     assert all(record(occurrence()) is not None for _ in range(25))
     assert record(occurrence()) is None

@@ -69,7 +69,7 @@ def test_recorded_events_are_written_before_the_manager_stops(
     assert len(events(cluster, namespace)) == 20
 
 
-def test_the_log_tells_each_event_once_at_a_level_that_fits_its_type(
+def test_each_event_is_logged_once_at_the_level_of_its_type(
     cluster: Cluster, namespace: str, run: RunManager, subject: Object, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.DEBUG, "pysedna.controller.events.recorder")
@@ -90,9 +90,7 @@ def test_the_log_tells_each_event_once_at_a_level_that_fits_its_type(
     ]
 
 
-def test_an_event_that_is_gone_is_written_afresh(
-    cluster: Cluster, namespace: str, run: RunManager, subject: Object
-) -> None:
+def test_a_deleted_event_is_recreated(cluster: Cluster, namespace: str, run: RunManager, subject: Object) -> None:
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")
     run(manager)

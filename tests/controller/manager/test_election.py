@@ -76,7 +76,7 @@ def renewed(cluster: Any, namespace: str) -> str:
 
 
 @pytest.mark.usefixtures("one_object")
-def test_one_acts_and_the_other_takes_over_when_it_stops(
+def test_one_replica_leads_and_the_other_takes_over_when_it_stops(
     make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
     first, signs = make("first")
@@ -207,7 +207,7 @@ def test_the_lease_of_a_worker_that_hangs_is_not_given_back(
 
 
 @pytest.mark.usefixtures("patient_shutdown")
-def test_the_events_of_the_lease_tell_who_led_and_why_not_any_more(
+def test_lease_events_record_who_led_and_why_leadership_ended(
     make: Callable[..., tuple[Manager, Signs]], run: RunManager, cluster: Cluster, namespace: str
 ) -> None:
     def told() -> list[tuple[str, str]]:
@@ -323,7 +323,7 @@ def test_a_manager_gives_its_term_to_fenced_writes(
     assert stored.annotations[FENCING_ANNOTATION] == str(manager.leadership.token.resource_version)
 
 
-def test_health_and_metrics_tell_of_the_election(make: Callable[..., tuple[Manager, Signs]], run: RunManager) -> None:
+def test_health_and_metrics_report_the_election(make: Callable[..., tuple[Manager, Signs]], run: RunManager) -> None:
     manager, signs = make("first", http="127.0.0.1:0")
     run(manager)
     assert signs.led.wait(WAIT)
@@ -333,12 +333,12 @@ def test_health_and_metrics_tell_of_the_election(make: Callable[..., tuple[Manag
     assert 'leader_election_master_status{name="lock"} 1.0' in http_get(f"http://{manager.http_address}/metrics")[1]
 
 
-def test_an_unsafe_configuration_is_refused_when_the_manager_is_made(
+def test_an_unsafe_configuration_is_refused_when_the_manager_is_created(
     make: Callable[..., tuple[Manager, Signs]],
 ) -> None:
     with pytest.raises(ElectionConfigError):
         make("first", Config(lease_duration=1, renew_deadline=2, retry_period=0.1))
 
 
-def test_identities_made_up_differ() -> None:
+def test_generated_identities_differ() -> None:
     assert len({new_identity() for _ in range(100)}) == 100

@@ -187,7 +187,9 @@ def test_large_headers_are_refused_before_they_end(server: HealthServer) -> None
         assert client.recv(12) == b"HTTP/1.0 431"
 
 
-def test_a_silent_client_gives_way_to_a_probe(server: HealthServer, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_silent_client_is_dropped_to_make_room_for_a_probe(
+    server: HealthServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
     restart(server, monkeypatch, Limits(1, 1 << 20, request_seconds=600, grace_seconds=0))
     with connect(server) as silent:
         assert get(server, "/healthz")[0] == 200

@@ -95,7 +95,7 @@ def test_no_reconcile_runs_before_caches_and_queue_hold_all_first_objects(
     assert seen == [(20, 19)]
 
 
-def test_first_objects_come_at_low_priority_and_changes_at_normal(
+def test_initial_objects_are_queued_at_low_priority_and_changes_at_normal(
     make: Callable[..., Manager], create: Callable[..., Any], run: RunManager, cluster: Cluster
 ) -> None:
     first = create("first")
@@ -324,7 +324,7 @@ def test_two_controllers_of_one_name_are_refused(make: Callable[..., Manager]) -
 
 
 @pytest.mark.parametrize("options", [{"workers": 0}, {"timeout": 0}])
-def test_options_that_make_no_sense_are_refused(make: Callable[..., Manager], options: dict) -> None:
+def test_invalid_options_are_refused(make: Callable[..., Manager], options: dict) -> None:
     with pytest.raises(ValueError, match=next(iter(options)).rstrip("s")):
         make().controller("maps", CONFIG_MAP, lambda key, context: None, **options)
 
@@ -335,7 +335,7 @@ def test_an_address_in_use_ends_the_start(make: Callable[..., Manager], run: Run
     assert isinstance(error, AddressUnavailable)
 
 
-def test_ready_when_caches_are_filled_and_metrics_tell_of_the_work(
+def test_the_manager_is_ready_when_caches_have_synced_and_metrics_count_reconciles(
     make: Callable[..., Manager], create: Callable[..., Any], run: RunManager
 ) -> None:
     create("a")
@@ -386,9 +386,7 @@ def test_caches_that_wait_for_one_reason_are_named_together_and_name_the_address
 
 
 @pytest.mark.slow
-def test_a_server_that_goes_away_makes_it_not_ready_and_the_work_goes_on_with_the_next_one(
-    run: RunManager, reserved_port: int
-) -> None:
+def test_the_manager_is_not_ready_during_an_outage_and_resumes_afterwards(run: RunManager, reserved_port: int) -> None:
     first = LocalCluster(controllers=False, port=reserved_port)
     first.start()
     address = first.address

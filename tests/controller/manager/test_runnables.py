@@ -100,7 +100,9 @@ def test_a_failure_is_reported_with_the_name_of_the_runnable(
     assert failures == [("raising", error)]
 
 
-def test_cancelled_by_the_stop_is_no_failure(group: RunnableGroup, failures: list[tuple[str, BaseException]]) -> None:
+def test_a_runnable_cancelled_by_the_stop_has_not_failed(
+    group: RunnableGroup, failures: list[tuple[str, BaseException]]
+) -> None:
     group.add(Raising(Cancelled("stopping"), when_stopped=True))
     group.start()
     group.request_stop()
@@ -108,7 +110,9 @@ def test_cancelled_by_the_stop_is_no_failure(group: RunnableGroup, failures: lis
     assert failures == []
 
 
-def test_an_early_return_is_no_failure(group: RunnableGroup, failures: list[tuple[str, BaseException]]) -> None:
+def test_a_runnable_that_returns_early_has_not_failed(
+    group: RunnableGroup, failures: list[tuple[str, BaseException]]
+) -> None:
     class Short:
         def run(self, stop: threading.Event) -> None:
             return
@@ -119,7 +123,7 @@ def test_an_early_return_is_no_failure(group: RunnableGroup, failures: list[tupl
     assert failures == []
 
 
-def test_those_that_ignore_the_stop_are_named(group: RunnableGroup, own_threads: Threads) -> None:
+def test_runnables_that_ignore_the_stop_are_named(group: RunnableGroup, own_threads: Threads) -> None:
     stubborn = Stubborn()
     group.add(stubborn)
     group.add(Recording("willing"))

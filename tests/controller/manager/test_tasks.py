@@ -79,7 +79,9 @@ ENDINGS: dict[str, Callable[[Client], object]] = {
 @STYLES
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize("finalizers", [[], ["example.com/other"]], ids=len)
-def test_a_task_ends_when_its_object_goes(run: RunManager, style: str, ending: str, finalizers: list[str]) -> None:
+def test_a_task_ends_when_its_object_is_deleted(
+    run: RunManager, style: str, ending: str, finalizers: list[str]
+) -> None:
     client, follower = FakeClient(app(finalizers=finalizers)), Follower()
     manager = Manager(client, name="m", http=None, selector="shard=1")
     manager.task(APP, getattr(follower, style))
@@ -167,7 +169,7 @@ def test_a_task_that_is_done_waits_for_a_new_spec(run: RunManager, error: Except
         assert urls.get(timeout=TIMEOUT) == "second"
 
 
-def test_an_object_that_is_replaced_between_two_looks_loses_its_task() -> None:
+def test_an_object_that_is_replaced_between_two_reconciles_loses_its_task() -> None:
     client, follower = FakeClient(app()), Follower()
     manager = Manager(client, name="m", http=None)
     manager.task(APP, follower.plain)

@@ -139,7 +139,7 @@ def test_the_status_of_a_deleted_object_does_not_reach_its_successor(cluster: Cl
 
 
 @pytest.mark.parametrize("schema", [None, record(observedGeneration={"type": "integer"})])
-def test_two_programs_whose_fields_are_pruned_come_to_rest(schema: Json | None) -> None:
+def test_two_operators_whose_fields_are_pruned_converge(schema: Json | None) -> None:
     with Programs(FakeClient(kinds=[definition(status=schema, subresource=False)])) as programs:
         App(programs.client)
         for _ in range(2):
@@ -168,7 +168,9 @@ def test_a_history_of_conditions_does_not_keep_an_old_verdict(app: App) -> None:
         ([{"type": "T"}], [{"type": "T", "status": 1}], [{"type": "T", "reason": 2}], [{"type": "T", "status": 1}]),
     ],
 )
-def test_changes_go_on_top_of_those_of_another_writer(base: Any, ours: Any, theirs: Any, merged: Any) -> None:
+def test_status_changes_are_applied_on_top_of_those_of_another_writer(
+    base: Any, ours: Any, theirs: Any, merged: Any
+) -> None:
     assert rebase(base, ours, theirs) == merged
 
 
@@ -244,7 +246,7 @@ def set_ready(obj: Json, _: Context) -> None:
 
 @pytest.mark.parametrize("other", [naming([]), fail, set_ready, lambda *_: None])
 @pytest.mark.parametrize("first", [naming([workload()]), fail])
-def test_two_programs_that_disagree_on_ready_come_to_rest(app: App, programs: Programs, first: Any, other: Any) -> None:
+def test_two_operators_that_disagree_on_ready_converge(app: App, programs: Programs, first: Any, other: Any) -> None:
     programs.start(APP, first, owns=[DEPLOYMENT])
     programs.start(APP, other)
     assert programs.settle() < 10

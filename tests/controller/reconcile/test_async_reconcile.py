@@ -61,7 +61,7 @@ class Call:
     [hour, Method(), Call(), partial(hour), lambda key, context: hour(key, context)],
     ids=["function", "method", "callable object", "partial", "function that returns a coroutine"],
 )
-def test_whatever_returns_an_awaitable_is_awaited(reconcile: Any, run: RunManager) -> None:
+def test_any_function_that_returns_an_awaitable_is_awaited(reconcile: Any, run: RunManager) -> None:
     controller = manage(reconcile)
     run(controller.manager)
     eventually(lambda: metric(controller, "total", result="requeue_after") == 1)

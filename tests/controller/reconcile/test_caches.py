@@ -231,7 +231,7 @@ def test_a_forbidden_namespace_does_not_block_the_others(fake, run, monkeypatch)
 
 
 @pytest.mark.slow
-def test_an_optional_kind_may_come_and_go(cluster, namespace, run):
+def test_an_optional_kind_may_be_installed_and_removed(cluster, namespace, run):
     client, group, definition = cluster.client, f"{namespace}.example.com", widget_definition()
     definition["metadata"]["name"], definition["spec"]["group"] = f"widgets.{group}", group
     kind, seen = (f"{group}/{definition['spec']['versions'][0]['name']}", "Widget"), []

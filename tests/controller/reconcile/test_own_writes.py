@@ -137,7 +137,7 @@ def test_a_key_waits_until_a_deleted_object_has_left_the_cache() -> None:
     assert world.is_shown()
 
 
-def test_an_object_that_was_created_and_deleted_must_come_and_go() -> None:
+def test_the_cache_must_show_both_the_creation_and_the_deletion_of_an_object() -> None:
     world = World()
     created = make_object("a", rv="5")
     world.writes.record(KEY, POD, created.key, created)
@@ -242,7 +242,7 @@ def test_the_client_of_a_run_records_its_writes() -> None:
         (("v1", "Namespace"), {}, {"finalizers": ["kubernetes"]}),
     ],
 )
-def test_a_terminating_object_is_not_taken_for_gone(kind: tuple[str, str], metadata: Any, spec: Any) -> None:
+def test_a_terminating_object_is_not_treated_as_deleted(kind: tuple[str, str], metadata: Any, spec: Any) -> None:
     recorded: list[Object | None] = []
     client = FakeClient()
     key = client.resource(kind).create({"metadata": {"name": "a", **metadata}, "spec": spec}).key

@@ -61,7 +61,7 @@ def test_an_update_passes_when_that_part_changed(predicate: Predicate, before: d
 
 
 @pytest.mark.parametrize("selector", ["app in (a,b)", {"matchLabels": {"app": "a"}}])
-def test_a_label_selector_looks_at_the_object_as_it_is(selector: Any) -> None:
+def test_a_label_selector_tests_the_current_state_of_the_object(selector: Any) -> None:
     predicate = label_selector(selector)
     inside, outside = make_object(metadata={"labels": {"app": "a"}}), make_object(metadata={"labels": {"app": "z"}})
     assert predicate(make_event(None, inside))
@@ -89,7 +89,7 @@ def test_a_field_may_be_watched(before: Any, after: Any, passes: bool) -> None:
     assert field_changed("spec.size")(make_event(make_object(**before), None))
 
 
-def test_a_field_selector_looks_at_the_object_as_it_is() -> None:
+def test_a_field_selector_tests_the_current_state_of_the_object() -> None:
     predicate = field_selector("spec.nodeName=n1")
     here, there = make_object(spec={"nodeName": "n1"}), make_object(spec={"nodeName": "n2"})
     assert [predicate(make_event(*pair)) for pair in ((there, here), (here, there), (here, None))] == [

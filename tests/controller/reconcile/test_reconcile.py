@@ -189,7 +189,7 @@ def test_an_invalid_reconcile_result_is_an_error(begin: Callable[..., tuple[Mana
     assert controller.status().last_error == "TypeError: reconcile must return a Result or None, not bool"
 
 
-def test_requeue_after_comes_back_after_that_time(begin: Callable[..., tuple[Manager, Controller]]) -> None:
+def test_requeue_after_reconciles_again_after_the_delay(begin: Callable[..., tuple[Manager, Controller]]) -> None:
     clock = FakeClock()
     script = Script(Result(requeue_after=60.0, priority=-5), None)
     _, controller = begin(script, clock=clock)

@@ -22,7 +22,7 @@ def requests(watch: Watch, event: Any) -> list[ObjectKey]:
     return keys
 
 
-def test_an_object_asks_for_itself() -> None:
+def test_an_event_enqueues_the_key_of_its_object() -> None:
     watch = Watch(KIND, own_key)
     assert requests(watch, make_event(None, make_object("a"))) == [ObjectKey("ns", "a")]
     assert requests(watch, make_event(make_object("a"), None)) == [ObjectKey("ns", "a")]
@@ -39,16 +39,16 @@ def test_an_event_that_a_predicate_rejects_enqueues_nothing() -> None:
     assert requests(watch, make_event(make_object(rv="1"), make_object(rv="2"))) == []
 
 
-def test_first_events_come_at_low_priority() -> None:
+def test_initial_events_are_queued_at_low_priority() -> None:
     assert priority(make_event(None, make_object(), Reason.INITIAL)) == LOW_PRIORITY == -100
     assert priority(make_event(None, make_object())) == 0
 
 
-def test_updates_that_change_nothing_come_at_low_priority() -> None:
+def test_no_op_updates_are_queued_at_low_priority() -> None:
     same = make_object(rv="5")
     assert priority(make_event(same, same, Reason.RESYNC)) == LOW_PRIORITY
     assert priority(make_event(make_object(rv="5"), make_object(rv="6"), Reason.RELIST)) == 0
 
 
-def test_deletions_come_at_normal_priority() -> None:
+def test_deletions_are_queued_at_normal_priority() -> None:
     assert priority(make_event(make_object(), None)) == 0

@@ -54,7 +54,7 @@ def test_owners_match_by_group_and_kind(references: list[dict], found: list[str]
     assert list(keys) == [ObjectKey("ns", name) for name in found]
 
 
-def test_all_owners_count_when_asked() -> None:
+def test_owners_without_controller_only_includes_all_owners() -> None:
     child = make_object(metadata={"ownerReferences": [reference(name="a", controller=False), reference(name="b")]})
     assert len(list(owners(("apps/v1", "Deployment"), controller_only=False)(child))) == 2
 
@@ -109,7 +109,7 @@ def test_the_transition_time_moves_with_the_status_only() -> None:
     assert moved[0]["lastTransitionTime"] == LATER
 
 
-def test_saying_the_same_again_changes_nothing_and_arguments_are_left_alone() -> None:
+def test_setting_the_same_owner_again_changes_nothing_and_arguments_are_not_modified() -> None:
     first = set_condition([], "Ready", True, reason="Up", now=NOW)
     again = set_condition(first, "Ready", True, reason="Up", now=LATER)
     assert again == first

@@ -7,7 +7,7 @@ import threading
 from informers import InformerStatus, Registration
 
 
-def test_handlers_that_remove_each_other_and_wait_come_to_an_end(informers, source):
+def test_handlers_that_remove_each_other_and_wait_do_not_deadlock(informers, source):
     informer = informers(source)
     inside, done = threading.Barrier(2), threading.Semaphore(0)
     registrations: list[Registration] = []

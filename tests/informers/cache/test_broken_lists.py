@@ -10,7 +10,7 @@ from informers.rest.decoder import ObjectDecoder
 from pysedna.testing import FakeClient
 
 
-def test_a_page_that_leads_to_itself_is_given_up_for_the_list_in_one_piece():
+def test_a_repeated_continue_token_falls_back_to_an_unpaged_list():
     core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.0)
     assert core.next(0.0) == RequestList("", None, 500, None)
     assert core.on_page(0.0, "10", "token") is Verdict.COLLECT
@@ -26,7 +26,7 @@ def test_a_page_that_leads_to_itself_is_given_up_for_the_list_in_one_piece():
     assert isinstance(core.next(0.0), Wait)
 
 
-def test_iterating_over_a_list_ends_at_a_page_that_leads_to_itself(monkeypatch):
+def test_iterating_over_a_list_ends_at_a_repeated_continue_token(monkeypatch):
     monkeypatch.setattr(
         Resource, "list", lambda self, **options: ObjectDecoder("v1", "Pod").page(
             b'{"metadata":{"continue":"token"},"items":[{"metadata":{"name":"a"}}]}'

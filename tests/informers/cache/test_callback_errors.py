@@ -68,7 +68,7 @@ def test_a_handler_that_exits_or_fails_without_a_text_costs_only_that_event(info
 
 
 @BROKEN
-def test_so_does_a_filter(informer, recorder, broken, said):
+def test_a_failing_filter_is_reported_and_skips_only_its_object(informer, recorder, broken, said):
     registration = informer.add_event_handler(
         on_event=recorder, filter=lambda obj: broken() if obj.name == "b" else True
     )

@@ -296,7 +296,7 @@ def test_without_a_hook_a_list_skips_the_item_whose_transform_fails():
     assert drain(fifo) == [["Replaced b@2"]]
 
 
-def test_the_hook_gets_whatever_a_transform_raises():
+def test_the_hook_receives_any_exception_of_a_transform():
     errors = []
     fifo = DeltaFIFO(transform=sys.exit, on_poison=lambda key, error: errors.append(type(error)))
     fifo.add(pod())
@@ -398,7 +398,7 @@ def batches(fifo: DeltaFIFO, limit: int = 1000) -> list[tuple[list[list[str]], b
     return found
 
 
-def test_a_batch_takes_all_that_is_there_up_to_its_limit(fifo):
+def test_a_batch_takes_all_queued_deltas_up_to_its_limit(fifo):
     for name in "abcde":
         fifo.add(pod(name, 1))
     sizes: list[int] = []
@@ -497,7 +497,7 @@ def test_deltas_per_object_are_bounded_and_the_last_state_is_kept(fifo):
     assert (deltas[0], deltas[-1]) == ("Added a@1", "Updated a@5000")
 
 
-def test_objects_that_come_and_go_under_one_name_are_kept_to_a_bound():
+def test_deltas_of_objects_recreated_under_one_name_are_bounded():
     fifo = DeltaFIFO(Indexer())
     lives = [
         step

@@ -71,7 +71,7 @@ def test_the_same_name_in_a_nested_object_or_in_a_string_is_not_the_field(name, 
 
 
 @pytest.mark.parametrize("path", [("metadata", "name"), ("metadata", "namespace"), ("kind",), ("spec", "nodeName")])
-def test_the_index_asks_objects_that_do_not_remember(path):
+def test_the_index_reads_objects_without_prefetched_values(path):
     obj = Object.from_dict({"kind": "Any", "metadata": {"name": "a", "namespace": ""}, "spec": {"nodeName": None}})
     assert field_index(path)(decoded(path, obj)) == field_index(path)(obj)
 

@@ -82,7 +82,7 @@ def test_an_object_moves_between_index_values(store):
     assert store.by_index("users", "foo") == []
 
 
-def test_the_last_key_of_a_value_takes_the_value_with_it(store):
+def test_removing_the_last_key_of_an_index_value_removes_the_value(store):
     store.add(pod("a", users="x"))
     store.add(pod("b", users="x"))
     store.delete(pod("a"))

@@ -36,13 +36,13 @@ ELSEWHERE = {
     "fabric8#1782, #2994, javascript#494, kube-rs#117: no deletes are told after a list":
         f"{INFORMER}.test_a_gap_with_a_delete_gives_the_last_known_state",
     "java#666, javascript#596, kube-rs#1209: a failing server is asked without a pause":
-        "test_reflector_core_pace.test_no_server_is_asked_in_a_loop",
+        "test_reflector_core_pace.test_no_server_behavior_causes_a_hot_loop",
     "client-go#904, kdashboard#59, kubernetes_asyncio#327: 410 on connect is met with the same version for ever":
         f"{CORE}.test_410_relists_whether_it_comes_on_connect_or_in_the_stream",
     "fabric8#2612, aws-iam-authenticator#523, java#616: an expired token is used for ever":
         "../transport/test_config.test_refused_credentials_are_loaded_again_once",
     "kubernetes#91073, #94316, #107133: a version from a newer server is too large for ever":
-        f"{CORE}.test_a_version_of_no_use_to_the_server_makes_the_next_list_consistent_at_once",
+        f"{CORE}.test_an_unusable_version_makes_the_next_list_consistent_at_once",
     "kubernetes#83810: an object is missing after it was deleted and listed":
         "test_delta_fifo.test_replace_with_a_delete_delta_in_the_queue_loses_neither",
     "kubernetes#86015, fabric8#7899: nobody can tell a list from a resync":
@@ -62,7 +62,7 @@ ELSEWHERE = {
     "kubernetes#137314, client-go#1326, #121474, #89880: a slow handler takes all memory":
         f"{INFORMER}.test_a_slow_handler_is_bounded_and_blocks_no_other",
     "kubernetes#136509, #137282: adding a handler and stopping wait for each other":
-        f"{LIFE}.test_handlers_may_come_and_go_while_events_flow",
+        f"{LIFE}.test_handlers_may_be_added_and_removed_while_events_flow",
     "kubernetes#93641: a handler that failed once is never called again":
         f"{INFORMER}.test_an_exception_in_a_handler_is_counted_and_ends_nothing",
     "kubernetes#129024: a handler that failed on an initial object never syncs":
@@ -70,16 +70,16 @@ ELSEWHERE = {
     "client-go#675, kubernetes#92777, #118482: an informer asked for after the start never runs":
         "test_factory.test_informers_asked_for_after_the_start_run_at_once",
     "kubernetes#84959: empty index values are kept":
-        "test_indexer.test_the_last_key_of_a_value_takes_the_value_with_it",
+        "test_indexer.test_removing_the_last_key_of_an_index_value_removes_the_value",
     "controller-runtime#1653, kubeswift#460: a missing right hangs the start without a word":
         "test_informer_status.test_wait_for_sync_logs_the_reason_every_ten_seconds_and_reports_since_when",
     "kubernetes#87794, #15683, #6770, controller-runtime#647: all come back, or resync, at one moment":
         "test_backoff.test_the_wait_doubles_from_base_to_cap_and_stays_there",
     # kubernetes.informer.SharedInformer
     "python: 45 requests in 2 s where each watch is refused":
-        "test_reflector_core_pace.test_no_server_is_asked_in_a_loop",
+        "test_reflector_core_pace.test_no_server_behavior_causes_a_hot_loop",
     "python: 6,901 requests in 2 s where each watch ends at once":
-        f"{CORE}.test_a_server_that_ends_each_answer_at_once_is_never_asked_in_a_loop",
+        f"{CORE}.test_a_server_that_ends_each_response_at_once_causes_no_hot_loop",
     "python: 16 lists in 2 s where each stream says 410": f"{CORE}.test_410_after_410_backs_off",
     "python: one unreadable event is fetched for ever, and nothing after it":
         "test_informer_status.test_unreadable_objects_are_counted_and_named",
@@ -111,7 +111,7 @@ def test_a_rule_holds_it_off(report: str) -> None:
     assert re.search(rf"^def {name}\(", text, re.MULTILINE), ELSEWHERE[report]
 
 
-def test_watches_that_end_in_time_are_not_worth_a_word(informers, caplog):
+def test_watches_that_end_on_time_are_not_logged(informers, caplog):
     """kubernetes#102464: a front end that ends watches each minute fills the log with errors."""
     caplog.set_level(logging.INFO)
     source = FakeListWatch([pod("a")])

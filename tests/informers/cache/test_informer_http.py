@@ -86,7 +86,7 @@ def test_the_cache_follows_the_server_through_dropped_watches_and_compactions(
     assert informer.status().internal_errors == 0
 
 
-def test_a_version_that_is_gone_is_answered_by_a_new_list(cluster, factory, recorder, config_map, namespace):
+def test_an_expired_version_causes_a_relist(cluster, factory, recorder, config_map, namespace):
     maps = cluster.client.resource("v1", "ConfigMap")
     informer = factory.informer("v1", "ConfigMap", namespace=namespace, label_selector="test=expired")
     informer.add_event_handler(on_event=recorder)
@@ -116,7 +116,7 @@ def test_several_namespaces_and_metadata_only(cluster, factory, config_map, name
         resource.delete(name)
 
 
-def test_a_crd_may_come_go_and_come_back(cluster, factory, recorder, widgets, namespace):
+def test_a_crd_may_be_installed_removed_and_reinstalled(cluster, factory, recorder, widgets, namespace):
     client, (name, group) = cluster.client, (widgets["metadata"]["name"], widgets["spec"]["group"])
     informer = factory.informer(f"{group}/v1", "Widget")
     informer.add_event_handler(on_event=recorder)

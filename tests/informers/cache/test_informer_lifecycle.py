@@ -329,7 +329,7 @@ def test_the_start_race_no_handler_is_lost(source, informers):
         handler.wait(2)
 
 
-def test_handlers_may_come_and_go_while_events_flow(source, informers):
+def test_handlers_may_be_added_and_removed_while_events_flow(source, informers):
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)

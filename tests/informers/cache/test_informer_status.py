@@ -37,7 +37,7 @@ def test_before_the_first_list_there_is_no_lag(clock):
     assert informer.status().sources[0].connected_age is None
 
 
-def test_lag_grows_while_nothing_is_heard_and_ends_with_a_bookmark(watched, clock):
+def test_lag_grows_during_silence_and_ends_with_a_bookmark(watched, clock):
     source, informer = watched
     clock.advance(50.0)
     assert informer.status().lag == 50.0
@@ -54,7 +54,7 @@ def test_an_event_ends_the_lag_too(watched, clock):
     assert informer.status().lag == 0.0
 
 
-def test_taking_a_watch_that_goes_on_shows_that_nothing_was_missed(watched, clock):
+def test_a_resumed_watch_resets_the_lag(watched, clock):
     source, informer = watched
     clock.advance(50.0)
     source.drop_watches()
@@ -83,7 +83,7 @@ def test_a_silent_server_is_reported_and_counts_as_lag_until_it_responds(watched
     eventually(lambda: not informer.status().last_error)
 
 
-def test_while_a_list_is_read_again_the_lag_goes_on(watched, clock):
+def test_lag_keeps_growing_during_a_relist(watched, clock):
     source, informer = watched
     clock.advance(40.0)
     source.fail_next("watch", InternalError("etcd"), times=10**6)
@@ -164,7 +164,7 @@ def test_wait_for_sync_logs_the_reason_every_ten_seconds_and_reports_since_when(
     assert informer.stop(10)
 
 
-def test_that_something_failed_earlier_is_not_counted_into_the_trouble_of_now(watched, clock):
+def test_an_earlier_failure_does_not_count_toward_the_current_one(watched, clock):
     source, informer = watched
     for _ in range(2):
         clock.advance(30.0)

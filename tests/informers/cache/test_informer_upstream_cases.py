@@ -36,9 +36,9 @@ ELSEWHERE = {
     "TestKeyError": f"{INDEXER}.test_the_indexer_refuses_a_value_that_is_not_an_object",
     "TestCacheTransactionShouldIndexErrors": f"{INDEXER}.test_a_failing_index_function_leaves_everything_as_it_was",
     "TestThreadSafeStoreDeleteRemovesEmptySetsFromIndex":
-        f"{INDEXER}.test_the_last_key_of_a_value_takes_the_value_with_it",
+        f"{INDEXER}.test_removing_the_last_key_of_an_index_value_removes_the_value",
     "TestThreadSafeStoreAddKeepsNonEmptySetPostDeleteFromIndex":
-        f"{INDEXER}.test_the_last_key_of_a_value_takes_the_value_with_it",
+        f"{INDEXER}.test_removing_the_last_key_of_an_index_value_removes_the_value",
     "TestThreadSafeStoreIndexingFunctionsWithMultipleValues":
         f"{INDEXER}.test_indices_agree_with_a_scan_after_any_changes",
     "TestThreadSafeStoreRV": f"{INDEXER}.test_the_version_is_that_of_the_last_change",
@@ -48,7 +48,7 @@ ELSEWHERE = {
     "TestObjectNames/too many slashes": "../test_key.test_an_invalid_key_is_refused_and_quoted_in_the_error",
     "TestListAll": f"{INFORMER}.test_the_lister_finds_by_key_selector_namespace_and_index",
     "TestMutationDetector": "../objects/test_object.test_nothing_in_it_can_be_changed",
-    "TestNewInformerName": "../test_informer_metrics.test_informers_of_one_name_are_added_up_and_dead_ones_go",
+    "TestNewInformerName": "../test_informer_metrics.test_informers_of_one_name_are_summed_and_dead_ones_are_dropped",
     "TestSingleFileTracker, TestAsyncTracker": f"{INFORMER}.test_has_synced_has_two_levels",
     "TestResourceEventHandlerFuncs": f"{HANDLERS}.test_functions_that_are_not_given_are_skipped",
     "TestResourceEventHandlerDetailedFuncs": f"{HANDLERS}.test_each_event_calls_its_function_and_on_event",
@@ -81,7 +81,7 @@ ELSEWHERE = {
     "TestDeltaFIFO_PopShouldUnblockWhenClosed": f"{FIFO}.test_pop_unblocks_when_closed",
     "TestRealFIFO_PopMultipleDeltaInBatch": f"{FIFO}.test_a_batch_ends_where_the_first_list_ends",
     "TestRealFIFO_PopMultipleDeltaInBatch/split by size":
-        f"{FIFO}.test_a_batch_takes_all_that_is_there_up_to_its_limit",
+        f"{FIFO}.test_a_batch_takes_all_queued_deltas_up_to_its_limit",
     "TestRealFIFO_ReplaceAtomic, TestRealFIFO_ReplaceAtomicPop, TestRealFIFO_ResyncAtomic":
         f"{FIFO}.test_replace_makes_deletions_for_known_objects_first_then_the_list",
     # controller_test.go
@@ -107,18 +107,18 @@ ELSEWHERE = {
     "TestReflectorWatchHandler": f"{PROTOCOL}.test_the_version_is_that_of_the_last_event_not_the_highest",
     "TestReflectorListAndWatch": f"{REFLECTOR}.test_list_and_watch_keeps_the_sink_equal_to_the_source",
     "TestReflectorListAndWatchWithErrors": f"{REFLECTOR}.test_after_any_failure_the_sink_equals_the_source",
-    "TestReflectorListAndWatchInitConnBackoff": f"{RECOVERY}.test_a_watch_is_asked_for_soon_after_the_outage",
+    "TestReflectorListAndWatchInitConnBackoff": f"{RECOVERY}.test_a_watch_is_retried_soon_after_the_outage",
     "TestNewReflectorWithCustomBackoff": "test_backoff.test_the_wait_doubles_from_base_to_cap_and_stays_there",
-    "TestBackoffOnTooManyRequests": f"{PROTOCOL}.test_429_in_the_stream_waits_and_goes_on",
+    "TestBackoffOnTooManyRequests": f"{PROTOCOL}.test_429_in_the_stream_waits_and_resumes",
     "TestNoRelistOnTooManyRequests":
         f"{PROTOCOL}.test_a_watch_that_cannot_be_opened_is_tried_again_without_a_list",
     "TestRetryInternalError": f"{PROTOCOL}.test_another_error_in_the_stream_relists_after_a_wait",
     "TestReflectorWatchListPageSize": f"{REFLECTOR}.test_pages_are_of_the_size_asked_for",
     "TestReflectorNotPaginatingNotConsistentReads, TestReflectorResyncWithResourceVersion, "
     "TestReflectorPaginatingNonConsistentReadsIfWatchCacheDisabled":
-        f"{PROTOCOL}.test_a_list_that_accepts_stale_answers_is_unpaged_and_goes_on_from_the_last_version",
+        f"{PROTOCOL}.test_a_list_that_accepts_stale_answers_is_unpaged_and_starts_from_the_last_version",
     "TestReflectorExpiredExactResourceVersion, TestReflectorFullListIfExpired, TestReflectorFullListIfTooLarge":
-        f"{PROTOCOL}.test_a_version_of_no_use_to_the_server_makes_the_next_list_consistent_at_once",
+        f"{PROTOCOL}.test_an_unusable_version_makes_the_next_list_consistent_at_once",
     "TestGetTypeDescriptionFromObject, TestGetExpectedGVKFromObject":
         "../rest/test_resource.test_the_description_of_a_resource_names_kind_namespace_and_selector",
     "TestWatchTimeout": f"{PROTOCOL}.test_a_watch_asks_for_a_random_time_between_five_and_ten_minutes",
@@ -131,7 +131,7 @@ ELSEWHERE = {
     "TestNewReflectorWithDisablementWatchList": f"{REFLECTOR}.test_a_server_without_watch_list_is_listed",
     "TestInitialEventsEndBookmarkTicker":
         f"{PROTOCOL}.test_a_streamed_list_without_its_end_is_given_up_and_remembered",
-    "TestWatchListResourceVersion": f"{PROTOCOL}.test_a_streamed_list_that_expired_is_asked_again_consistently",
+    "TestWatchListResourceVersion": f"{PROTOCOL}.test_an_expired_streamed_list_is_retried_as_a_consistent_read",
     "TestWatchList/not synced without the bookmark":
         f"{REFLECTOR}.test_a_streamed_list_that_never_ends_falls_back_to_pages",
     "TestWatchList/not supported": (
@@ -142,7 +142,7 @@ ELSEWHERE = {
         f"{PROTOCOL}.test_the_streamed_list_is_complete_at_the_annotated_bookmark_and_the_stream_goes_on",
     "TestWatchList/429 is retried": f"{PROTOCOL}.test_a_streamed_list_is_tried_again_after_a_passing_failure",
     "TestWatchList/stream stopped before sync": f"{PROTOCOL}.test_a_streamed_list_cut_three_times_is_not_tried_again",
-    "TestWatchList/stream stopped after sync": f"{REFLECTOR}.test_a_dropped_watch_goes_on_from_the_last_version",
+    "TestWatchList/stream stopped after sync": f"{REFLECTOR}.test_a_dropped_watch_resumes_from_the_last_version",
     "TestWatchList/the annotation must be true": f"{STREAMED}.test_watch_list_support_is_remembered_across_readers",
     "TestReflectorDataConsistencyDetector": (
 "../testing/test_history_checker.test_a_cache_is_compared_with_a_fresh_list"
@@ -160,7 +160,7 @@ ELSEWHERE = {
     "TestSharedInformerRemoveHandler, TestSharedInformerRemovingRemovedHandler":
         f"{INFORMER}.test_remove_ends_one_handler_and_leaves_the_others",
     "TestSharedInformerMultipleRegistration": f"{INFORMER}.test_one_function_registered_twice_is_called_twice",
-    "TestSharedInformerHandlerAbuse": f"{LIFE}.test_handlers_may_come_and_go_while_events_flow",
+    "TestSharedInformerHandlerAbuse": f"{LIFE}.test_handlers_may_be_added_and_removed_while_events_flow",
     "TestStateSharedInformer, TestAddOnStoppedSharedInformer":
         f"{LIFE}.test_stop_is_quick_idempotent_and_final",
     "TestRemoveWhileActive": f"{INFORMER}.test_a_handler_may_remove_itself_and_add_others",
@@ -241,7 +241,7 @@ def test_many_writers_lose_nothing_and_nothing_is_added_twice(informers):
     assert_cache_matches(informer, source)
 
 
-def test_the_version_is_known_even_if_the_transform_takes_it_away(informers):
+def test_the_version_is_known_even_if_the_transform_removes_it(informers):
     """TestStoreResourceVersion, TestStoreResourceVersionWithNonMetaTransform."""
     source = FakeListWatch([pod("a")])
 
@@ -255,7 +255,7 @@ def test_the_version_is_known_even_if_the_transform_takes_it_away(informers):
     assert informer.status().sources[0].resource_version == "2"
 
 
-def test_nothing_is_asked_when_the_stop_came_first(informers):
+def test_no_request_is_sent_if_stop_came_first(informers):
     """TestReflectorWatchStoppedBefore, TestReflectorHandleWatchStoppedBefore."""
     source, stop = FakeListWatch(), threading.Event()
     stop.set()

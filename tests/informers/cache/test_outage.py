@@ -51,7 +51,7 @@ def play(error: RequestError, *, informers: int, seconds: float, seed: int) -> t
 
 @pytest.mark.parametrize("informers", [1, 50])
 @pytest.mark.parametrize("seconds", [0.5, 8.0, 60.0])
-def test_one_informer_a_second_asks_a_server_that_refuses_connections_and_all_are_back_within_two(informers, seconds):
+def test_one_informer_per_second_probes_a_refusing_server_and_all_recover_within_two(informers, seconds):
     for seed in range(5):
         asked, back = play(ConnectionRefused("refused"), informers=informers, seconds=seconds, seed=seed)
         assert max(back) <= seconds + 2.0

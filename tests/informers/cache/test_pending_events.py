@@ -141,7 +141,7 @@ def test_events_of_one_object_within_a_batch_merge_too():
 
 
 @given(st.lists(st.tuples(st.sampled_from("abc"), st.sampled_from("cudt")), max_size=60), st.integers(1, 8))
-def test_whatever_is_merged_the_handler_sees_a_legal_history_with_the_same_end(steps, limit):
+def test_merged_events_give_a_valid_history_with_the_same_final_state(steps, limit):
     row = Pending(limit)
     source: dict[str, Object] = {}
     shown: dict[str, str] = {}

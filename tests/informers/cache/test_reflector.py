@@ -121,7 +121,7 @@ def test_a_server_without_watch_list_is_listed(store, reflect):
     assert not reflector.status().watch_list
 
 
-def test_a_dropped_watch_goes_on_from_the_last_version(store, reflect):
+def test_a_dropped_watch_resumes_from_the_last_version(store, reflect):
     source = FakeListWatch([pod("a")])
     reflect(source)
     store.wait_equal(source)
@@ -298,7 +298,7 @@ def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store, clock)
     assert "etcd" in reflector.status().last_error
 
 
-def test_a_failure_that_goes_on_is_logged_once_a_minute(store, caplog, clock):
+def test_a_persistent_failure_is_logged_once_per_minute(store, caplog, clock):
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ConnectionRefused("nobody at http://x"), times=100)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
@@ -312,7 +312,7 @@ def test_a_failure_that_goes_on_is_logged_once_a_minute(store, caplog, clock):
     assert {record.message for record in said} == {"fake source: nobody at http://x"}
 
 
-def test_the_status_tells_how_long_requests_have_failed_and_in_which_way(store, clock):
+def test_the_status_reports_the_duration_and_kind_of_failures(store, clock):
     source = FakeListWatch(clock=clock)
     source.fail_next("watch", ForbiddenError("no"), times=3)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)

@@ -73,7 +73,7 @@ def test_by_default_a_list_is_consistent_and_paged():
     assert ReflectorCore(ReflectorConfig(), random=lambda: 0.0).next(0) == RequestList("", None, 500, None)
 
 
-def test_a_list_that_accepts_stale_answers_is_unpaged_and_goes_on_from_the_last_version():
+def test_a_list_that_accepts_stale_answers_is_unpaged_and_starts_from_the_last_version():
     core = protocol(watch_list=False, prefer_stale=True)
     assert core.next(0) == RequestList("0", None, None, None)
     core.on_page(0, "10", None)
@@ -109,7 +109,7 @@ def test_an_expired_continue_token_restarts_the_list_once_unpaged():
     assert isinstance(core.next(0), Wait)
 
 
-def test_a_page_that_failed_in_passing_is_asked_again_with_its_token():
+def test_a_page_that_failed_transiently_is_retried_with_its_token():
     core = protocol(watch_list=False)
     core.next(0)
     core.on_page(0, "7", "token")
@@ -135,7 +135,7 @@ TOO_LARGE = [
 
 
 @pytest.mark.parametrize("error", TOO_OLD + TOO_LARGE, ids=str)
-def test_a_version_of_no_use_to_the_server_makes_the_next_list_consistent_at_once(error):
+def test_an_unusable_version_makes_the_next_list_consistent_at_once(error):
     core = listed("10", prefer_stale=True)
     core.next(0)
     core.on_error(0, InternalError("drop the watch"))
@@ -150,7 +150,7 @@ def test_a_version_of_no_use_to_the_server_makes_the_next_list_consistent_at_onc
     assert step == RequestList("20", "NotOlderThan", None, None), "success makes versions good again"
 
 
-def test_a_version_from_the_future_is_asked_again_after_the_time_the_server_named():
+def test_a_too_large_version_is_retried_after_the_servers_delay():
     core = listed("10", prefer_stale=True)
     core.next(0)
     core.on_error(0, InternalError("drop the watch"))
@@ -329,7 +329,7 @@ def test_a_streamed_list_is_tried_again_after_a_passing_failure(error):
     assert now >= 0.8
 
 
-def test_a_streamed_list_that_expired_is_asked_again_consistently():
+def test_an_expired_streamed_list_is_retried_as_a_consistent_read():
     core = listed("10", prefer_stale=True)
     core.watch_list = True
     core.next(0)
@@ -415,7 +415,7 @@ def test_a_very_short_watch_without_events_relists_after_a_wait():
 
 @pytest.mark.parametrize("event", [None, "BOOKMARK", "ADDED"])
 @pytest.mark.parametrize("watch_list", [False, True])
-def test_a_server_that_ends_each_answer_at_once_is_never_asked_in_a_loop(event, watch_list):
+def test_a_server_that_ends_each_response_at_once_causes_no_hot_loop(event, watch_list):
     core, now, requests = protocol(watch_list=watch_list), 0.0, 0
     version = 10
     while now < 60:
@@ -454,7 +454,7 @@ def test_a_watch_that_opens_again_has_overcome_the_failure():
     assert core.failure is None
 
 
-def test_429_in_the_stream_waits_and_goes_on():
+def test_429_in_the_stream_waits_and_resumes():
     core = watching("10")
     core.on_event(0, "ADDED", "11")
     core.on_error(5, TooManyRequestsError("slow", retry_after=7.0))

@@ -98,7 +98,7 @@ def run(core: ReflectorCore, server: Server, until: float, now: float = 0.0) -> 
 
 @settings(max_examples=100)
 @given(CONFIGS, st.lists(ANSWERS, min_size=1, max_size=6), st.integers(0, 3), st.integers(0, 2**16))
-def test_no_server_is_asked_in_a_loop(config, answers, events, seed):
+def test_no_server_behavior_causes_a_hot_loop(config, answers, events, seed):
     server = Server(answers, events)
     run(ReflectorCore(config, random.Random(seed).random), server, until=120.0)
     assert server.asked <= 150, "more than one request a second, for two minutes"

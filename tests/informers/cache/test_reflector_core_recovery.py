@@ -63,7 +63,7 @@ RECOVERY = [
 
 @pytest.mark.parametrize("lasts", [3.0, 30.0, 600.0])
 @pytest.mark.parametrize(("error", "longest"), RECOVERY, ids=[str(error) for error, _ in RECOVERY])
-def test_a_watch_is_asked_for_soon_after_the_outage(error, longest, lasts):
+def test_a_watch_is_retried_soon_after_the_outage(error, longest, lasts):
     core = watching()
     core.on_error(100.0, ConnectionReset("cut"))
     back = outage(core, 100.0, error, 100.0 + lasts)

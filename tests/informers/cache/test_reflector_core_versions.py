@@ -73,7 +73,7 @@ def test_neither_is_a_streamed_one():
     assert core.on_event(now, "BOOKMARK", "", initial_events_end=True) is Verdict.STALE
 
 
-def test_a_server_that_never_gives_versions_is_taken_as_it_is():
+def test_a_server_that_never_sends_versions_is_tolerated():
     core = watching("")
     core.on_error(1, BadRequestError("no watch here"))
     step, now = asked(core, 1)

@@ -47,7 +47,7 @@ def test_changes_in_a_row_are_one_run(text, expected):
     assert show(runs(events(text), lambda: True)) == expected
 
 
-def test_until_changes_are_plain_each_is_by_itself():
+def test_changes_are_batched_only_once_they_are_plain():
     answers = iter([False, False, True])
     assert show(runs(events("A1 A2 M3 M4"), lambda: next(answers))) == ["ADDED", "ADDED", "3+4"]
 

@@ -103,7 +103,7 @@ def test_objects_can_be_read_while_they_are_compressed():
     assert not wrong
 
 
-def test_an_object_that_would_not_shrink_stays_as_it_is():
+def test_an_object_that_would_not_shrink_stays_uncompressed():
     objects = pods(100)
     compress(objects)
     noise = random.Random(1).choices([chr(code) for code in range(0x4E00, 0x9000)], k=2000)
@@ -146,7 +146,7 @@ def test_json_of_any_size_is_restored(size, direct, monkeypatch):
 @pytest.mark.own_process
 @pytest.mark.skipif(bool(sysconfig.get_config_var("Py_GIL_DISABLED")), reason="there is no GIL")
 @pytest.mark.slow
-def test_small_objects_are_compressed_and_read_without_giving_way_to_other_threads():
+def test_small_objects_are_compressed_and_read_without_yielding_to_other_threads():
     examples = [obj.raw for obj in pods(32)]
     made, go = codec.Codec.create(examples), threading.Event()
     sys.setswitchinterval(600)  # another thread runs only if this one releases the GIL

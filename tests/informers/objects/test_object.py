@@ -90,7 +90,7 @@ def test_nothing_in_it_can_be_changed():
         obj.labels["a"] = "b"
 
 
-def test_the_dict_it_was_made_of_stays_the_callers():
+def test_an_object_does_not_alias_the_dict_it_was_made_from():
     data = copy.deepcopy(POD)
     obj = Object.from_dict(data)
     data["spec"]["containers"].clear()

@@ -190,7 +190,7 @@ def test_bad_field_selectors_are_refused(text):
         FieldSelector.parse(text)
 
 
-def test_a_field_selector_tells_its_fields():
+def test_a_field_selector_exposes_its_fields():
     selector = FieldSelector.parse("metadata.name=x,spec.nodeName!=y")
     assert selector.fields == {"metadata.name", "spec.nodeName"}
     assert selector.exact("metadata.name") == "x"

@@ -44,7 +44,7 @@ def test_items_of_built_in_kinds_get_their_kind():
         b'{"metadata":{"resourceVersion":null},"items":[],"kind":"PodList"}',
     ],
 )
-def test_an_empty_list_comes_in_several_spellings(body):
+def test_all_spellings_of_an_empty_list_are_decoded(body):
     found = decoder.page(body)
     assert (list(found.items), found.resource_version, found.continue_) == ([], "", "")
 

@@ -60,7 +60,7 @@ def test_one_item_that_is_nested_too_deeply_is_named_and_the_others_are_read():
     assert page.resource_version == "9"
 
 
-def test_so_is_one_whose_metadata_is():
+def test_an_item_whose_metadata_is_nested_too_deeply_is_named_too():
     metadata = b'{"name":"deep","annotations":' + ABYSS + b',"namespace":"ns"}'
     body = b'{"metadata":{"resourceVersion":"9"},"items":[{"metadata":' + metadata + b"}]}"
     assert ObjectDecoder("v1", "Pod").page(body).unreadable == [ObjectKey("ns", "deep")]

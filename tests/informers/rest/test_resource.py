@@ -178,7 +178,7 @@ def test_initial_events_end_with_a_bookmark(maps):
     assert events[1].object.annotations == {"k8s.io/initial-events-end": "true"}
 
 
-def test_a_delete_tells_whether_the_object_is_only_marked(maps):
+def test_a_delete_reports_whether_the_object_is_only_marked(maps):
     maps.create({"metadata": {"name": "a", "namespace": "ns", "finalizers": ["x/y"]}})
     marked = maps.delete("ns/a")
     assert marked is not None
@@ -241,7 +241,7 @@ def after(client, action, watches=1):
     return thread
 
 
-def test_wait_until_gives_the_state_that_is_already_there(client, maps):
+def test_wait_until_returns_at_once_if_the_condition_already_holds(client, maps):
     maps.create(config_map(x="1"))
     found = maps.wait_until("ns/a", lambda obj: obj is not None)
     assert found["data"] == {"x": "1"}

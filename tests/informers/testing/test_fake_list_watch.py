@@ -102,7 +102,7 @@ def test_a_version_from_the_future_is_too_large(source, verb):
     assert caught.value.has_cause("ResourceVersionTooLarge")
 
 
-def test_planned_failures_come_in_order_and_can_be_taken_back(source):
+def test_planned_failures_occur_in_order_and_can_be_cleared(source):
     source.fail_next("list", InternalError("one"))
     source.fail_next("list", InternalError("two"), times=2)
     for message in ("one", "two"):
@@ -152,7 +152,7 @@ def test_dropped_watches_end_normally_or_with_the_error(source):
         next(second)
 
 
-def test_bookmarks_go_to_watches_that_take_them(source):
+def test_bookmarks_are_sent_only_to_watches_that_allow_them(source):
     taking, refusing = source.watch(resource_version="2"), source.watch(resource_version="2", allow_bookmarks=False)
     source.bookmark()
     assert next(taking).type == "BOOKMARK"
@@ -190,7 +190,7 @@ def test_the_next_watch_delivers_the_events_that_a_cut_watch_lost(source):
     assert take(source.watch(resource_version="2"), 1) == ["ADDED late@3"]
 
 
-def test_a_half_open_watch_is_deaf_until_it_is_closed_and_new_ones_are_well(source):
+def test_a_half_open_watch_gets_no_events_but_new_watches_do(source):
     clock = FakeClock()
     source = FakeListWatch([pod("a")], clock=clock)
     stream = source.watch(resource_version="1", timeout_seconds=10.0)
@@ -250,7 +250,7 @@ def test_duplicates_come_one_after_the_other_until_recovery(source):
     assert take(stream, 3) == ["ADDED x@3", "ADDED x@3", "ADDED y@4"]
 
 
-def test_new_connections_come_to_a_server_that_stands_still(source):
+def test_the_reorder_fault_affects_only_new_connections(source):
     well = source.watch(resource_version="2")
     source.inject(Fault.REORDER)
     source.modify(pod("a", app="x"))

@@ -82,7 +82,7 @@ def test_an_invalid_history_is_reported(event, why, lines):
         checker.check()
 
 
-def test_with_a_filter_objects_come_back_and_a_restored_server_goes_back(event):
+def test_objects_may_reappear_with_a_filter_and_versions_may_go_back_after_a_restore(event):
     filtered, restored = HistoryChecker(filtered=True), HistoryChecker(restored=True)
     for line in ("add u/1", "delete u/1", "add u/4"):
         filtered(event(line))

@@ -105,7 +105,7 @@ def event(type_: str, obj: object) -> bytes:
     ids=[*EVERYTHING, *(f"{name}, of the objects alone" for name in OBJECTS_ONLY)],
 )
 @pytest.mark.parametrize("watch_list", [False, True], ids=["pages", "streamed"])
-def test_only_an_api_server_can_say_that_objects_are_gone(serve, connect, recorder, under, answer, watch_list):
+def test_only_an_api_server_can_report_that_objects_are_gone(serve, connect, recorder, under, answer, watch_list):
     server = ApiServer()
     client = connect(serve(server, discovery=False))
     informer = SharedInformer(

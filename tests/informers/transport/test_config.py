@@ -274,7 +274,7 @@ def test_a_plugin_runs_again_only_if_its_token_may_be_at_fault(kubeconfig, plugi
     assert len(log.read_text()) == runs
 
 
-def test_the_end_of_a_plugin_s_credential_means_nothing_once_the_plugin_is_gone(kubeconfig, plugin):
+def test_the_expiry_of_a_plugins_credential_is_ignored_once_the_plugin_is_removed(kubeconfig, plugin):
     program = CREDENTIAL + "answer(token='t', expirationTimestamp='2001-01-01T00:00:00Z')"
     source = KubeconfigSource(kubeconfig("https://127.0.0.1:1", plugin(program)))
     assert source.load().expires < time.monotonic()

@@ -67,7 +67,7 @@ def test_a_list_that_drips_ends(serve, connect):
         connect(server).resource("v1", "Pod").list_watch().list(timeout=0.4)
 
 
-def test_for_everybody_else_the_time_is_the_total(serve, connect):
+def test_the_timeout_of_a_plain_list_covers_the_whole_response(serve, connect):
     body = listed(300)
     server = serve(in_pieces(body, len(body) // 8 + 1, 0.1))
     with pytest.raises(RequestTimeout):

@@ -38,7 +38,7 @@ def test_retry_after_is_seconds_or_a_date(retry_after, header, seconds):
 
 
 @pytest.mark.parametrize("usegmt", [True, False], ids=["GMT", "-0000"])
-def test_a_date_to_come_is_in_so_many_seconds(retry_after, usegmt):
+def test_a_future_date_is_converted_to_seconds(retry_after, usegmt):
     assert 2000 <= retry_after(formatdate(time.time() + 3000, usegmt=usegmt)) <= 3000
 
 

@@ -73,7 +73,7 @@ def test_watch_list_support_is_remembered_across_readers(serve, connect, informe
     assert [request.path for request in server.asked if "sendInitialEvents" in request.path][1:], "another client asks"
 
 
-def test_one_cut_is_no_finding(serve, connect, informers_of):
+def test_one_cut_stream_does_not_disable_streamed_lists(serve, connect, informers_of):
     streams = []
 
     def handle(connection, request):

@@ -73,7 +73,7 @@ def test_nothing_listens(connect, reserved_port):
     assert not caught.value.maybe_applied
 
 
-def test_a_host_that_cannot_be_reached_is_no_timeout(connect, monkeypatch):
+def test_an_unreachable_host_is_not_reported_as_a_timeout(connect, monkeypatch):
     def unreachable(*arguments, **options):
         raise OSError(errno.EHOSTUNREACH, "No route to host")
 
@@ -307,7 +307,7 @@ def test_a_wait_beyond_the_deadline_is_not_begun(serve, connect):
     assert caught.value.retry_after == 3600
 
 
-def test_a_server_that_is_busy_for_ever_is_not_asked_for_ever(serve, connect):
+def test_retries_against_an_always_busy_server_are_bounded(serve, connect):
     server = serve(lambda connection, request: connection.answer(status(429, ""), 429, headers="Retry-After: 0\r\n"))
     with pytest.raises(TooManyRequestsError):
         connect(server, timeout=None).resource("v1", "Pod").get("ns/a")
@@ -351,7 +351,7 @@ def test_closing_the_client_ends_a_wait_that_the_server_asked_for(serve, connect
     closer.join()
 
 
-def test_failures_that_are_no_status_are_still_errors(serve, connect):
+def test_failures_without_a_status_body_are_still_errors(serve, connect):
     server = serve(lambda connection, request: connection.answer(b"<html>bad gateway</html>", 500))
     with pytest.raises(InternalError, match="bad gateway"):
         connect(server).raw("GET", "/x")
@@ -365,7 +365,7 @@ def test_plain_http_to_a_tls_port_reports_the_servers_message(serve, connect):
         connect(server).raw("GET", "/x")
 
 
-def test_an_answer_that_is_no_json(serve, connect):
+def test_a_response_that_is_not_json_is_an_error(serve, connect):
     client = connect(serve(lambda connection, request: connection.answer(b"<html>login here</html>")))
     with pytest.raises(MalformedResponseError, match="login here"):
         client.resource("v1", "Pod").get("ns/a")

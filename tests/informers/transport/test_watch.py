@@ -146,7 +146,7 @@ def drop(*pieces):
     return handle
 
 
-def test_a_stream_that_is_cut_off_is_no_end(serve, connect):
+def test_a_stream_that_is_cut_off_is_not_a_clean_end(serve, connect):
     stream = pods(connect, serve(drop(line()))).watch()
     assert next(stream).object.name == "a"
     with pytest.raises(ConnectionReset, match="while reading the response"):
@@ -154,7 +154,7 @@ def test_a_stream_that_is_cut_off_is_no_end(serve, connect):
     assert list(stream) == []
 
 
-def test_half_an_event_is_no_event(serve, connect):
+def test_a_truncated_event_is_not_delivered(serve, connect):
     stream = pods(connect, serve(stream_of(line(), line(name="b")[:-20]))).watch()
     assert next(stream).object.name == "a"
     with pytest.raises(ConnectionReset):
@@ -219,7 +219,7 @@ def test_a_compressed_stream_is_refused(serve, connect):
         pods(connect, serve(handle)).watch()
 
 
-def test_metadata_only_asks_for_it(serve, connect):
+def test_a_metadata_only_watch_requests_metadata(serve, connect):
     def handle(connection, request):
         partial = b'{"type":"ADDED","object":{"kind":"PartialObjectMetadata","apiVersion":"meta.k8s.io/v1",'
         connection.start_chunks()

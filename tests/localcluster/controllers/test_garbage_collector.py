@@ -21,14 +21,14 @@ def owned_by(owner: Object, *, block: bool = True) -> dict[str, Any]:
     return owner_reference(owner, controller=False, block_owner_deletion=block)
 
 
-def test_a_dependent_goes_after_its_owner(kit: Kit) -> None:
+def test_a_dependent_is_deleted_after_its_owner(kit: Kit) -> None:
     owner = kit.create(MAP, "owner")
     kit.create("Secret", "child", owners=[owned_by(owner)])
     kit.delete(MAP, "owner")
     kit.gone("Secret", "child")
 
 
-def test_a_chain_goes_link_by_link(kit: Kit) -> None:
+def test_a_chain_of_owners_is_collected_link_by_link(kit: Kit) -> None:
     first = kit.create(MAP, "a")
     second = kit.create("Secret", "b", owners=[owned_by(first)])
     kit.create(MAP, "c", owners=[owned_by(second)])
@@ -36,7 +36,7 @@ def test_a_chain_goes_link_by_link(kit: Kit) -> None:
     kit.gone(MAP, "c")
 
 
-def test_an_object_made_for_an_owner_that_is_gone_already_goes(kit: Kit) -> None:
+def test_an_object_created_for_a_deleted_owner_is_collected(kit: Kit) -> None:
     owner = kit.create(MAP, "owner")
     kit.delete(MAP, "owner")
     kit.create(MAP, "late", owners=[owned_by(owner)])
@@ -52,7 +52,7 @@ def test_another_object_under_the_owners_name_is_not_the_owner(kit: Kit) -> None
     assert kit.get(MAP, "owner") is not None
 
 
-def test_of_two_owners_one_goes_and_the_dependent_stays_without_it(kit: Kit) -> None:
+def test_a_dependent_with_two_owners_survives_the_deletion_of_one_and_loses_that_reference(kit: Kit) -> None:
     first, second = kit.create(MAP, "first"), kit.create(MAP, "second")
     kit.create("Secret", "child", owners=[owned_by(first), owned_by(second)])
     kit.delete(MAP, "first")
@@ -141,7 +141,7 @@ def widgets(cluster: Cluster, client: Client, request: pytest.FixtureRequest) ->
     definitions.wait_until("widgets.example.com", lambda obj: obj is None, 60)
 
 
-def test_kinds_that_come_later_own_and_are_owned(kit: Kit, widgets: str) -> None:
+def test_kinds_installed_later_can_be_owners_and_dependents(kit: Kit, widgets: str) -> None:
     owner = kit.create("Widget", "owner", api_version=widgets)
     middle = kit.create(MAP, "middle", owners=[owned_by(owner)])
     kit.create("Widget", "leaf", api_version=widgets, owners=[owned_by(middle)])

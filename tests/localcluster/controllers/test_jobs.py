@@ -103,7 +103,7 @@ def test_a_finished_job_is_deleted_with_its_pods_after_its_time_to_live(kit: Kit
     eventually(lambda: kit.list("Pod") == [])
 
 
-def test_the_pods_of_a_deleted_job_go_too(kit: Kit, job: Callable[..., Object]) -> None:
+def test_the_pods_of_a_deleted_job_are_deleted(kit: Kit, job: Callable[..., Object]) -> None:
     job({}, parallelism=2)
     kit.wait("Job", "j", lambda found: (found["status"] or {}).get("ready") == 2, **API)
     names = [pod.name for pod in kit.list("Pod")]

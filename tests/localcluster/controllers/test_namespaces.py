@@ -9,7 +9,7 @@ from informers.errors import ApiError
 from tests.localcluster.controllers.kit import Kit
 
 
-def test_a_deleted_namespace_is_emptied_and_goes(kit: Kit, client: Client) -> None:
+def test_a_deleted_namespace_is_emptied_and_removed(kit: Kit, client: Client) -> None:
     kit.create("ConfigMap", "a")
     kit.create("Secret", "b")
     kit.pod("p")
@@ -30,7 +30,7 @@ def test_namespace_deletion_waits_for_finalizers(kit: Kit, client: Client) -> No
     namespaces.wait_until(kit.namespace, lambda obj: obj is None, 60)
 
 
-def test_each_has_a_service_account_that_comes_back(kit: Kit) -> None:
+def test_each_namespace_has_a_service_account_that_is_recreated(kit: Kit) -> None:
     first = kit.wait("ServiceAccount", "default", lambda obj: obj is not None)
     kit.delete("ServiceAccount", "default")
     kit.wait("ServiceAccount", "default", lambda obj: obj is not None and obj.uid != first.uid)

@@ -185,7 +185,7 @@ def test_nodes_are_ready(client: Client) -> None:
     eventually(lambda: ready() == {"n1": True, "n2": True})
 
 
-def test_a_node_that_is_deleted_comes_back(client: Client) -> None:
+def test_a_deleted_node_is_recreated(client: Client) -> None:
     nodes = client.resource("v1", "Node")
     old = nodes.wait_until("n1", bool, 60)
     nodes.delete("n1")

@@ -52,7 +52,7 @@ def test_as_many_pods_as_wanted(wanted: int, pods: list[Json], create: int, dele
     assert (found.create, len(found.delete)) == (create, delete)
 
 
-def test_one_that_is_being_deleted_makes_and_deletes_nothing() -> None:
+def test_a_terminating_replica_set_creates_and_deletes_nothing() -> None:
     found = plan(replica_set(2, metadata=DELETING), [pod("a"), pod("b"), pod("c")], NOW)
     assert (found.create, found.delete) == (0, ())
     assert plan(replica_set(2, metadata=DELETING), [], NOW).create == 0

@@ -75,7 +75,7 @@ def test_refusals_with_changing_messages_do_not_change_the_status_again() -> Non
     assert stored["status"]["conditions"][0]["message"] == "refused, request 0"
 
 
-def test_a_namespace_that_goes_away_is_left_alone_without_a_word() -> None:
+def test_a_terminating_namespace_is_skipped_silently() -> None:
     world = World()
     causes = {"causes": [{"reason": "NamespaceTerminating", "message": "namespace ns is being terminated"}]}
     world.client.fail_next("create", "Pod", ForbiddenError("being terminated", details=causes))

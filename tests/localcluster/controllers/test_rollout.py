@@ -121,7 +121,7 @@ def test_a_new_template_gets_a_replica_set_no_larger_than_the_surge() -> None:
     assert plan(deployment(4, 1), [], []).create["spec"]["replicas"] == 4  # type: ignore[index]
 
 
-def test_one_that_is_being_deleted_does_nothing() -> None:
+def test_a_terminating_deployment_does_nothing() -> None:
     subject = deployment(4, 2)
     subject["metadata"]["deletionTimestamp"] = "2027-01-15T08:00:00Z"
     assert plan(subject, [replica_set(1, 4)], []) == Rollout()
@@ -132,7 +132,7 @@ def pod_of(version: int, **more: Any) -> Json:
     return {"metadata": {"name": "p", "ownerReferences": [owner], **more}, "status": {"phase": "Running"}}
 
 
-def test_recreate_goes_down_waits_and_only_then_up() -> None:
+def test_recreate_scales_down_waits_and_then_scales_up() -> None:
     subject = deployment(2, 2, strategy={"type": "Recreate"})
     assert scaled(plan(subject, [replica_set(1, 2)], [pod_of(1)])) == {"web-1": 0}
     leaving = pod_of(1, deletionTimestamp="2027-01-15T08:00:00Z")
@@ -143,7 +143,7 @@ def test_recreate_goes_down_waits_and_only_then_up() -> None:
     assert up.create["spec"]["replicas"] == 2
 
 
-def test_an_old_template_that_comes_back_gets_the_newest_revision() -> None:
+def test_a_restored_old_template_gets_the_newest_revision() -> None:
     sets = [replica_set(1, 0, revision=1), replica_set(2, 4, revision=2)]
     found = plan(deployment(4, 1), sets, [])
     assert found.new is sets[0]
@@ -163,7 +163,7 @@ def test_the_hash_does_not_depend_on_the_order_of_fields() -> None:
     assert len(template_hash(one)) == 10
 
 
-def test_the_new_one_is_found_by_its_template_whatever_its_hash() -> None:
+def test_the_new_replica_set_is_found_by_its_template_regardless_of_its_hash() -> None:
     made = new_replica_set(deployment(4, 2), 1, 2)
     assert find_new(deployment(4, 2), [replica_set(1, 4), made]) is made
     assert find_new(deployment(4, 3), [made]) is None
@@ -211,7 +211,7 @@ def test_a_deployment_shows_the_replica_failure_of_its_newest_replica_set() -> N
     assert failures(replica_set(1, 0), replica_set(2, 2)) == []
 
 
-def test_saying_the_same_again_writes_nothing_and_the_deadline_stays() -> None:
+def test_an_unchanged_status_is_not_written_and_keeps_the_deadline() -> None:
     subject = deployment(4, 2, progressDeadlineSeconds=60)
     sets = [replica_set(1, 3, 3), replica_set(2, 1, 0)]
     subject["status"], _ = status(subject, sets, NOW, new=sets[1])
@@ -285,7 +285,7 @@ MOVES = st.one_of(
     unavailable=st.integers(0, 3),
     moves=st.lists(MOVES, max_size=40),
 )
-def test_random_rollouts_keep_their_bounds_and_come_to_an_end(
+def test_random_rollouts_keep_their_bounds_and_finish(
     replicas: int, surge: int, unavailable: int, moves: list[tuple[str, int]]
 ) -> None:
     world = Simulation(replicas, surge, unavailable)

@@ -75,7 +75,7 @@ def test_a_deleted_pod_is_replaced_by_one(kit: Kit) -> None:
     assert len(active(kit)) == 3
 
 
-def test_a_deleted_replica_set_comes_back(kit: Kit) -> None:
+def test_a_deleted_replica_set_is_recreated(kit: Kit) -> None:
     deployment(kit, 2)
     wait_rolled_out(kit)
     (old,) = kit.list("ReplicaSet", api_version=APPS)
@@ -175,7 +175,7 @@ def test_going_back_uses_the_old_replica_set_again(kit: Kit) -> None:
     assert len(kit.list("ReplicaSet", api_version=APPS)) == 2
 
 
-def test_old_replica_sets_beyond_the_limit_go(kit: Kit) -> None:
+def test_old_replica_sets_beyond_the_limit_are_deleted(kit: Kit) -> None:
     deployment(kit, 1, revisionHistoryLimit=1)
     wait_rolled_out(kit)
     for number in (2, 3, 4):
@@ -204,7 +204,7 @@ def _waits_for_its_next_start(pod: Object) -> bool:
 
 
 @pytest.mark.slow
-def test_pods_that_crash_make_it_unavailable(kit: Kit) -> None:
+def test_crashing_pods_make_the_deployment_unavailable(kit: Kit) -> None:
     crashing = template("web:1", run_seconds="0", exit_code="1")
     deployment(kit, 1, pod=crashing)
     found = kit.wait(
@@ -248,7 +248,7 @@ def test_a_paused_deployment_scales_but_does_not_roll(kit: Kit) -> None:
 
 
 @pytest.mark.parametrize("propagation", ["Background", "Foreground"])
-def test_everything_goes_with_the_deployment(kit: Kit, propagation: str) -> None:
+def test_deleting_a_deployment_deletes_all_its_dependents(kit: Kit, propagation: str) -> None:
     deployment(kit)
     wait_rolled_out(kit)
     kit.delete("Deployment", "web", api_version=APPS, propagation=propagation)

@@ -19,7 +19,7 @@ def fill(api: Api, *names: str, **labels: str) -> None:
         assert api("POST", MAPS, {"metadata": {"name": name, "labels": labels}}).status == 201
 
 
-def test_pages_go_to_the_end_of_one_version(api: Api) -> None:
+def test_all_pages_of_a_list_have_one_version(api: Api) -> None:
     fill(api, *"abcde")
     page = api.get(f"{MAPS}?limit=2")
     assert (page.names, page.metadata["remainingItemCount"]) == (["a", "b"], 3)

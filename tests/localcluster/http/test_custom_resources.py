@@ -140,7 +140,7 @@ def test_a_changed_definition_counts_from_the_next_request(served: Api, widgets:
     assert served.merge(f"{WIDGETS}/w", {"spec": {"added": True}}).json["spec"]["added"] is True
 
 
-def test_a_definition_takes_its_objects_with_it(served: Api) -> None:
+def test_deleting_a_definition_deletes_its_objects(served: Api) -> None:
     served("POST", WIDGETS, widget("w"))
     held = widget("held")
     held["metadata"]["finalizers"] = ["ex.io/hold"]

@@ -103,7 +103,7 @@ def test_metadata_and_tables_are_watched_too(api: Api) -> None:
     assert [table["rows"][0]["cells"][0] for table in (first, second)] == ["a", "b"]
 
 
-def test_a_definition_that_goes_ends_the_watches_of_its_objects(api: Api, widgets: Json) -> None:
+def test_deleting_a_definition_ends_the_watches_of_its_objects(api: Api, widgets: Json) -> None:
     api("POST", DEFINITIONS, widgets)
     api("POST", "/apis/ex.io/v1/namespaces/default/widgets", widget("w"))
     stream = api.watch("/apis/ex.io/v1/widgets?watch=1")

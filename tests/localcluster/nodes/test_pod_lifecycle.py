@@ -157,7 +157,7 @@ def test_the_back_off_has_an_upper_limit() -> None:
     assert waits == [10, 15, 15, 15]
 
 
-def test_a_container_that_takes_no_time_at_all_is_looked_at_again_soon() -> None:
+def test_a_container_that_exits_immediately_is_checked_again_soon() -> None:
     life = Life(pod(), NodeOptions(start_seconds=0, run_seconds=0, exit_code=1, backoff_base=0)).at(0)
     assert life.wake == pytest.approx(0.05)
 
@@ -275,7 +275,7 @@ def test_annotations_control_the_behavior_of_a_pod() -> None:
 
 
 @pytest.mark.parametrize("text", ["soon", "-1", "nan", "inf", ""])
-def test_an_annotation_that_makes_no_sense_is_ignored(text: str) -> None:
+def test_an_invalid_annotation_is_ignored(text: str) -> None:
     assert NodeOptions().for_pod({PREFIX + "start-seconds": text, PREFIX + "exit-code": text}) == NodeOptions()
 
 

@@ -30,7 +30,7 @@ def bind(refusal: ForbiddenError) -> None:
     scheduler.reconcile(KEY, Context(client))
 
 
-def test_a_pod_that_goes_with_its_namespace_is_no_failure() -> None:
+def test_a_pod_deleted_with_its_namespace_is_not_a_failure() -> None:
     cause = {"reason": "NamespaceTerminating", "message": "namespace ns is being terminated"}
     bind(ForbiddenError("unable to create new content", details={"causes": [cause]}))
 

@@ -52,7 +52,7 @@ def test_the_log_names_the_victim_and_the_cgroup_whose_limit_was_reached(lines: 
     assert log.add(["4,1,2,-;" + KILLED.format("Memory cgroup o", 7, kill.command)]) == [kill]
 
 
-def test_a_kill_without_a_reason_still_tells_whether_the_whole_machine_ran_out() -> None:
+def test_a_kill_without_a_reason_still_shows_whether_the_whole_machine_ran_out() -> None:
     assert KillLog().add([KILLED.format("O", 7, "web")]) == [Kill(7, "web", limit="/")]
 
 

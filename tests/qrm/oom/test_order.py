@@ -163,7 +163,7 @@ def process_values(containers: list[Container]) -> dict[Container, dict[int, int
 
 @settings(max_examples=40)
 @given(nodes())
-def test_whatever_tenants_choose_one_victim_has_all_its_processes_above_all_other_pods(node: list[Container]) -> None:
+def test_one_victim_has_all_its_processes_above_all_other_pods_for_any_tenant_values(node: list[Container]) -> None:
     values, victims = process_values(node), next_victims(node)
     protected = max(max(values[each].values()) for each in node if each not in victims)
     assert max(min(values[each].values()) for each in victims) - protected >= 997

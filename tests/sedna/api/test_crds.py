@@ -208,7 +208,7 @@ def federated_job() -> dict[str, Any]:
         (("status", "conditions"), [{"type": "Training", "status": "yes"}]),
     ],
 )
-def test_a_job_that_cannot_be_meant_is_refused(path: tuple[str, ...], value: Any) -> None:
+def test_an_invalid_job_is_refused(path: tuple[str, ...], value: Any) -> None:
     job = federated_job()
     validate(job, schema("FederatedLearningJob"))
     part: Any = job

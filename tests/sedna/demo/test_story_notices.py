@@ -76,7 +76,7 @@ def start_on_a_slow_machine(told: Story) -> str:
 
 
 @pytest.mark.slow
-def test_each_wrong_turn_is_noticed_by_the_step_that_it_happens_in() -> None:
+def test_each_fault_is_noticed_by_the_step_in_which_it_occurs() -> None:
     untouched = "unexpected changes: .*"
     steps = (
         Step("start on a slow machine", start_on_a_slow_machine),

@@ -227,7 +227,7 @@ def test_credentials_are_not_sent_without_encryption(start_site: Callable[..., S
     assert site.layer.claims.status() == {}
 
 
-def test_metrics_tell_which_nodes_are_behind(start_site: Callable[..., Site]) -> None:
+def test_metrics_show_which_nodes_are_behind(start_site: Callable[..., Site]) -> None:
     site = start_site()
     key = site.create("FederatedLearningJob", "job")
     found = edge_object(site.client.stored(API, "FederatedLearningJob")[0])

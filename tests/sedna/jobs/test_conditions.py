@@ -21,7 +21,7 @@ def test_the_transition_time_moves_with_the_status_only() -> None:
     assert (turned["lastTransitionTime"], turned["status"], "reason" in turned) == ("t3", "False", False)
 
 
-def test_conditions_of_other_types_keep_their_place_and_older_ones_of_this_type_go() -> None:
+def test_conditions_of_other_types_keep_their_place_and_older_ones_of_this_type_are_removed() -> None:
     old: list[Any] = [{"type": "A", "status": "False"}, {"type": "B", "status": "x"}, {"type": "A", "status": "True"}]
     assert [condition["type"] for condition in c.set_condition(old, "A", False, now="t")] == ["B", "A"]
     assert c.set_condition(old, "C", True, now="t")[:3] == old

@@ -193,7 +193,7 @@ class Reporter:
                 continue
 
 
-def test_no_word_of_others_is_lost_and_the_status_is_right_in_the_end(
+def test_no_update_of_other_writers_is_lost_and_the_final_status_is_right(
     client: Client, namespace: str, jobs: Callable[..., list[Object]], key: Callable[[str], ObjectKey]
 ) -> None:
     (job, _service) = jobs("busy")

@@ -11,7 +11,7 @@ def test_the_users_variables_come_first_in_their_order_and_ours_follow_in_theirs
     assert names == ["b", "a", "Z", "Y"]
 
 
-def test_a_variable_of_the_contract_is_ours_and_stands_once() -> None:
+def test_a_variable_of_the_contract_has_our_value_and_appears_once() -> None:
     user = [{"name": "WORKER_NAME", "value": "mine"}, {"name": "other", "value": "1"}]
     assert merge_variables(user, variables({"WORKER_NAME": "ours"})) == [
         {"name": "other", "value": "1"},

@@ -38,11 +38,11 @@ def test_all_pods_are_new_at_first_and_kept_afterwards() -> None:
 
 
 @pytest.mark.parametrize("missing", NAMES)
-def test_a_missing_pod_comes_back_alone(missing: str) -> None:
+def test_only_the_missing_pod_is_recreated(missing: str) -> None:
     assert named(*(pod for pod in stored() if pod.name != missing)) == dict.fromkeys(NAMES, "kept") | {missing: "new"}
 
 
-def test_a_pod_that_is_on_its_way_out_is_waited_for() -> None:
+def test_a_terminating_pod_is_waited_for() -> None:
     assert named(*stored(**LEAVING)) == dict.fromkeys(NAMES, "kept")
 
 

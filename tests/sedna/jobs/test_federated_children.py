@@ -174,7 +174,7 @@ def test_labels_annotations_and_finalizers_of_a_template_reach_the_pod_and_ours_
     assert metadata["finalizers"] == ["example.com/hold"]
 
 
-def test_each_container_gets_the_environment_and_a_mount_of_the_user_stands() -> None:
+def test_each_container_gets_the_environment_and_a_mount_of_the_user_is_kept() -> None:
     manifest = make.federated_manifest()
     manifest["spec"]["aggregationWorker"]["template"]["spec"]["containers"] = [
         make.container("one", volumeMounts=[{"name": "mine", "mountPath": "/home/data/models/"}]),

@@ -128,7 +128,7 @@ def test_a_failed_write_is_tried_again_and_never_swallowed(scene: FederatedScene
     assert scene.status()["observedGeneration"] == 1
 
 
-def test_a_name_that_is_taken_and_free_again_before_one_can_look_is_no_failure(running: FederatedScene) -> None:
+def test_a_name_conflict_that_has_vanished_on_lookup_is_not_a_failure(running: FederatedScene) -> None:
     running.cluster.delete(world.POD, "defects-train-0", grace=0)
     running.manager.pull_all()
     running.manager.fail_next = AlreadyExistsError("object is being deleted")

@@ -64,7 +64,7 @@ def condition(change: Any, type: str) -> dict[str, Any]:
         (("Succeeded", "Succeeded", None), "Pending", 0, 2),
     ],
 )
-def test_counts_and_phase_of_a_job_on_its_way(phases: Any, phase: str, active: int, succeeded: int) -> None:
+def test_a_running_job_reports_its_counts_and_phase(phases: Any, phase: str, active: int, succeeded: int) -> None:
     change = status(make.federated_job(), pods(*phases), problem=None, now=NOW)
     assert {**change.fields, "reason": None, "message": None} == {
         "reason": None,
@@ -127,7 +127,7 @@ def test_a_failed_worker_fails_the_job_with_its_name_and_reason() -> None:
 
 
 @pytest.mark.parametrize("phase", ["Failed", "Succeeded"])
-def test_a_pod_that_is_being_deleted_decides_nothing_whatever_its_phase(phase: str) -> None:
+def test_a_terminating_pod_decides_nothing_regardless_of_its_phase(phase: str) -> None:
     assert not finishes(make.federated_job(), pods(phase, phase, phase, **GONE))
 
 
@@ -165,7 +165,7 @@ def test_an_edit_of_a_finished_job_is_answered_by_a_condition_and_once_by_an_eve
     assert (list(again.conditions), again.events) == (list(change.conditions), [])
 
 
-def test_a_problem_is_a_condition_and_an_event_once_and_goes_when_it_is_solved() -> None:
+def test_a_problem_sets_a_condition_sends_one_event_and_is_cleared_when_solved() -> None:
     problem = Problem("ModelNotFound", "Model model does not exist")
     job = make.federated_job()
     first = status(job, [], problem=problem, now=NOW)

@@ -31,7 +31,7 @@ def test_a_job_gets_all_its_workers_and_reports_them_in_its_status(running: Fede
     assert running.cluster.find(world.SERVICE, "defects-aggregation") is not None
 
 
-def test_a_worker_deleted_twice_in_a_row_still_comes_back_once(running: FederatedScene) -> None:
+def test_a_worker_deleted_twice_in_a_row_is_recreated_once(running: FederatedScene) -> None:
     for _ in range(2):
         running.cluster.delete(world.POD, "defects-train-1", grace=0)
         running.manager.pull_all()
@@ -51,7 +51,7 @@ def test_deleting_an_unknown_pod_is_no_error(running: FederatedScene) -> None:
     assert len(running.manager.client.writes) == writes
 
 
-def test_a_worker_that_is_gone_when_it_shall_be_deleted_is_no_error(running: FederatedScene) -> None:
+def test_deleting_a_worker_that_is_already_gone_is_not_an_error(running: FederatedScene) -> None:
     running.edit("16")
     running.manager.pull_all()
     running.cluster.delete(world.POD, "defects-train-0", grace=0)
@@ -138,7 +138,7 @@ def test_trainers_are_stopped_when_the_aggregation_worker_completes_the_job(runn
     assert [running.status()[field] for field in ("phase", "active", "succeeded", "failed")] == ["Succeeded", 0, 1, 0]
 
 
-def test_a_worker_that_the_kubelet_calls_failed_while_it_is_being_deleted_comes_back(running: FederatedScene) -> None:
+def test_a_worker_that_the_kubelet_marks_failed_while_terminating_is_recreated(running: FederatedScene) -> None:
     running.cluster.delete(world.POD, "defects-train-0")
     running.cluster.set_phase("defects-train-0", "Failed")
     running.settle()
@@ -170,7 +170,7 @@ def test_nothing_is_created_for_a_job_that_was_deleted_a_moment_ago_although_the
     assert "defects-train-0" not in running.pods()
 
 
-def test_a_job_made_again_under_its_name_starts_no_worker_while_one_of_the_old_job_may_run(
+def test_a_recreated_job_starts_no_worker_while_one_of_the_old_job_may_run(
     running: FederatedScene,
 ) -> None:
     old = {pod["metadata"]["uid"] for pod in running.pods().values()}

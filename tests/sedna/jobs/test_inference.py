@@ -347,9 +347,7 @@ def test_a_service_names_the_old_pod_and_the_node_that_its_worker_waits_for() ->
     ("type", "value", "reason"),
     [("Progressing", "False", "ProgressDeadlineExceeded"), ("ReplicaFailure", "True", "FailedCreate")],
 )
-def test_a_rollout_that_is_stuck_is_a_failure_with_the_deployments_own_words(
-    type: str, value: str, reason: str
-) -> None:
+def test_a_stuck_rollout_is_a_failure_with_the_deployments_message(type: str, value: str, reason: str) -> None:
     cloud, edge, _ = everything(wanted(), status=AVAILABLE)
     stuck = edge.to_dict()
     stuck["status"] = {

@@ -107,7 +107,7 @@ def test_an_updated_service_gets_the_new_hard_example_parameter_and_the_cloud_wo
 
 
 @pytest.mark.parametrize("name", [CLOUD, EDGE])
-def test_a_deleted_deployment_comes_back(running: Scene, name: str) -> None:
+def test_a_deleted_deployment_is_recreated(running: Scene, name: str) -> None:
     old = running.deployments()[name]["metadata"]["uid"]
     running.cluster.delete(world.DEPLOYMENT, name, propagation="Foreground")
     running.work()
@@ -134,7 +134,7 @@ def test_a_new_edge_worker_waits_until_the_pod_of_a_deleted_deployment_has_stopp
     assert running.condition("Pending")["status"] == "False"
 
 
-def test_a_service_made_again_under_its_name_starts_its_edge_worker_when_the_old_one_has_stopped(
+def test_a_recreated_service_starts_its_edge_worker_when_the_old_one_has_stopped(
     running: Scene,
 ) -> None:
     running.cluster.delete(world.JI, "helmets")
@@ -159,7 +159,7 @@ def test_a_deployment_that_was_rolled_back_by_hand_gets_the_spec_of_its_service_
     assert running.condition("Running")["status"] == "True"
 
 
-def test_a_restart_by_hand_stays(running: Scene) -> None:
+def test_a_manual_rollout_restart_is_kept(running: Scene) -> None:
     restarted = {"kubectl.kubernetes.io/restartedAt": "2026-01-01T00:00:00Z"}
     template = {"metadata": {"annotations": restarted}}
     running.cluster.patch(world.DEPLOYMENT, EDGE, {"spec": {"template": template}})
@@ -190,7 +190,7 @@ def test_a_foreign_deployment_is_ignored_regardless_of_its_name(running: Scene, 
 
 
 @pytest.mark.parametrize("propagation", ["Background", "Foreground"])
-def test_nothing_comes_back_while_the_service_is_being_deleted(running: Scene, propagation: str) -> None:
+def test_nothing_is_recreated_while_the_service_is_being_deleted(running: Scene, propagation: str) -> None:
     running.cluster.delete(world.JI, "helmets", propagation=propagation)
     running.cluster.delete(world.DEPLOYMENT, EDGE)
     running.work()
@@ -201,7 +201,7 @@ def test_nothing_comes_back_while_the_service_is_being_deleted(running: Scene, p
     assert running.cluster.all(world.POD) == []
 
 
-def test_a_service_whose_model_comes_late_gets_well() -> None:
+def test_a_service_recovers_when_its_model_is_created_late() -> None:
     scene = Scene()
     scene.cluster.create(make.model("big"))
     scene.service()
@@ -216,7 +216,7 @@ def test_a_service_whose_model_comes_late_gets_well() -> None:
     assert (scene.condition("Pending")["status"], scene.condition("Running")["status"]) == ("False", "True")
 
 
-def test_a_model_that_goes_away_matters_only_when_a_worker_must_be_made(running: Scene) -> None:
+def test_a_deleted_model_matters_only_when_a_worker_must_be_created(running: Scene) -> None:
     running.cluster.delete(world.MODEL, "little")
     running.settle()
     assert running.condition("Pending") == {}
@@ -245,7 +245,7 @@ def test_a_crash_looping_edge_worker_shows_in_the_status_through_its_pod(running
     assert running.condition("Failed")["status"] == "False"
 
 
-def test_two_managers_say_the_same_in_whatever_order_they_came_to_know_the_pods(running: Scene) -> None:
+def test_two_managers_write_the_same_status_regardless_of_pod_order(running: Scene) -> None:
     template = next(found for found in running.cluster.all(world.POD) if found["metadata"]["name"].startswith(CLOUD))
     owner = template["metadata"]["ownerReferences"]
     crash = {"name": "worker", "state": {"waiting": {"reason": "CrashLoopBackOff"}}}
@@ -266,7 +266,7 @@ def test_two_managers_say_the_same_in_whatever_order_they_came_to_know_the_pods(
     assert "pod a" in running.condition("Failed")["message"]
 
 
-def test_an_edge_worker_deleted_by_hand_is_the_deployments_matter(running: Scene) -> None:
+def test_replacing_a_deleted_edge_worker_is_left_to_the_deployment(running: Scene) -> None:
     writes = [write for write in running.manager.client.writes if write[1] != "JointInferenceService"]
     for pod in running.cluster.all(world.POD):
         running.cluster.delete(world.POD, pod["metadata"]["name"], grace=0)
@@ -362,7 +362,7 @@ def test_limits_on_a_cluster_without_autoscaling_are_reported(scene: Scene) -> N
     assert scene.condition("Pending")["status"] == "False"
 
 
-def test_limits_on_a_cluster_with_autoscaling_make_change_and_unmake_an_autoscaler(scene: Scene) -> None:
+def test_limits_on_a_cluster_with_autoscaling_create_update_and_delete_an_autoscaler(scene: Scene) -> None:
     kind, name = world.AUTOSCALER, f"hpa-{CLOUD}"
     cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
@@ -393,7 +393,7 @@ def test_an_autoscaler_stays_when_the_model_of_a_running_worker_is_deleted(scene
     assert scene.cluster.find(world.AUTOSCALER, f"hpa-{CLOUD}") == before
 
 
-def test_the_edge_hears_a_change_as_an_insert(running: Scene) -> None:
+def test_a_change_is_sent_to_the_edge_as_an_insert(running: Scene) -> None:
     ((node, (before,)),) = running.sink.claims[SERVICE].items()
     running.edit("0.5")
     running.settle()

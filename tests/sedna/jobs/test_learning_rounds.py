@@ -54,7 +54,7 @@ def conditions(stage: str, type: str, **base: Any) -> Any:
         ("Eval/Running", {"basis": "other"}, "Train/Waiting"),
     ],
 )
-def test_the_manager_takes_one_step(before: str, facts: dict[str, Any], after: str) -> None:
+def test_the_manager_advances_a_round_by_one_step(before: str, facts: dict[str, Any], after: str) -> None:
     stage, type = before.split("/")
     found = step(conditions(stage, type), RoundInputs(**{**FACTS, **facts}), NOW)
     assert "/".join(state(found)) == after

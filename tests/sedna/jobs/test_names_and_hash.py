@@ -35,7 +35,7 @@ def test_the_longest_valid_name_is_accepted_and_a_longer_one_is_refused_with_the
 
 
 @pytest.mark.parametrize("name", ["yolo.v5", "5g", "Upper"])
-def test_a_name_that_makes_no_service_is_refused(name: str) -> None:
+def test_a_name_that_is_invalid_for_a_service_is_refused(name: str) -> None:
     assert check(name).reason == "InvalidName"
 
 

@@ -47,5 +47,5 @@ def test_an_unschedulable_pod_and_an_init_container_that_cannot_start_are_report
     assert pod_problem(pod()) is None
 
 
-def test_a_failure_without_words_still_names_the_pod() -> None:
+def test_a_failure_without_a_message_still_names_the_pod() -> None:
     assert failure_message(pod(status={"phase": "Failed"})) == "pod p failed"

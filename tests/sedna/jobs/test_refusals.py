@@ -49,7 +49,7 @@ def warnings(scene: FederatedScene) -> list[str]:
 
 
 @pytest.mark.parametrize("error", [BadRequestError, ForbiddenError, InvalidError, InternalError, RequestTimeout])
-def test_workers_come_within_a_minute_after_a_policy_is_corrected(scene: FederatedScene, error: Any) -> None:
+def test_workers_are_created_within_a_minute_after_a_policy_is_corrected(scene: FederatedScene, error: Any) -> None:
     refusing = Refusing(scene, world.POD, error)
     scene.job()
     scene.pass_time(600)
@@ -128,7 +128,7 @@ def test_a_refused_deletion_is_reported_and_retried_with_backoff(running: Federa
     assert running.condition("Pending")["status"] == "False"
 
 
-def test_a_worker_comes_back_at_once_however_often_it_is_deleted(running: FederatedScene) -> None:
+def test_a_worker_is_recreated_at_once_however_often_it_is_deleted(running: FederatedScene) -> None:
     for _ in range(12):
         running.cluster.delete(world.POD, NAMES[1], grace=0)
         running.pass_time(0)

@@ -70,7 +70,7 @@ def test_a_directory_with_several_users_is_mounted_once() -> None:
     assert environment(result)["C"] == "/home/data/models/three.pb"
 
 
-def test_a_long_path_makes_a_name_that_a_volume_may_have() -> None:
+def test_a_long_path_gives_a_valid_volume_name() -> None:
     result = made(Source("A", "/" + "Ünï_code/" * 30 + "x"))
     name = result.volumes[0]["name"]
     assert len(name) <= 63

@@ -170,7 +170,7 @@ def test_no_new_worker_starts_beside_inherited_ones_that_only_belong_to_an_outda
     ("kind", "old", "new"),
     [(FEDERATED, "a-train-wwwww", "a-train-1"), (SEARCH, "a-trackingworker-xxxxx", "a-trackingworker-1-1")],
 )
-def test_a_deleted_worker_comes_back_alone_and_only_after_it_has_stopped(switch: Switch, old: str, new: str) -> None:
+def test_only_the_deleted_worker_is_recreated_and_only_after_it_has_stopped(switch: Switch, old: str, new: str) -> None:
     switch.settle()
     switch.cluster.delete(world.POD, old)
     switch.settle(kubelets=False)
@@ -285,7 +285,7 @@ def inherit(scene: Any, second_round: list[dict[str, str]], **spec: Any) -> Upst
     ("kind", "state"),
     [*((INCREMENTAL, state) for state in ROUND), *((LIFELONG, ROUND[index]) for index in (0, 3, 11))],
 )
-def test_a_learning_job_goes_on_from_every_state(learning_scene: NewScene, kind: str, state: str) -> None:
+def test_a_learning_job_resumes_from_every_state(learning_scene: NewScene, kind: str, state: str) -> None:
     scene = learning_scene(kind)
     upstream = inherit(scene, history(2, ROUND[: ROUND.index(state) + 1], kind))
     stage, type = state.lower().split("/")

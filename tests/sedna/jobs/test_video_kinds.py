@@ -138,7 +138,7 @@ def test_the_number_of_replicas_follows_the_spec_and_restarts_nothing() -> None:
     assert (spec["replicas"], spec["template"]) == (3, template)
 
 
-def test_a_camera_that_is_removed_takes_its_tracking_worker_along() -> None:
+def test_removing_a_camera_deletes_its_tracking_worker() -> None:
     scene = Scene(object_search.setup)
     scene.create(object_search.OBJECT_SEARCH)
     before = scene.deployments()

@@ -185,7 +185,7 @@ def test_a_cause_is_reported_with_advice(scene: list[Object], title: str, advice
         (Input("RESULT_URL", url="s3://b/x", secret="keys"), "Secret keys does not exist in ns"),
     ],
 )
-def test_a_missing_object_is_recognized_in_the_controllers_own_words(missing: Input, title: str) -> None:
+def test_a_missing_object_is_recognized_in_the_controllers_messages(missing: Input, title: str) -> None:
     problem = storage_of([missing], ResolvedReferences())
     assert isinstance(problem, Problem)
     found = only(diagnose(snapshot(seen(pending(f"edge worker: {problem.message}", problem.reason))), NOW))

@@ -257,7 +257,7 @@ def test_a_round_that_keeps_failing_is_reported_during_its_next_attempt() -> Non
     assert (found.title, found.message) == ("The current round of defects has failed 2 times", "no result")
 
 
-def test_the_status_that_the_manager_writes_tells_a_hanging_job_from_a_healthy_one(
+def test_the_managers_status_distinguishes_a_hanging_job_from_a_healthy_one(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     scene = LearningScene(monkeypatch.setattr)

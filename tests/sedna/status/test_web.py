@@ -48,7 +48,7 @@ def test_many_readers_cost_one_snapshot_and_none_costs_nothing(monkeypatch: pyte
     assert made == [1]
 
 
-def test_the_state_is_compressed_for_those_who_can_read_that() -> None:
+def test_the_state_is_compressed_for_clients_that_accept_it() -> None:
     page = StatusPage(lambda: snapshots.plant(300))
     plain, zipped = page.state(headers()), page.state(headers(Accept_Encoding="gzip, br"))
     assert gzip.decompress(zipped.body) == plain.body

@@ -23,7 +23,7 @@ MAX_AGE = 6.0
 
 
 @pytest.mark.slow
-def test_a_failure_tells_a_short_story() -> None:
+def test_a_failure_shows_a_short_sequence_of_steps() -> None:
     class Silent(ModelAdapter):
         def numbers(self) -> Mapping[str, float]:
             return {}

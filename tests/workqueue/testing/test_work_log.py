@@ -155,7 +155,7 @@ def test_calls_at_the_same_time_may_have_happened_in_either_order() -> None:
     check_log([Event(SHUT_DOWN, 0, 1, 3), Event(ADD, 1, 2, 4)])
 
 
-def test_an_add_that_joined_an_earlier_one_is_no_second_reason() -> None:
+def test_a_coalesced_add_does_not_justify_a_second_get() -> None:
     twice = [Event(ADD, 1, 0, 1), Event(RETRY, 1, 2, 3, delay=5), Event(GET, 1, 4, 5), Event(DONE, 1, 6, 7)]
     check_log(twice)
     with pytest.raises(LogRefused, match="without having been added"):
