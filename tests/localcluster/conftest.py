@@ -12,12 +12,12 @@ import pytest
 from informers.objects.views import Json
 from pysedna.localcluster.cluster import kubeconfig
 from pysedna.localcluster.http.server import ApiServer
-from tests.localcluster.api import Api
+from tests.localcluster.api import LocalApi
 from tests.support.widgets import widget_definition
 
 
 @pytest.fixture
-def serve() -> Iterator[Callable[..., Api]]:
+def serve() -> Iterator[Callable[..., LocalApi]]:
     """serve(state=..., bookmark_interval=..., ...) starts a server of its own; all are stopped at the end."""
     with ExitStack() as stack:
 
@@ -28,7 +28,7 @@ def serve() -> Iterator[Callable[..., Api]]:
             bookmark_interval: float = 10.0,
             stall: float = 30.0,
             port: int = 0,
-        ) -> Api:
+        ) -> LocalApi:
             server = ApiServer(
                 host="127.0.0.1",
                 port=port,
@@ -39,18 +39,18 @@ def serve() -> Iterator[Callable[..., Api]]:
             )
             server.start()
             stack.callback(server.stop)
-            return stack.enter_context(closing(Api(server)))
+            return stack.enter_context(closing(LocalApi(server)))
 
         yield start
 
 
 @pytest.fixture
-def api(serve: Callable[..., Api]) -> Api:
+def api(serve: Callable[..., LocalApi]) -> LocalApi:
     return serve()
 
 
 @pytest.fixture
-def kubeconfig_file(api: Api, tmp_path: Path) -> Path:
+def kubeconfig_file(api: LocalApi, tmp_path: Path) -> Path:
     path = tmp_path / "kubeconfig"
     path.write_text(json.dumps(kubeconfig(api.address)))
     return path

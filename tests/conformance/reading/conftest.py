@@ -10,11 +10,12 @@ from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
+from kubernetes import config
 
 from informers.objects.views import Json
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster
-from tests.conformance.reading.api import Api
+from tests.support.api import Api
 
 
 @pytest.fixture(scope="session")
@@ -26,7 +27,10 @@ def embedded_cluster() -> Iterator[LocalCluster]:
 
 @pytest.fixture
 def api(cluster: Cluster) -> Iterator[Api]:
-    with closing(Api(cluster)) as api:
+    official = config.new_client_from_config(cluster.kubeconfig)
+    credentials: dict[str, str] = {}
+    official.update_params_for_auth(credentials, [], ["BearerToken"], "", "GET", None)
+    with closing(Api(cluster.address, official.rest_client.pool_manager, credentials)) as api:
         yield api
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from informers.objects.views import Json
 from tests.conformance.manifests import unscheduled_pod
-from tests.conformance.reading.api import Api
+from tests.support.api import Api
 
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"

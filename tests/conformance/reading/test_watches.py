@@ -16,7 +16,7 @@ from informers.objects.views import Json
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster, ControlPlane
 from tests.conformance.manifests import unscheduled_pod
-from tests.conformance.reading.api import Api
+from tests.support.api import Api
 from tests.support.waiting import eventually
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

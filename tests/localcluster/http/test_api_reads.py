@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.localcluster.api import Api
+from tests.localcluster.api import LocalApi
 from tests.support.objects import pod
 
 PODS = "/api/v1/namespaces/default/pods"
@@ -14,12 +14,12 @@ METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"
 METADATA_LIST = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
 
 
-def fill(api: Api, *names: str, **labels: str) -> None:
+def fill(api: LocalApi, *names: str, **labels: str) -> None:
     for name in names:
         assert api("POST", MAPS, {"metadata": {"name": name, "labels": labels}}).status == 201
 
 
-def test_all_pages_of_a_list_have_one_version(api: Api) -> None:
+def test_all_pages_of_a_list_have_one_version(api: LocalApi) -> None:
     fill(api, *"abcde")
     page = api.get(f"{MAPS}?limit=2")
     assert (page.names, page.metadata["remainingItemCount"]) == (["a", "b"], 3)
@@ -31,7 +31,7 @@ def test_all_pages_of_a_list_have_one_version(api: Api) -> None:
     assert found == [*"abcde"]
 
 
-def test_items_of_built_in_lists_leave_out_their_kind(api: Api) -> None:
+def test_items_of_built_in_lists_leave_out_their_kind(api: LocalApi) -> None:
     fill(api, "a")
     listing = api.get(MAPS).json
     assert (listing["kind"], list(listing["items"][0])) == ("ConfigMapList", ["metadata"])
@@ -42,7 +42,7 @@ def test_items_of_built_in_lists_leave_out_their_kind(api: Api) -> None:
         assert not {"kind", "apiVersion"} & api.get(f"/api/v1/{resource}").json["items"][0].keys()
 
 
-def test_an_expired_token_is_410_with_a_fresh_one(api: Api) -> None:
+def test_an_expired_token_is_410_with_a_fresh_one(api: LocalApi) -> None:
     fill(api, *"abc")
     token = api.get(f"{MAPS}?limit=1").metadata["continue"]
     fill(api, "d")
@@ -52,7 +52,7 @@ def test_an_expired_token_is_410_with_a_fresh_one(api: Api) -> None:
     assert api.get(f"{MAPS}?limit=9&continue={answer.metadata['continue']}").names == ["b", "c", "d"]
 
 
-def test_a_version_from_the_future_is_504_with_its_cause(api: Api) -> None:
+def test_a_version_from_the_future_is_504_with_its_cause(api: LocalApi) -> None:
     answer = api.get(f"{MAPS}?resourceVersion=99999")
     assert (answer.status, answer.headers["Retry-After"]) == (504, "1")
     assert answer.json["details"] == {
@@ -71,7 +71,7 @@ def test_a_version_from_the_future_is_504_with_its_cause(api: Api) -> None:
         ("fieldSelector=metadata.name%3Da", ["a"]),
     ],
 )
-def test_selectors(api: Api, query: str, expected: list[str]) -> None:
+def test_selectors(api: LocalApi, query: str, expected: list[str]) -> None:
     for name, app, node in [("a", "x", ""), ("b", "y", "n1")]:
         body = pod(name, **({"nodeName": node} if node else {}))
         body["metadata"]["labels"] = {"app": app}
@@ -96,7 +96,7 @@ def test_selectors(api: Api, query: str, expected: list[str]) -> None:
         (f"{PODS}/x/attach", 501, "pods/attach: not supported by the embedded cluster, use a real API server"),
     ],
 )
-def test_a_read_is_refused(api: Api, path: str, status: int, message: str) -> None:
+def test_a_read_is_refused(api: LocalApi, path: str, status: int, message: str) -> None:
     answer = api.get(path)
     assert (answer.status, answer.json["kind"], answer.json["code"]) == (status, "Status", status)
     assert answer.json["message"].startswith(message)
@@ -112,13 +112,13 @@ def test_a_read_is_refused(api: Api, path: str, status: int, message: str) -> No
         ("DELETE", "/api/v1/namespaces"),
     ],
 )
-def test_a_verb_that_a_path_has_not_is_405(api: Api, method: str, path: str) -> None:
+def test_a_verb_that_a_path_has_not_is_405(api: LocalApi, method: str, path: str) -> None:
     assert api(method, path, {"metadata": {"name": "x"}}).json["reason"] == "MethodNotAllowed"
 
 
-def test_other_media_types_are_refused(api: Api) -> None:
-    assert api.get(PODS, Accept="application/vnd.kubernetes.protobuf").status == 406
-    assert api.get(PODS, Accept="application/vnd.kubernetes.protobuf,application/json").status == 200
+def test_other_media_types_are_refused(api: LocalApi) -> None:
+    assert api.get(PODS, accept="application/vnd.kubernetes.protobuf").status == 406
+    assert api.get(PODS, accept="application/vnd.kubernetes.protobuf,application/json").status == 200
     answer = api("POST", PODS, b"k8s", content="application/cbor")
     assert (answer.status, answer.json["reason"]) == (415, "UnsupportedMediaType")
 
@@ -126,25 +126,25 @@ def test_other_media_types_are_refused(api: Api) -> None:
 # Forms
 
 
-def test_metadata_alone(api: Api) -> None:
+def test_metadata_alone(api: LocalApi) -> None:
     fill(api, "a", app="x")
-    one = api.get(f"{MAPS}/a", Accept=METADATA).json
+    one = api.get(f"{MAPS}/a", accept=METADATA).json
     assert (one["kind"], one["apiVersion"], one["metadata"]["labels"]) == (
         "PartialObjectMetadata",
         "meta.k8s.io/v1",
         {"app": "x"},
     )
-    many = api.get(f"{MAPS}?limit=1", Accept=METADATA_LIST + ",application/json").json
+    many = api.get(f"{MAPS}?limit=1", accept=METADATA_LIST + ",application/json").json
     assert (many["kind"], many["items"]) == ("PartialObjectMetadataList", [one])
 
 
-def test_a_table_of_pods(api: Api) -> None:
+def test_a_table_of_pods(api: LocalApi) -> None:
     api("POST", PODS, pod("a", nodeName="n1"))
     terminated = {"lastState": {"terminated": {"finishedAt": "2020-01-01T00:00:00Z"}}}
     waiting = {"state": {"waiting": {"reason": "CrashLoopBackOff"}}}
     statuses = [{"name": "main", "ready": False, "restartCount": 3, **waiting, **terminated}]
-    api.merge(f"{PODS}/a/status", {"status": {"phase": "Running", "containerStatuses": statuses, "podIP": "10.0.0.1"}})
-    table = api.get(PODS, Accept=TABLE).json
+    api.patch(f"{PODS}/a/status", {"status": {"phase": "Running", "containerStatuses": statuses, "podIP": "10.0.0.1"}})
+    table = api.get(PODS, accept=TABLE).json
     assert [column["name"] for column in table["columnDefinitions"] if not column["priority"]] == [
         "Name",
         "Ready",
@@ -158,14 +158,14 @@ def test_a_table_of_pods(api: Api) -> None:
     assert row["cells"][5:] == ["10.0.0.1", "n1", "<none>", "<none>"]
     assert row["object"]["kind"] == "PartialObjectMetadata"
     api("DELETE", f"{PODS}/a")
-    table = api.get(f"{PODS}/a?includeObject=Object", Accept=TABLE).json
+    table = api.get(f"{PODS}/a?includeObject=Object", accept=TABLE).json
     assert (table["rows"][0]["cells"][2], table["rows"][0]["object"]["kind"]) == ("Terminating", "Pod")
 
 
 # Discovery
 
 
-def test_discovery_lists_the_served_resources(api: Api) -> None:
+def test_discovery_lists_the_served_resources(api: LocalApi) -> None:
     assert api.get("/api").json["versions"] == ["v1"]
     groups = [group["name"] for group in api.get("/apis").json["groups"]]
     stored = ["apps", "autoscaling", "batch", "coordination.k8s.io", "apiextensions.k8s.io"]
@@ -186,7 +186,7 @@ def test_discovery_lists_the_served_resources(api: Api) -> None:
     assert api.get("/apis/apps").json["preferredVersion"] == {"groupVersion": "apps/v1", "version": "v1"}
 
 
-def test_version_health_and_openapi(api: Api) -> None:
+def test_version_health_and_openapi(api: LocalApi) -> None:
     assert api.get("/version").json["major"] == "1"
     assert [api.get(path).text for path in ("/healthz", "/livez", "/readyz")] == ["ok"] * 3
     paths = api.get("/openapi/v3").json["paths"]
@@ -199,13 +199,13 @@ def test_version_health_and_openapi(api: Api) -> None:
 # Who may talk to it
 
 
-def test_browsers_and_foreign_host_names_are_refused(api: Api) -> None:
-    assert api.get("/version", Origin="http://evil.example").status == 403
-    assert api.get("/version", Host="evil.example").status == 403
-    assert api.get("/version", Host="localhost:1234").status == 200
+def test_browsers_and_foreign_host_names_are_refused(api: LocalApi) -> None:
+    assert api("GET", "/version", Origin="http://evil.example").status == 403
+    assert api("GET", "/version", Host="evil.example").status == 403
+    assert api("GET", "/version", Host="localhost:1234").status == 200
 
 
-def test_large_bodies_are_refused(api: Api) -> None:
+def test_large_bodies_are_refused(api: LocalApi) -> None:
     body = {"metadata": {"name": "big"}, "data": {"x": "y" * (3 << 20)}}
     answer = api("POST", MAPS, body)
     assert (answer.status, answer.json["reason"]) == (413, "RequestEntityTooLarge")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from informers.objects.views import Json
-from tests.localcluster.api import Api
+from tests.support.api import Api
 from tests.support.objects import pod
 
 PODS = "/api/v1/namespaces/default/pods"
@@ -91,7 +91,7 @@ def test_a_deployment_needs_a_selector_that_matches_and_never_changes(api: Api, 
     assert api("POST", DEPLOYMENTS, deployment).status == 201
     labels = {"app": "d", "x": "y"}
     template = {"metadata": {"labels": labels}}
-    answer = api.merge(f"{DEPLOYMENTS}/d", {"spec": {"selector": {"matchLabels": labels}, "template": template}})
+    answer = api.patch(f"{DEPLOYMENTS}/d", {"spec": {"selector": {"matchLabels": labels}, "template": template}})
     assert answer.json["details"]["causes"][0]["field"] == "spec.selector"
 
 
@@ -120,7 +120,7 @@ def test_services_get_addresses_of_their_own_and_keep_them(api: Api) -> None:
     assert len(addresses) == 2
     replaced = api("PUT", f"{services}/a", {"metadata": {"name": "a"}, "spec": {"ports": [{"port": 81}]}}).json
     assert replaced["spec"]["clusterIP"] in addresses
-    assert api.merge(f"{services}/a", {"spec": {"clusterIP": "10.96.9.9"}}).status == 422
+    assert api.patch(f"{services}/a", {"spec": {"clusterIP": "10.96.9.9"}}).status == 422
     assert api("POST", services, {"metadata": {"name": "h"}, "spec": {"clusterIP": "None"}}).status == 201
 
 
@@ -160,7 +160,7 @@ def test_three_kinds_of_patches(api: Api, deployment: Json) -> None:
     operations = [{"op": "test", "path": "/spec/replicas", "value": 2}, {"op": "remove", "path": "/spec/replicas"}]
     patched = api("PATCH", path, operations, content="application/json-patch+json").json
     assert patched["spec"]["replicas"] == 1  # the default
-    patched = api.merge(path, {"metadata": {"labels": {"a": "b"}}, "spec": {"replicas": 3}}).json
+    patched = api.patch(path, {"metadata": {"labels": {"a": "b"}}, "spec": {"replicas": 3}}).json
     assert (patched["metadata"]["labels"], patched["spec"]["replicas"]) == ({"a": "b"}, 3)
     containers = [{"name": "side", "image": "s"}]
     patch = {"spec": {"template": {"spec": {"containers": containers}}}}
@@ -217,7 +217,7 @@ def test_binding_gives_a_pod_its_node_once(api: Api) -> None:
 
 def test_a_status_is_written_through_its_subresource(api: Api) -> None:
     api("POST", PODS, pod())
-    api.merge(f"{PODS}/p", {"status": {"phase": "Failed"}})
+    api.patch(f"{PODS}/p", {"status": {"phase": "Failed"}})
     assert api.get(f"{PODS}/p").json["status"]["phase"] == "Pending"
     content = "application/strategic-merge-patch+json"
     for condition in ("A", "B"):
@@ -237,7 +237,7 @@ def test_scale_shows_and_sets_the_replicas(api: Api, deployment: Json) -> None:
     )
     assert api("PUT", f"{DEPLOYMENTS}/d/scale", {**scale, "spec": {"replicas": 5}}).json["spec"] == {"replicas": 5}
     assert api("PUT", f"{DEPLOYMENTS}/d/scale", {**scale, "spec": {"replicas": 6}}).status == 409
-    assert api.merge(f"{DEPLOYMENTS}/d/scale", {"spec": {"replicas": -1}}).status == 422
+    assert api.patch(f"{DEPLOYMENTS}/d/scale", {"spec": {"replicas": -1}}).status == 422
     assert api.get(f"{DEPLOYMENTS}/d").json["spec"]["replicas"] == 5
 
 

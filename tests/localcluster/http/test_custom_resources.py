@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from informers.objects.views import Json
-from tests.localcluster.api import Api
+from tests.support.api import Api
 from tests.support.widgets import widget
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
@@ -47,10 +47,10 @@ def test_objects_are_pruned_defaulted_and_kept_apart_from_their_status(served: A
     assert "status" not in answer.json
     assert answer.headers["Warning"] == '299 - "unknown field \\"spec.extra\\""'
     both = {"spec": {"size": 5}, "status": {"x": 2}, "metadata": {"labels": {"a": "b"}}}
-    patched = served.merge(f"{WIDGETS}/w/status", both).json
+    patched = served.patch(f"{WIDGETS}/w/status", both).json
     assert (patched["spec"]["size"], patched["status"], patched["metadata"].get("labels")) == (1, {"x": 2}, None)
     assert patched["metadata"]["generation"] == 1
-    assert served.merge(f"{WIDGETS}/w", both).json["metadata"]["generation"] == 2
+    assert served.patch(f"{WIDGETS}/w", both).json["metadata"]["generation"] == 2
 
 
 def test_strict_validation_refuses_unknown_fields_and_ignore_is_silent(served: Api) -> None:
@@ -99,19 +99,19 @@ def test_strategic_patches_are_for_built_in_kinds(served: Api) -> None:
 
 def test_tables_have_the_definitions_columns(served: Api) -> None:
     served("POST", WIDGETS, widget("w", size=4))
-    table = served.get(WIDGETS, Accept=TABLE).json
+    table = served.get(WIDGETS, accept=TABLE).json
     assert [column["name"] for column in table["columnDefinitions"]] == ["Name", "Size", "Ready", "Age"]
     assert table["rows"][0]["cells"][:3] == ["w", 4, None]
-    served.merge(f"{WIDGETS}/w/status", {"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
-    assert served.get(WIDGETS, Accept=TABLE).json["rows"][0]["cells"][2] == "True"
+    served.patch(f"{WIDGETS}/w/status", {"status": {"conditions": [{"type": "Ready", "status": "True"}]}})
+    assert served.get(WIDGETS, accept=TABLE).json["rows"][0]["cells"][2] == "True"
 
 
 def test_scale_and_selectable_fields(served: Api) -> None:
     served("POST", WIDGETS, widget("w", size=4))
     served("POST", WIDGETS, widget("v", mode="b"))
     assert served.get(f"{WIDGETS}/w/scale").json["spec"] == {"replicas": 4}
-    assert served.merge(f"{WIDGETS}/w/scale", {"spec": {"replicas": 7}}).json["spec"] == {"replicas": 7}
-    assert served.merge(f"{WIDGETS}/w/scale", {"spec": {"replicas": 70}}).status == 422
+    assert served.patch(f"{WIDGETS}/w/scale", {"spec": {"replicas": 7}}).json["spec"] == {"replicas": 7}
+    assert served.patch(f"{WIDGETS}/w/scale", {"spec": {"replicas": 70}}).status == 422
     assert served.get(f"{WIDGETS}?fieldSelector=spec.mode%3Db").names == ["v"]
 
 
@@ -124,9 +124,9 @@ def test_versions_share_their_objects(api: Api, widgets: Json) -> None:
     path = "/apis/ex.io/v2/namespaces/default/widgets"
     assert api.get(f"{path}/w").json["apiVersion"] == "ex.io/v2"
     assert api.get(path).json["items"][0]["apiVersion"] == "ex.io/v2"
-    assert api.watch("/apis/ex.io/v2/widgets?watch=1").next()["object"]["apiVersion"] == "ex.io/v2"
-    assert api.merge(f"{path}/w", {"spec": {"size": 50}}).json["apiVersion"] == "ex.io/v2"
-    assert api.merge(f"{WIDGETS}/w", {"spec": {"size": 51}}).status == 422
+    assert api.watch("/apis/ex.io/v2/widgets").next()["object"]["apiVersion"] == "ex.io/v2"
+    assert api.patch(f"{path}/w", {"spec": {"size": 50}}).json["apiVersion"] == "ex.io/v2"
+    assert api.patch(f"{WIDGETS}/w", {"spec": {"size": 51}}).status == 422
     assert [group["preferredVersion"]["version"] for group in api.get("/apis").json["groups"]][-1] == "v2"
 
 
@@ -137,7 +137,7 @@ def test_a_changed_definition_counts_from_the_next_request(served: Api, widgets:
     version["schema"]["openAPIV3Schema"]["properties"]["spec"]["properties"]["added"] = {"type": "boolean"}
     changed = {**current, "spec": {**current["spec"], "versions": [version]}}
     assert served("PUT", f"{DEFINITIONS}/widgets.ex.io", changed).metadata["generation"] == 2
-    assert served.merge(f"{WIDGETS}/w", {"spec": {"added": True}}).json["spec"]["added"] is True
+    assert served.patch(f"{WIDGETS}/w", {"spec": {"added": True}}).json["spec"]["added"] is True
 
 
 def test_deleting_a_definition_deletes_its_objects(served: Api) -> None:
@@ -148,7 +148,7 @@ def test_deleting_a_definition_deletes_its_objects(served: Api) -> None:
     marked = served("DELETE", f"{DEFINITIONS}/widgets.ex.io").metadata
     assert marked["finalizers"] == ["customresourcecleanup.apiextensions.k8s.io"]
     assert served.get(WIDGETS).names == ["held"]
-    served.merge(f"{WIDGETS}/held", {"metadata": {"finalizers": None}})
+    served.patch(f"{WIDGETS}/held", {"metadata": {"finalizers": None}})
     assert served.get(f"{DEFINITIONS}/widgets.ex.io").status == 404
     assert served.get(WIDGETS).status == 404
     assert "ex.io" not in [group["name"] for group in served.get("/apis").json["groups"]]
@@ -194,5 +194,5 @@ def test_a_definition_is_refused(api: Api, widgets: Json, change: Callable[[Json
 
 
 def test_group_scope_and_names_stay(served: Api) -> None:
-    answer = served.merge(f"{DEFINITIONS}/widgets.ex.io", {"spec": {"scope": "Cluster", "names": {"kind": "Gadget"}}})
+    answer = served.patch(f"{DEFINITIONS}/widgets.ex.io", {"spec": {"scope": "Cluster", "names": {"kind": "Gadget"}}})
     assert [cause["field"] for cause in answer.json["details"]["causes"]] == ["spec.scope", "spec.names.kind"]

@@ -11,7 +11,7 @@ import pytest
 from informers.objects.views import Json
 from pysedna.apiserver.documents import MAX_DEPTH
 from pysedna.apiserver.registry.patches import APPLY, JSON, MERGE
-from tests.localcluster.api import Api
+from tests.support.api import Api
 from tests.support.widgets import widget
 
 WIDGETS = "/apis/ex.io/v1/namespaces/default/widgets"

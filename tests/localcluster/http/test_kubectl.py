@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from informers.objects.views import Json
-from tests.localcluster.api import Api
+from tests.support.api import Api
 from tests.support.kubectl import Kubectl
 from tests.support.objects import pod
 

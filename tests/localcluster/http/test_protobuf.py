@@ -2,7 +2,7 @@
 
 from pysedna.apiserver.registry.protobuf import MEDIA_TYPE
 from tests.apiserver.registry.test_protobuf import BODIES
-from tests.localcluster.api import Api
+from tests.support.api import Api
 
 
 def test_the_server_accepts_protobuf_for_every_write(api: Api) -> None:

@@ -24,7 +24,7 @@ from pysedna.testing import self_signed
 from qrm.ceilings import Ceilings
 from qrm.qos import ENHANCEMENT_KEY
 from qrm.webhook import Rules
-from tests.localcluster.api import Api
+from tests.support.api import Api
 from tests.support.objects import pod
 
 CONFIGURATIONS = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations"
@@ -100,7 +100,7 @@ def test_a_service_leads_to_a_webhook_in_a_pod_of_a_process_node(api: Api, pair:
         body["metadata"]["labels"] = {"app": "h"}
         api("POST", "/api/v1/namespaces/default/pods", body)
         status = {"podIP": "127.0.0.2", "conditions": [{"type": "Ready", "status": "True"}]}
-        assert api.merge("/api/v1/namespaces/default/pods/p/status", {"status": status}).status == 200
+        assert api.patch("/api/v1/namespaces/default/pods/p/status", {"status": status}).status == 200
         denied = api("POST", MAPS, {"metadata": {"name": "bad"}})
     assert denied.json["message"] == 'admission webhook "a.b.c" denied the request: bad name'
 

@@ -1,4 +1,4 @@
-"""Plain HTTP requests to a cluster."""
+"""Plain HTTP requests to an API server."""
 
 from __future__ import annotations
 
@@ -7,21 +7,17 @@ from collections.abc import Mapping
 from urllib.parse import urlencode
 
 import urllib3
-from kubernetes import config
 
-from pysedna.testing import Cluster
 from tests.support.http import Answer, Stream
 
 
 class Api:
-    """Plain HTTP with the credentials of the cluster's kubeconfig, so that cases see codes, headers and bytes."""
+    """Plain HTTP, so that tests see codes, headers and bytes. `credentials` are headers sent with each request."""
 
-    def __init__(self, cluster: Cluster) -> None:
-        official = config.new_client_from_config(cluster.kubeconfig)
-        self.address = cluster.address
-        self.pool: urllib3.PoolManager = official.rest_client.pool_manager
-        self.credentials: dict[str, str] = {}
-        official.update_params_for_auth(self.credentials, [], ["BearerToken"], "", "GET", None)
+    def __init__(self, address: str, pool: urllib3.PoolManager, credentials: Mapping[str, str] | None = None) -> None:
+        self.address = address
+        self.pool = pool
+        self.credentials = credentials or {}
         self._streams: list[Stream] = []
 
     def __call__(
