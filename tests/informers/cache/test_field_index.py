@@ -46,7 +46,7 @@ def decoded(path, obj: Object) -> Object:
 
 
 @pytest.mark.parametrize(("path", "obj", "values"), FOUND.values(), ids=FOUND)
-def test_decoded_objects_hold_the_prefetched_index_values(path, obj, values):
+def test_objects_remember_what_it_finds(path, obj, values):
     names = tuple(path.split(".")) if isinstance(path, str) else path
     received = decoded(names, obj)
     assert prefetched_values([received], names) == [values]
@@ -71,7 +71,7 @@ def test_the_same_name_in_a_nested_object_or_in_a_string_is_not_the_field(name, 
 
 
 @pytest.mark.parametrize("path", [("metadata", "name"), ("metadata", "namespace"), ("kind",), ("spec", "nodeName")])
-def test_the_index_reads_objects_without_prefetched_values(path):
+def test_the_index_asks_objects_that_do_not_remember(path):
     obj = Object.from_dict({"kind": "Any", "metadata": {"name": "a", "namespace": ""}, "spec": {"nodeName": None}})
     assert field_index(path)(decoded(path, obj)) == field_index(path)(obj)
 
