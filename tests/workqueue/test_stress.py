@@ -9,11 +9,11 @@ from collections.abc import Callable
 
 import pytest
 
+from tests.workqueue.testing.log_checker import LogRefused, LogSummary, check_log
+from tests.workqueue.testing.work_log import AsyncWriter, WorkLog, Writer
 from workqueue import ItemExponentialFailureRateLimiter, WorkQueue
 from workqueue.aio import AsyncWorkQueue
 from workqueue.errors import ShutDown
-from workqueue.testing.log_checker import LogRefused, LogSummary, check_log
-from workqueue.testing.work_log import AsyncWriter, WorkLog, Writer
 
 PRODUCERS = 8
 WORKERS = 8

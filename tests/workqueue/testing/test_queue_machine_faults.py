@@ -11,12 +11,12 @@ import pytest
 from hypothesis.errors import Flaky
 
 from tests.workqueue.testing.faults import find
+from tests.workqueue.testing.model_adapter import ModelAdapter
 from workqueue import Statistics, WorkQueue
 from workqueue.aio import AsyncWorkQueue
 from workqueue.testing import QueueModel, WorkQueueAdapter
 from workqueue.testing.adapters import AsyncWorkQueueAdapter
 from workqueue.testing.machine import RuleBroken, queue_machine
-from workqueue.testing.model_adapter import ModelAdapter
 
 pytestmark = pytest.mark.slow  # all together; it is the kit that is tested, not the interpreter
 

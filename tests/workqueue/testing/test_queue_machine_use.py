@@ -12,9 +12,9 @@ from hypothesis import Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
 from tests.workqueue.testing.faults import HandedOutTwice, LastComesFirst, find
+from tests.workqueue.testing.model_adapter import ModelAdapter
 from workqueue.testing import QueueAdapter, QueueCapabilities, QueueModel
 from workqueue.testing.machine import RuleBroken, queue_machine
-from workqueue.testing.model_adapter import ModelAdapter
 
 MAX_AGE = 6.0
 

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
+from tests.workqueue.testing.log_checker import LogRefused, check_log
+from tests.workqueue.testing.work_log import Event, Kind, WorkLog
 from workqueue import ItemExponentialFailureRateLimiter, WorkQueue
 from workqueue.errors import ShutDown
 from workqueue.testing import FakeClock
-from workqueue.testing.log_checker import LogRefused, check_log
-from workqueue.testing.work_log import Event, Kind, WorkLog
 
 ADD, RETRY, GET, DONE, CANCEL, SHUT_DOWN, DRAIN = Kind
 

@@ -11,10 +11,8 @@ from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from tests.workqueue.testing.work_log import Event, Kind
 from workqueue.core import Statistics
-from workqueue.testing.work_log import Event, Kind
-
-__all__ = ["LogRefused", "LogSummary", "check_log"]
 
 
 class LogRefused(AssertionError):

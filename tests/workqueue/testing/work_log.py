@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from workqueue.aio import AsyncWorkQueue
     from workqueue.queue import WorkQueue
 
-__all__ = ["AsyncWriter", "Event", "Kind", "WorkLog", "Writer"]
-
 T = TypeVar("T", bound=Hashable)
 
 

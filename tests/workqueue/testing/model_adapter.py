@@ -11,8 +11,6 @@ from typing import Generic, TypeVar
 from workqueue.testing.adapter import QueueAdapter
 from workqueue.testing.model import QueueModel
 
-__all__ = ["ModelAdapter", "Polled"]
-
 R = TypeVar("R")
 
 
