@@ -54,7 +54,6 @@ from pysedna.controller.reconcile.result import Result
 from pysedna.controller.reconcile.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch, every_object
 from pysedna.controller.reconciler import Reconcile, Reconciler
 from pysedna.controller.tasks import TaskContext
-from pysedna.controller.util.adoption import ControllerRefManager
 from pysedna.controller.util.conditions import set_condition
 from pysedna.controller.util.ownership import (
     add_finalizer,
@@ -63,7 +62,6 @@ from pysedna.controller.util.ownership import (
     remove_finalizer,
     set_controller_reference,
 )
-from pysedna.controller.util.pods import PodControl, is_pod_active, rank_for_deletion, slow_start_batch
 from pysedna.controller.webhooks.conversion import Conversion
 from pysedna.controller.webhooks.request import AdmissionRequest
 from pysedna.controller.webhooks.webhook import Webhook
@@ -84,7 +82,6 @@ __all__ = [
     "Context",
     "Controller",
     "ControllerError",
-    "ControllerRefManager",
     "ControllerStatus",
     "Conversion",
     "CustomResource",
@@ -100,7 +97,6 @@ __all__ = [
     "OwnershipConflict",
     "Owns",
     "Permission",
-    "PodControl",
     "Predicate",
     "Readiness",
     "Reconcile",
@@ -127,7 +123,6 @@ __all__ = [
     "field_changed",
     "field_selector",
     "generation_changed",
-    "is_pod_active",
     "label_changed",
     "label_selector",
     "named_by",
@@ -135,7 +130,6 @@ __all__ = [
     "owned_by",
     "owner_reference",
     "owners",
-    "rank_for_deletion",
     "rbac_manifests",
     "readiness",
     "remove_finalizer",
@@ -144,5 +138,4 @@ __all__ = [
     "rule",
     "set_condition",
     "set_controller_reference",
-    "slow_start_batch",
 ]

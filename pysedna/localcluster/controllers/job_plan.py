@@ -13,9 +13,9 @@ from typing import Any
 
 from informers.objects.timestamps import unix_time
 from informers.objects.views import JsonView
-from pysedna.controller import is_pod_active, rank_for_deletion, rfc3339, set_condition
-from pysedna.controller.util.pods import ready_since
+from pysedna.controller import rfc3339, set_condition
 from pysedna.localcluster.controllers.completion_indexes import index_of, parse_indexes, render_indexes
+from pysedna.localcluster.controllers.pods import is_pod_active, rank_for_deletion, ready_since
 from workqueue.rate_limiters import exponential_delay
 
 TRACKING = "batch.kubernetes.io/job-tracking"

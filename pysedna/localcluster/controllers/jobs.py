@@ -14,9 +14,10 @@ from typing import Any
 from informers import Lister, Object, ObjectKey
 from informers.errors import ApiError, ConflictError, NotFoundError
 from informers.kinds import JOB, POD
-from pysedna.controller import Context, EventRecorder, Manager, PodControl, Result, Watch, slow_start_batch
+from pysedna.controller import Context, EventRecorder, Manager, Result, Watch
 from pysedna.localcluster.controllers.completion_indexes import indexed_template
 from pysedna.localcluster.controllers.job_plan import TRACKING, JobPlan, condition, plan
+from pysedna.localcluster.controllers.pods import PodControl, slow_start_batch
 from pysedna.localcluster.statuses import same_status
 
 NAME_LABEL = "batch.kubernetes.io/job-name"

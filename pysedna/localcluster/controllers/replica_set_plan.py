@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers.objects.views import JsonView
-from pysedna.controller import is_pod_active, rank_for_deletion, rfc3339, set_condition
-from pysedna.controller.util.pods import ready_since
+from pysedna.controller import rfc3339, set_condition
+from pysedna.localcluster.controllers.pods import is_pod_active, rank_for_deletion, ready_since
 
 REPLICA_FAILURE = "ReplicaFailure"
 

@@ -13,17 +13,9 @@ from typing import Any
 from informers import LabelSelector, Lister, Object, ObjectKey
 from informers.errors import ApiError, ConflictError, NotFoundError
 from informers.kinds import POD, REPLICA_SET
-from pysedna.controller import (
-    Context,
-    ControllerRefManager,
-    EventRecorder,
-    Manager,
-    PodControl,
-    Result,
-    Watch,
-    owners,
-    slow_start_batch,
-)
+from pysedna.controller import Context, EventRecorder, Manager, Result, Watch, owners
+from pysedna.localcluster.controllers.adoption import ControllerRefManager
+from pysedna.localcluster.controllers.pods import PodControl, slow_start_batch
 from pysedna.localcluster.controllers.replica_set_plan import ReplicaSetPlan, conditions, plan
 from pysedna.localcluster.statuses import same_status
 

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from pysedna.controller import slow_start_batch
+from pysedna.localcluster.controllers.pods import slow_start_batch
 
 
 @pytest.mark.parametrize(

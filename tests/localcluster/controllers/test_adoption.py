@@ -10,8 +10,8 @@ import pytest
 from informers import LabelSelector, Object
 from informers.errors import ConflictError
 from informers.objects.views import Json
-from pysedna.controller import ControllerRefManager, owner_reference
-from pysedna.controller.util.adoption import Claim, decide_claim
+from pysedna.controller import owner_reference
+from pysedna.localcluster.controllers.adoption import Claim, ControllerRefManager, decide_claim
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
 

@@ -9,7 +9,7 @@ import pytest
 from informers import Object
 from informers.errors import ForbiddenError, InternalError
 from informers.objects.views import Json
-from pysedna.controller import PodControl, rank_for_deletion
+from pysedna.localcluster.controllers.pods import PodControl, rank_for_deletion
 from pysedna.testing import FakeClient, FakeRecorder
 from tests.controller.builders import make_object
 
