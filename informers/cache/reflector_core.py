@@ -23,36 +23,31 @@ from informers.objects.resource_version import is_older
 
 @dataclass(frozen=True, slots=True)
 class ReflectorConfig:
-    """Settings for listing and watching; durations are in seconds.
+    """Settings for listing and watching.
 
     `page_size` 0 requests lists in one piece. `prefer_stale` accepts a first list of any age from the server's cache
     (version "0"). `watch_list` streams lists through the watch if the server can (WatchList). That saves the
     memory of a page, which matters if objects are very large, but doubles the CPU time of client and server.
 
-    A watch requests a random timeout from the range `watch_timeout` and may take `watch_grace` longer. Once bookmarks
-    were received, it may be silent for `min_silence`, or for three times the longest gap so far if that is more. A
-    streamed list may be silent for `initial_silence` and take `initial_total`. A watch that ends within `short_watch`
-    without any event counts as a failure.
-
-    `backoff` sets the waits between retries. They are limited to `not_found_cap` while a kind does not exist, to
-    `credentials_cap` while a certificate or token is rejected, as during a rotation, and to `resume_cap` before a watch
-    is resumed. They do not apply while connections are refused; see `Outage`.
+    `backoff` sets the waits between retries. It does not apply while connections are refused.
     """
 
     page_size: int = 500
     prefer_stale: bool = False
     watch_list: bool = False
-    watch_timeout: tuple[float, float] = (300.0, 600.0)
-    watch_grace: float = 30.0
-    min_silence: float = 180.0
-    initial_silence: float = 30.0
-    initial_total: float = 300.0
-    short_watch: float = 1.0
-    not_found_cap: float = 5.0
-    credentials_cap: float = 5.0
-    resume_cap: float = 10.0
-    max_retry_after: float = 300.0
     backoff: BackoffConfig = field(default_factory=BackoffConfig)
+
+    # Times in seconds, which only our own tests change.
+    _watch_timeout: tuple[float, float] = (300.0, 600.0)  # a watch requests a random timeout from this range
+    _watch_grace: float = 30.0  # and may take this much longer
+    _min_silence: float = 180.0  # allowed once bookmarks were received, or three times the longest gap if that is more
+    _initial_silence: float = 30.0  # allowed within a streamed list
+    _initial_total: float = 300.0  # for a whole streamed list
+    _short_watch: float = 1.0  # a watch that ends sooner, without any event, counts as a failure
+    _not_found_cap: float = 5.0  # the longest backoff while a kind does not exist
+    _credentials_cap: float = 5.0  # the longest backoff while a certificate or token is rejected, as during a rotation
+    _resume_cap: float = 10.0  # the longest backoff before a watch is resumed
+    _max_retry_after: float = 300.0
 
 
 _CONSISTENT = ""
@@ -188,7 +183,7 @@ class ReflectorCore:
         return self._requested
 
     def _watch_step(self, version: str, *, initial: bool) -> RequestWatch:
-        low, high = self._config.watch_timeout
+        low, high = self._config._watch_timeout
         seconds = int(low + (high - low) * self._random())
         return RequestWatch(version, max(1, seconds), initial, "NotOlderThan" if initial else None)
 
@@ -352,10 +347,10 @@ class ReflectorCore:
         if opened is None or not isinstance(requested, RequestWatch):
             return None
         if self._collecting:
-            return min(self._last_initial + config.initial_silence, opened + config.initial_total)
+            return min(self._last_initial + config._initial_silence, opened + config._initial_total)
         if self._bookmarked:
-            return self._last_sign + max(config.min_silence, 3.0 * self._longest_gap)
-        return opened + requested.timeout_seconds + config.watch_grace
+            return self._last_sign + max(config._min_silence, 3.0 * self._longest_gap)
+        return opened + requested.timeout_seconds + config._watch_grace
 
     def on_silence(self, now: float) -> None:
         """Report that the reflector closed the watch because `deadline` had passed."""
@@ -376,7 +371,7 @@ class ReflectorCore:
     def _end_watch(self, now: float, failure: Failure | None) -> None:
         lasted = self._watch_duration(now)
         self.opened_at = None
-        short = lasted < self._config.short_watch
+        short = lasted < self._config._short_watch
         if self._collecting:
             self._initial_cut(now, short, failure)
             return
@@ -511,7 +506,7 @@ class ReflectorCore:
             self._end_watch(now, failure)
         elif kind.is_transient:
             # The version is still valid, so do not burden the server with another list.
-            self._pause(now, failure, cap=self._config.resume_cap)
+            self._pause(now, failure, cap=self._config._resume_cap)
         else:
             self._relist(now, failure)
 
@@ -529,9 +524,9 @@ class ReflectorCore:
         # While a new CRD is being established, the server answers 503. Do not let the earlier 404s lengthen that wait.
         self._missing |= failure is not None and failure.kind is FailureKind.NOT_FOUND
         if failure is not None and self._missing and failure.kind in (FailureKind.NOT_FOUND, FailureKind.UNAVAILABLE):
-            cap = self._config.not_found_cap
+            cap = self._config._not_found_cap
         elif failure is not None and failure.kind in (FailureKind.TLS, FailureKind.UNAUTHORIZED):
-            cap = self._config.credentials_cap
+            cap = self._config._credentials_cap
         elif failure is not None and failure.kind is FailureKind.REFUSED:
             self._outage.refused(now, self._refused_pause())
             self._pause_for(now, failure, 0.0)
@@ -544,4 +539,4 @@ class ReflectorCore:
 
     def _pause_for(self, now: float, failure: Failure | None, seconds: float) -> None:
         self.failure = failure
-        self._wait_until = now + min(seconds, self._config.max_retry_after)
+        self._wait_until = now + min(seconds, self._config._max_retry_after)

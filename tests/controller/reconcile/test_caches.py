@@ -236,7 +236,7 @@ def test_an_optional_kind_may_be_installed_and_removed(cluster, namespace, run):
     definition["metadata"]["name"], definition["spec"]["group"] = f"widgets.{group}", group
     kind, seen = (f"{group}/{definition['spec']['versions'][0]['name']}", "Widget"), []
     client.resource(SECRET).create(manifest(SECRET, f"{namespace}/parent"))
-    manager = Manager(client, name="m", namespaces=[namespace], reflector_config=ReflectorConfig(not_found_cap=0.1))
+    manager = Manager(client, name="m", namespaces=[namespace], reflector_config=ReflectorConfig(_not_found_cap=0.1))
 
     def reconcile(key, context):
         seen.append((context.serves(kind), context.get(kind, key), context.lister(kind).list()))

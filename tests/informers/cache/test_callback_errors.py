@@ -14,7 +14,7 @@ from tests.informers.events import pod
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, watch_list=True)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=True)
 
 
 class WithoutText(Exception):

@@ -14,7 +14,7 @@ from pysedna.testing import Cluster, ControlPlane
 from tests.support.waiting import eventually
 
 PATIENCE = 30.0
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), not_found_cap=0.05, watch_list=True)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), _not_found_cap=0.05, watch_list=True)
 
 
 @pytest.fixture(params=[False, True], ids=["pages", "streamed"])

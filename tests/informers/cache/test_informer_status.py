@@ -13,7 +13,7 @@ from informers.testing import FakeListWatch, Fault
 from tests.informers.events import pod
 from tests.support.waiting import eventually
 
-QUIET = ReflectorConfig(watch_timeout=(600.0, 600.0), watch_list=True)
+QUIET = ReflectorConfig(_watch_timeout=(600.0, 600.0), watch_list=True)
 
 
 @pytest.fixture

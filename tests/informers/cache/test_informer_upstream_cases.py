@@ -195,7 +195,7 @@ NOT_HERE = {
 }
 
 TESTS = Path(__file__).parent
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, watch_list=True)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=True)
 
 
 @pytest.mark.parametrize("case", ELSEWHERE)

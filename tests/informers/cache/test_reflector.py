@@ -17,9 +17,9 @@ from workqueue.testing import FakeClock
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
-FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, watch_list=True)
+FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=True)
 STREAMED = ReflectorConfig(watch_list=True)
-PAGED = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), short_watch=0.0, watch_list=False)
+PAGED = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=False)
 
 
 class Store(Indexer):
@@ -235,7 +235,7 @@ def test_a_silent_stream_is_closed_and_opened_again(store, clock):
 
 def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_this_allows(store, clock):
     source = FakeListWatch([pod("a")], clock=clock)
-    reflector_config = ReflectorConfig(watch_list=False, watch_timeout=(600.0, 600.0))
+    reflector_config = ReflectorConfig(watch_list=False, _watch_timeout=(600.0, 600.0))
     changes = threading.Semaphore(0)
     reflector = Reflector(
         source, store, reflector_config=reflector_config, clock=clock, random=lambda: 0.0, on_change=changes.release

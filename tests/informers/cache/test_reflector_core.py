@@ -590,7 +590,7 @@ def test_during_a_new_list_the_cache_is_as_current_as_the_end_of_the_last_watch(
 
 
 def test_a_kind_that_is_being_installed_is_retried_as_often_as_one_that_is_missing() -> None:
-    core, now = protocol(watch_list=False, not_found_cap=2.0), 0.0
+    core, now = protocol(watch_list=False, _not_found_cap=2.0), 0.0
 
     def wait_after(error: ApiError) -> float:
         nonlocal now

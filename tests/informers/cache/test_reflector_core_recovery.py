@@ -110,7 +110,7 @@ def test_a_server_that_lost_its_history_with_the_outage_is_listed_at_once(opens)
     ids=str,
 )
 def test_waits_start_anew_once_a_watch_has_lasted(error, lasted, anew):
-    core = watching(short_watch=1.0)
+    core = watching(_short_watch=1.0)
     now = 1.0
     for _ in range(8):  # until the waits are at their longest
         core.on_error(now, InternalError("etcd"))

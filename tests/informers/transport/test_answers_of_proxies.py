@@ -14,7 +14,7 @@ import pytest
 from informers import BackoffConfig, ReflectorConfig, SharedInformer
 
 # A kind that is missing is taken for deleted at the second answer that says so.
-QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), not_found_cap=0.01)
+QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _not_found_cap=0.01)
 PODS = "/api/v1/pods"
 RESOURCES = {
     "kind": "APIResourceList",

@@ -8,7 +8,7 @@ import pytest
 
 from informers import BackoffConfig, ReflectorConfig, SharedInformer
 
-QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), initial_silence=0.2, watch_list=True)
+QUICK = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), _initial_silence=0.2, watch_list=True)
 EMPTY = {"kind": "PodList", "apiVersion": "v1", "metadata": {"resourceVersion": "5"}, "items": []}
 INVALID = {"kind": "Status", "status": "Failure", "code": 422, "reason": "Invalid", "message": "sendInitialEvents"}
 

@@ -24,8 +24,8 @@ def protocol(script: Script, **options: Any) -> ReflectorConfig:
         "page_size": script.client_page,
         "prefer_stale": script.client_stale,
         "watch_list": script.client_watch_list,
-        "initial_silence": 0.1,
-        "not_found_cap": 0.01,
+        "_initial_silence": 0.1,
+        "_not_found_cap": 0.01,
         "backoff": _BACKOFF,
     }
     return ReflectorConfig(**config | options)
