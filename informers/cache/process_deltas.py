@@ -20,11 +20,6 @@ __all__ = [
 ]
 
 
-# Module globals, because looking up an enum member for every event is slower.
-_ADD, _UPDATE, _INITIAL, _WATCH = EventType.ADD, EventType.UPDATE, Reason.INITIAL, Reason.WATCH
-_REPLACED, _UPDATED = DeltaType.REPLACED, DeltaType.UPDATED
-
-
 def apply_deltas(
     deltas: Iterable[Delta], cached: Object | None, *, is_initial: bool, events: list[Event]
 ) -> tuple[Object | None, int]:
@@ -69,35 +64,15 @@ def apply_batch(
     `get` returns the cached object of a key.
     """
     changes: list[tuple[ObjectKey, Object | None]] = []
-    tell, change = events.append, changes.append
     dropped = 0
     for deltas in batch:
-        delta = deltas[0]
-        obj = delta.object
-        key = obj.key
+        key = deltas[0].object.key
         cached = get(key)
-        # Shortcuts for the two most frequent cases; `apply_deltas` has the complete rules.
-        if len(deltas) == 1:
-            if cached is None:
-                if is_initial and delta.type is _REPLACED:
-                    tell(Event(_ADD, None, obj, _INITIAL))  # type: ignore[arg-type]  # a tombstone is never REPLACED
-                    change((key, obj))  # type: ignore[arg-type]
-                    continue
-            elif delta.type is _UPDATED and _follows(obj, cached):  # type: ignore[arg-type]  # or UPDATED
-                tell(Event(_UPDATE, cached, obj, _WATCH))  # type: ignore[arg-type]
-                change((key, obj))  # type: ignore[arg-type]
-                continue
         held, lost = apply_deltas(deltas, cached, is_initial=is_initial, events=events)
         dropped += lost
         if held is not cached:
-            change((key, held))
+            changes.append((key, held))
     return changes, dropped
-
-
-def _follows(obj: Object, cached: Object) -> bool:
-    """Whether `obj` is certainly newer. Strings of the same length compare like the numbers they represent."""
-    new, old = obj.resource_version, cached.resource_version
-    return new > old and len(new) == len(old) and obj.uid == cached.uid
 
 
 def _apply_change(obj: Object, cached: Object, reason: Reason, events: list[Event]) -> Object:
