@@ -17,7 +17,7 @@ import msgspec
 from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
 from informers.key import ObjectKey, as_key
 from informers.objects.field import Field
-from informers.objects.object import Object, prefetched_values, share_key
+from informers.objects.object import Object, share_key
 from informers.redaction import brief_repr
 
 __all__ = [
@@ -120,32 +120,8 @@ class _NamespaceIndex(_Index):
                 self._move(key, (key.namespace,), ())
 
 
-class _TextIndex(_Index):
-    """The index for a `FieldIndex`. It stores the values of only those objects that do not remember them."""
-
-    __slots__ = ()
-    fn: FieldIndex
-
-    def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
-        return prefetched_values([obj for _, obj in changes], self.fn.path)
-
-    def compute(self, obj: Object) -> tuple[str, ...]:
-        return self.fn.read(obj)
-
-    def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
-        rows = zip(changes, column, self.known_values(changes), prefetched_values(olds, self.fn.path), strict=True)
-        for (key, _), values, known, known_before in rows:
-            before = self.values.pop(key, ()) if known_before is None else known_before
-            if known is None and values:
-                self.values[key] = values
-            if values != before:
-                self._move(key, before, values)
-
-
 def _index(name: str, fn: IndexFunction) -> _Index:
-    if fn is namespace_index:
-        return _NamespaceIndex(name, fn)
-    return _TextIndex(name, fn) if isinstance(fn, FieldIndex) else _Index(name, fn)
+    return _NamespaceIndex(name, fn) if fn is namespace_index else _Index(name, fn)
 
 
 class Indexer:
@@ -292,10 +268,6 @@ class Indexer:
         """Return the names of all indexes."""
         return [*self._indices]
 
-    def field_paths(self) -> Columns:
-        """Return the paths that `field_index` functions read."""
-        return [index.fn.path for index in self._indices.values() if isinstance(index.fn, FieldIndex)]
-
     def by_index(self, name: str, value: str) -> Objects:
         """Return the objects for which the index function returns `value`.
 
@@ -369,10 +341,7 @@ def _check_object(obj: Object) -> Object:
 
 
 class FieldIndex:
-    """An index function for one field. Created by `field_index`.
-
-    :param path: the field's names, outermost first
-    """
+    """An index function for one field. Created by `field_index`."""
 
     __slots__ = ("_field", "path")
 
@@ -381,15 +350,6 @@ class FieldIndex:
         self._field = Field(path)
 
     def __call__(self, obj: Object) -> tuple[str, ...]:
-        [found] = prefetched_values([obj], self.path)
-        return self.read(obj) if found is None else found
-
-    def read(self, obj: Object) -> tuple[str, ...]:
-        """Return the values from the object's JSON.
-
-        :param obj: the object to index
-        :raises MalformedObjectError: the field is not a string, a list of strings or null
-        """
         try:
             return self._field.values(obj.raw)
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:

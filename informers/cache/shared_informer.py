@@ -51,7 +51,7 @@ from informers.errors import (
 )
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch
-from informers.objects.compression import Compress, Compression
+from informers.objects.compression import Compression
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
 from informers.redaction import redact_record
@@ -147,7 +147,7 @@ class SharedInformer:
             request_timeout=request_timeout,
             clock=self._clock,
             random=self._random,
-            on_arrival=partial(_on_arrival, self._indexer, compress),
+            on_arrival=compress,
         )
         self._set_sources(sources)
         self._cluster_source = cluster_source
@@ -695,14 +695,6 @@ def _check_resync(resync: float) -> float:
     if resync < 0:
         raise ValueError(f"resync must not be negative: {resync}")
     return max(resync, _MIN_RESYNC) if resync else 0.0
-
-
-def _on_arrival(indexer: Indexer, compress: Compress | None, objects: Sequence[Object]) -> None:
-    """Pass objects on to be compressed, and let the following ones remember the field of the first field index."""
-    if objects and objects[0].source.field is None and (paths := indexer.field_paths()):
-        objects[0].source.remember(paths[0])
-    if compress is not None:
-        compress(objects)
 
 
 def _with_compression(transform: Transform) -> Transform:

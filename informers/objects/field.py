@@ -1,23 +1,16 @@
-"""`Field`: reads the strings in one field of an object's JSON, and skips everything else.
-
-Indexes read the same field of every object. The decoder reads it while it has the object in parts, with a `PartField`,
-and each object refields what was found. So an index need not search, or even decompress, the object again.
-"""
+"""`Field`: reads the strings in one field of an object's JSON, and skips everything else."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import lru_cache
-from operator import attrgetter
 from typing import Any
 
 import msgspec
 
-__all__ = ["Field", "PartField", "attribute"]
+__all__ = ["Field"]
 
-_Buffer = bytes | msgspec.Raw
 _MOST_SHARED = 10_000
-_UNREADABLE = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 
 
 class Field:
@@ -34,9 +27,9 @@ class Field:
             # A struct with one field skips all others without creating objects for them.
             struct = msgspec.defstruct("Field", [("value", type_, None)], gc=False, rename={"value": name})
             type_ = struct | None
-        self._decode: Callable[[_Buffer], Any] = msgspec.json.Decoder(type_).decode
+        self._decode: Callable[[bytes], Any] = msgspec.json.Decoder(type_).decode
 
-    def values(self, json: _Buffer) -> tuple[str, ...]:
+    def values(self, json: bytes) -> tuple[str, ...]:
         """Return the distinct strings, none if the field is missing or null.
 
         Raises msgspec.MsgspecError or UnicodeDecodeError for any other value.
@@ -53,33 +46,3 @@ class Field:
 
 def _tuple(text: str) -> tuple[str, ...]:
     return (text,)
-
-
-def attribute(field: str) -> str:
-    """Return the attribute of a split object (`informers.rest.fast_decoder.Item`) that has this field."""
-    return field if field in ("apiVersion", "kind", "metadata") else f"member_{field.encode().hex()}"
-
-
-class PartField:
-    """A field that is read from the part of a split object that contains it."""
-
-    __slots__ = ("_field", "_part", "path")
-
-    def __init__(self, path: Sequence[str]) -> None:
-        self.path = tuple(path)
-        depth = 2 if path[0] == "metadata" else 1
-        self._part: Callable[[Any], object] = attrgetter(".".join((attribute(path[0]), *path[1:depth])))
-        self._field = Field(path[depth:])
-
-    def values(self, item: object) -> tuple[str, ...] | None:
-        """Return what `Field.values` returns for the whole object, or None if it has to be asked."""
-        try:
-            part = self._part(item)
-        except AttributeError:  # a field that the objects of this kind do not have
-            return ()
-        if not isinstance(part, msgspec.Raw):
-            return None
-        try:
-            return self._field.values(part) if part else ()
-        except _UNREADABLE:
-            return None  # the index reports the error

@@ -13,7 +13,7 @@ ones.
 from __future__ import annotations
 
 from abc import ABCMeta
-from collections.abc import Iterable, Iterator, KeysView, Mapping, Sequence
+from collections.abc import Iterator, KeysView, Mapping, Sequence
 from itertools import groupby
 from operator import attrgetter
 from typing import Any, TypeVar, get_origin
@@ -29,7 +29,7 @@ from informers.objects.source import FieldCache, ObjectSource, decode_fields
 from informers.objects.views import MappingView, plain, thaw, view
 from informers.redaction import brief_repr, redact_secret_message
 
-__all__ = ["Object", "OwnerReference", "compress", "memory_size", "prefetched_values", "share_key"]
+__all__ = ["Object", "OwnerReference", "compress", "memory_size", "share_key"]
 
 S = TypeVar("S")
 
@@ -84,7 +84,6 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     uid: str
     resource_version: str
     source: ObjectSource
-    _remembered: tuple[str, ...] | None = None  # the values of the source's field; None if it was not read
 
     # --- creating
 
@@ -443,17 +442,6 @@ def build(
         own.resourceVersion or "",
         source,
     )
-
-
-def prefetched_values(objects: Iterable[Object | None], path: tuple[str, ...]) -> list[tuple[str, ...] | None]:
-    """Return the strings in the field at `path` for each object, or None if it does not remember that field.
-
-    A missing object has no strings.
-    """
-    return [
-        () if obj is None else obj._remembered if (field := obj.source.field) and field.path == path else None
-        for obj in objects
-    ]
 
 
 def share_key(obj: Object, old: Object) -> None:

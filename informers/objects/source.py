@@ -4,13 +4,11 @@ from __future__ import annotations
 
 import threading
 from collections import OrderedDict
-from collections.abc import Sequence
 from typing import Any
 
 import msgspec
 
 from informers.objects.codec import Codec
-from informers.objects.field import PartField
 from workqueue.fork import after_fork
 
 __all__ = ["FieldCache", "ObjectSource", "decode_fields"]
@@ -67,18 +65,16 @@ class ObjectSource:
     """Data shared by all objects of one resource.
 
     `api_version` and `kind` are those of objects whose JSON has none. `codec` decompresses the objects that are
-    compressed, and `field` is the field that they remember (see `PartField`); both are None until they are needed, and
-    never change afterwards, because existing objects depend on them.
+    compressed. It is None until it is needed, and never changes afterwards, because existing objects depend on it.
     """
 
-    __slots__ = ("__weakref__", "_lock", "api_version", "cache", "codec", "field", "kind")
+    __slots__ = ("__weakref__", "_lock", "api_version", "cache", "codec", "kind")
 
     def __init__(self, api_version: str = "", kind: str = "", cache: FieldCache | None = None) -> None:
         self.api_version = api_version
         self.kind = kind
         self.cache = FieldCache() if cache is None else cache
         self.codec: Codec | None = None
-        self.field: PartField | None = None
         self._lock = threading.Lock()
         after_fork(self, ObjectSource._after_fork)
 
@@ -88,12 +84,6 @@ class ObjectSource:
     def defaults(self) -> dict[str, str]:
         """Return the fields that are added to JSON without them."""
         return {"apiVersion": self.api_version, "kind": self.kind} if self.kind else {}
-
-    def remember(self, path: Sequence[str]) -> None:
-        """Let the objects that are decoded from now on remember this field, unless they already remember one."""
-        with self._lock:
-            if self.field is None:
-                self.field = PartField(path)
 
     def adopt(self, codec: Codec) -> Codec:
         """Set the codec, unless there is one. Return the one that is set."""

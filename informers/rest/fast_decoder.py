@@ -16,7 +16,6 @@ from typing import Any, Protocol
 import msgspec
 
 from informers.key import ObjectKey
-from informers.objects.field import attribute
 from informers.objects.interned import StringInterner
 from informers.objects.object import Object, encode_compactly
 from informers.objects.source import ObjectSource
@@ -92,7 +91,7 @@ class Shape:
     def __init__(self, fields: Iterable[str]) -> None:
         self.fields = frozenset(fields) | {"apiVersion", "kind", "metadata"}
         others = sorted(self.fields - {"apiVersion", "kind", "metadata"})
-        names = {attribute(name): name for name in others}
+        names = {f"member_{name.encode().hex()}": name for name in others}
         item = _struct(
             "Item",
             [("apiVersion", msgspec.Raw, ABSENT), ("kind", msgspec.Raw, ABSENT), ("metadata", Metadata)]
@@ -137,7 +136,6 @@ def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Cal
 
     def make(items: Sequence[Item]) -> list[Object]:
         objects: list[Object] = []
-        field = source.field
         for item in items:
             meta = item.metadata
             if not managed_fields:
@@ -145,9 +143,8 @@ def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Cal
             if drop_kind:
                 item.kind = item.apiVersion = ABSENT
             key = new(ObjectKey, (shared[meta.namespace or ""], meta.name or ""))
-            remembered = None if field is None else field.values(item)
             data = encode_compactly(item)
-            objects.append(Object(data, key, meta.uid or "", meta.resourceVersion or "", source, remembered))
+            objects.append(Object(data, key, meta.uid or "", meta.resourceVersion or "", source))
         return objects
 
     return make

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import pytest
-from hypothesis import example, given
+from hypothesis import given
 from hypothesis import strategies as st
 
 from informers import NAMESPACE_INDEX, Indexer, MalformedObjectError, Object, ObjectKey, field_index
 from informers.cache.indexer import namespace_index
-from informers.objects.object import prefetched_values
-from informers.rest.decoder import ObjectDecoder
 
 
 def of(**members) -> Object:
@@ -25,6 +23,7 @@ FOUND = {
     "no such field": ("spec.nodeName", of(spec={}), ()),
     "no such member": ("spec.nodeName", of(), ()),
     "null on the way": ("spec.nodeName", of(spec=None), ()),
+    "the same name further down": ("spec.nodeName", of(spec={"z": {"nodeName": "n1"}}), ()),
     "a member": ("phase", of(phase="Running"), ("Running",)),
     "something deep": ("a.b.c.d", of(a={"b": {"c": {"d": "e"}}}), ("e",)),
     "a name with dots": (("metadata", "labels", "app.kubernetes.io/name"), of(), ("x",)),
@@ -37,51 +36,10 @@ def test_a_field_index_returns_the_values_at_its_path(path, obj, values):
     assert field_index(path)(obj) == values
 
 
-def decoded(path, obj: Object) -> Object:
-    """The object as it comes from a server, decoded while an index of this field exists."""
-    decoder = ObjectDecoder("v1", "Any")
-    decoder.page(page := b'{"kind": "List", "items": [%b]}' % obj.raw)  # learns the members
-    decoder.source.remember(path)
-    return decoder.page(page).items[0]
-
-
-@pytest.mark.parametrize(("path", "obj", "values"), FOUND.values(), ids=FOUND)
-def test_objects_remember_what_it_finds(path, obj, values):
-    names = tuple(path.split(".")) if isinstance(path, str) else path
-    received = decoded(names, obj)
-    assert prefetched_values([received], names) == [values]
-    assert field_index(path)(received) == values
-
-
-MISLEADING = st.sampled_from(["nodeName", "other", ',"nodeName":', '","nodeName":"x"}', "a,", ":", "\\"])
-NESTED = st.recursive(MISLEADING, lambda inner: st.lists(inner) | st.dictionaries(MISLEADING, inner), max_leaves=6)
-
-
-@given(st.sampled_from(["nodeName", ":"]), st.dictionaries(MISLEADING, NESTED))
-@example("nodeName", {"a": "", "nodeName": "right", "z": {"a": "", "nodeName": "wrong"}})
-@example("nodeName", {"z": [{"a": "", "nodeName": "wrong"}]})
-def test_the_same_name_in_a_nested_object_or_in_a_string_is_not_the_field(name, spec):
-    def outcome(obj: Object):
-        try:
-            return field_index(("spec", name))(obj)
-        except MalformedObjectError:
-            return "invalid"
-
-    assert outcome(decoded(("spec", name), of(spec=spec))) == outcome(of(spec=spec))
-
-
-@pytest.mark.parametrize("path", [("metadata", "name"), ("metadata", "namespace"), ("kind",), ("spec", "nodeName")])
-def test_the_index_asks_objects_that_do_not_remember(path):
-    obj = Object.from_dict({"kind": "Any", "metadata": {"name": "a", "namespace": ""}, "spec": {"nodeName": None}})
-    assert field_index(path)(decoded(path, obj)) == field_index(path)(obj)
-
-
 @pytest.mark.parametrize("spec", [{"nodeName": 5}, {"nodeName": {}}, {"nodeName": [5]}, "text", ["n1"]])
 def test_a_non_string_value_is_an_error_that_names_object_and_field(spec):
     with pytest.raises(MalformedObjectError, match=r"a.*: spec\.nodeName: "):
         field_index("spec.nodeName")(of(spec=spec))
-    with pytest.raises(MalformedObjectError, match=r"a.*: spec\.nodeName: "):
-        field_index("spec.nodeName")(decoded(("spec", "nodeName"), of(spec=spec)))
 
 
 @pytest.mark.parametrize("path", ["", ".", "spec.", ".spec", (), ("spec", "")])
@@ -97,18 +55,13 @@ def test_a_field_index_works_as_an_ordinary_index_function():
     assert repr(field_index(["spec", "nodeName"])) == "field_index('spec.nodeName')"
 
 
-CHANGE = st.tuples(st.sampled_from("ab"), st.none() | st.lists(st.sampled_from("xyz"), max_size=3), st.booleans())
+CHANGE = st.tuples(st.sampled_from("ab"), st.none() | st.lists(st.sampled_from("xyz"), max_size=3))
 
 
 @given(st.lists(st.lists(CHANGE, max_size=5), max_size=5))
-def test_indexes_are_right_whether_objects_remember_their_values_or_not(batches):
-    decoder = ObjectDecoder("v1", "Any")
-    decoder.source.remember(("spec", "hosts"))
-
-    def change(name, hosts, remembers):
+def test_indexes_match_the_objects_after_each_batch(batches):
+    def change(name, hosts):
         obj = Object.from_dict({"metadata": {"namespace": "ns", "name": name}, "spec": {"hosts": hosts}})
-        if remembers:
-            (obj,) = decoder.page(b'{"items": [%b]}' % obj.raw)
         return ObjectKey("ns", name), None if hosts is None else obj
 
     indexer = Indexer({"host": field_index("spec.hosts"), NAMESPACE_INDEX: namespace_index})
