@@ -15,14 +15,13 @@ import re
 import threading
 import traceback
 import uuid
-from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
-from cachetools import TTLCache
+from cachetools import FIFOCache, TTLCache
 
 from informers import (
     Event,
@@ -159,7 +158,7 @@ class Controller:
         self._runtime = runtime
         self._cache_timeout = _CACHE_SECONDS
         self._timeout = timeout
-        self._throttle = Throttle(min_interval) if min_interval else None
+        self._throttle = Throttle(min_interval, clock.now) if min_interval else None
         self._event_delay = event_delay
         self._own_writes = OwnWrites(self.caches)
         self._lock = threading.Lock()
@@ -353,7 +352,7 @@ class Controller:
         if self._throttle is None:
             return True
         with self._lock:
-            left = self._throttle.start(key, self._clock.now())
+            left = self._throttle.start(key)
         if left > 0:
             self.queue.add_after(key, left)
         return left <= 0
@@ -476,29 +475,27 @@ def _poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:
 class Throttle:
     """Keeps `interval` seconds between the reconciles of each key. Remembers only keys that have to wait."""
 
-    def __init__(self, interval: float) -> None:
-        self._interval = interval
-        self._starts: OrderedDict[ObjectKey, float] = OrderedDict()  # the last reconcile of each key, the oldest first
+    def __init__(self, interval: float, now: Callable[[], float]) -> None:
+        self._starts: TTLCache[ObjectKey, float] = TTLCache(math.inf, interval, now)
 
-    def start(self, key: ObjectKey, now: float) -> float:
+    def start(self, key: ObjectKey) -> float:
         """Return 0 and remember the reconcile if `key` may run now; else return the seconds until it may."""
-        while self._starts and now - next(iter(self._starts.values())) >= self._interval:
-            self._starts.popitem(last=False)
-        if key in self._starts:
-            return self._starts[key] + self._interval - now
-        if self._interval:
+        with self._starts.timer as now:  # the cache sees the same time throughout
+            if key in self._starts:
+                return float(self._starts[key] + self._starts.ttl - now)
             self._starts[key] = now
         return 0.0
 
 
 class TracebackLog:
-    """Remembers the tracebacks that a controller has logged. Thread-safe; a race may log a traceback twice.
+    """Remembers the tracebacks that a controller has logged. Thread-safe.
 
     Errors have the same traceback if their types and all lines of code are the same. Their messages may differ.
     """
 
     def __init__(self) -> None:
-        self._logged: set[tuple[str, ...]] = set()
+        self._logged: FIFOCache[tuple[str, ...], None] = FIFOCache(_TRACEBACKS)
+        self._lock = threading.Lock()
 
     def reference(self, error: Exception) -> str | None:
         """Return None if the traceback of `error` must be logged now, else a reference to the one logged before.
@@ -509,11 +506,10 @@ class TracebackLog:
         if not lines:
             return ""
         traced = (type(error).__name__, *lines)
-        if traced in self._logged:
-            return f" ({lines[-1]}; traceback logged before)"
-        if len(self._logged) >= _TRACEBACKS:
-            self._logged.clear()
-        self._logged.add(traced)
+        with self._lock:
+            if traced in self._logged:
+                return f" ({lines[-1]}; traceback logged before)"
+            self._logged[traced] = None
         return None
 
 

@@ -22,11 +22,12 @@ CONFIG_MAP = ("v1", "ConfigMap")
     attempts=st.lists(st.tuples(st.sampled_from("ab"), st.integers(0, 3)), max_size=30),
 )
 def test_the_runs_of_an_object_are_an_interval_apart(interval: int, attempts: list[tuple[str, int]]) -> None:
-    throttle, now, last = Throttle(interval), 0, dict[str, int]()
+    now, last = 0, dict[str, int]()
+    throttle = Throttle(interval, lambda: now)
     for name, passed in attempts:
         now += passed
         due = last.get(name, -interval) + interval
-        assert throttle.start(ObjectKey("ns", name), now) == max(0, due - now)
+        assert throttle.start(ObjectKey("ns", name)) == max(0, due - now)
         if due <= now:
             last[name] = now
 
