@@ -9,7 +9,7 @@ from informers.cache.delta_fifo import Delta, DeltaFIFO, Deltas, DeltaType, Tomb
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.factory import SharedInformerFactory
 from informers.cache.handlers import HandlerStatistics, Registration
-from informers.cache.indexer import NAMESPACE_INDEX, FieldIndex, Indexer, IndexFunction, field_index
+from informers.cache.indexer import NAMESPACE_INDEX, Indexer, IndexFunction, field_index
 from informers.cache.lister import Lister
 from informers.cache.reflector import Reflector, Sink
 from informers.cache.reflector_core import ReflectorConfig
@@ -62,10 +62,10 @@ from informers.errors import (
 from informers.key import ObjectKey
 from informers.kinds import GroupVersionKind
 from informers.list_watch import ListWatch, ObjectList, WatchEvent, WatchStream
-from informers.objects.models import kind_of, to_json
+from informers.objects.models import Kind, kind_of, to_json
 from informers.objects.object import Object, OwnerReference
 from informers.objects.selectors import FieldSelector, LabelSelector
-from informers.objects.views import ListView, MappingView, thaw
+from informers.objects.views import MappingView, thaw
 from informers.rest.client import Client
 from informers.rest.request import CommandResult, ResourceInfo
 from informers.rest.resource import Resource
@@ -95,7 +95,6 @@ __all__ = [
     "EventType",
     "ExpiredError",
     "FIFOClosed",
-    "FieldIndex",
     "FieldSelector",
     "ForbiddenError",
     "GoneError",
@@ -112,8 +111,8 @@ __all__ = [
     "InvalidError",
     "InvalidNameError",
     "KindNotFoundError",
+    "Kind",
     "LabelSelector",
-    "ListView",
     "ListWatch",
     "Lister",
     "MalformedObjectError",

@@ -18,16 +18,7 @@ from typing import Any
 
 from informers.escapes import find_escaped
 
-__all__ = [
-    "REDACTED",
-    "brief_repr",
-    "is_secret_path",
-    "redact",
-    "redact_record",
-    "redact_secret_message",
-    "redact_status",
-    "redact_url",
-]
+__all__ = ["redact", "redact_record"]
 
 REDACTED = "[redacted]"
 

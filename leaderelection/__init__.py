@@ -7,7 +7,6 @@ does no I/O and starts no threads.
 
 from __future__ import annotations
 
-from leaderelection.clock import BootClock
 from leaderelection.config import Config
 from leaderelection.core import FencingToken, Record, Version
 from leaderelection.elector import LeaderElector
@@ -24,22 +23,18 @@ from leaderelection.errors import (
     WorkerFailed,
     WorkerStuck,
 )
-from leaderelection.fencing import FENCING_ANNOTATION, fenced_update
+from leaderelection.fencing import fenced_update
 from leaderelection.leadership import ElectionEvent, ElectionEventType, Leadership
 from leaderelection.lock import Changes, LeaseLock, Lock, MemoryLock, WatchableLock
-from workqueue.clock import Clock
 
 __all__ = [
     "AlreadyRunning",
-    "BootClock",
     "Changes",
-    "Clock",
     "Config",
     "ElectionConfigError",
     "ElectionError",
     "ElectionEvent",
     "ElectionEventType",
-    "FENCING_ANNOTATION",
     "FailureReason",
     "FencingToken",
     "LeaderElector",

@@ -81,7 +81,7 @@ class LeaderElector:
     :param release_on_stop: release the lock when the worker has stopped; otherwise others wait until it expires
     :param worker_timeout: seconds to wait for the worker to return after it was asked to stop; None waits without limit
     :param name: name for threads, messages and the metrics' label; by default that of the lock
-    :param clock: measures the deadlines; by default a `BootClock`
+    :param clock: measures the deadlines; by default one that keeps running while the machine is suspended
     :param rng: source of the candidates' jitter
     :param metrics: exports the state of the election; None disables that
     :raises ElectionConfigError: if `config`, `identity` or `worker_timeout` is invalid, see `Config.validate`

@@ -4,20 +4,11 @@
 node: the `agent`, the backends in `oom`, which use `bpf`, and the `plugin` for Katalyst's resource manager.
 """
 
-from qrm.ceilings import Ceilings
 from qrm.errors import BpfError, InvalidOomPriority, InvalidRequest, QrmError
-from qrm.pods import Pod
-from qrm.qos import OomPriority, QoSLevel, priority_of, qos_level
 
 __all__ = [
     "BpfError",
-    "Ceilings",
     "InvalidOomPriority",
     "InvalidRequest",
-    "OomPriority",
-    "Pod",
-    "QoSLevel",
     "QrmError",
-    "priority_of",
-    "qos_level",
 ]

@@ -32,7 +32,7 @@ from pysedna.sedna.api import crds
 from pysedna.sedna.edge import HostPaths
 from pysedna.sedna.edge.identity import AnyClient
 from pysedna.sedna.edge.layer import EdgeLayer
-from qrm import Ceilings
+from qrm.ceilings import Ceilings
 from tests.sedna import rbac_manifest
 from tests.support.managers import RunningManager
 

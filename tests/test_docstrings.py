@@ -38,7 +38,6 @@ PUBLIC_MODULES = [
     "pysedna.sedna.api",
     "pysedna.sedna.edge",
     "pysedna.sedna.jobs",
-    "pysedna.sedna.testing",
 ]
 MOST_USED = {
     "workqueue": ["WorkQueue"],

@@ -32,7 +32,8 @@ from pysedna.admission.server import AdmissionServer
 from pysedna.cli import cli
 from pysedna.controller import Context, Manager, set_condition
 from pysedna.localcluster import LocalCluster
-from pysedna.sedna.api import API_VERSION, crds
+from pysedna.sedna.api import crds
+from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.identity import Credentials
 from pysedna.testing import Cluster, FakeClient, self_signed
 from tests.support.managers import RunningManager

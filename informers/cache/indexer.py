@@ -21,7 +21,6 @@ from informers.objects.object import Object, share_key
 from informers.redaction import brief_repr
 
 __all__ = [
-    "FieldIndex",
     "IndexFunction",
     "Indexer",
     "NAMESPACE_INDEX",
@@ -359,7 +358,7 @@ class FieldIndex:
         return f"field_index({'.'.join(self.path)!r})"
 
 
-def field_index(path: str | Sequence[str]) -> FieldIndex:
+def field_index(path: str | Sequence[str]) -> IndexFunction:
     """Return an index function for the string in a field: ``field_index("spec.nodeName")``.
 
     It is several times faster than a function that reads ``obj["spec"]``, which decodes the whole spec. If the field

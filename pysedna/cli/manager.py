@@ -127,7 +127,7 @@ def command(
     options = ManagerOptions(name="pysedna-manager", **values)
     set_up_logging(options.log_level, as_json=options.log_format == "json")
 
-    from pysedna.sedna.edge import Claims
+    from pysedna.sedna.edge.claims import Claims
     from pysedna.sedna.jobs import JobOptions
     from pysedna.sedna.status.manager_view import add_status_page
 
@@ -162,7 +162,7 @@ def _warn_without_crds(client: "Client") -> None:
     """Log how to install the Sedna kinds if they are missing. The manager itself waits until they exist."""
     from informers import InformersError
     from informers.errors import KindNotFoundError
-    from pysedna.sedna.api import API_VERSION
+    from pysedna.sedna.api.common import API_VERSION
 
     try:
         client.resource(API_VERSION, "Model").info(timeout=_HINT_SECONDS)

@@ -10,7 +10,7 @@ from pysedna.localcluster.errors import (
 )
 
 with needs_extra("localcluster", "the local cluster"):
-    from pysedna.localcluster.cluster import LocalCluster, kubeconfig
+    from pysedna.localcluster.cluster import LocalCluster
     from pysedna.localcluster.processes.options import ProcessOptions
 
 __all__ = [
@@ -21,5 +21,4 @@ __all__ = [
     "ProcessOptions",
     "StartError",
     "StateFileError",
-    "kubeconfig",
 ]

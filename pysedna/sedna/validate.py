@@ -18,7 +18,8 @@ from informers.errors import ApiError, KindNotFoundError
 from informers.objects.views import Json
 from informers.redaction import redact
 from pysedna.apiserver.registry.rules import UNCHECKED
-from pysedna.sedna.api import API_VERSION, KINDS, crds
+from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.jobs import JobOptions
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem

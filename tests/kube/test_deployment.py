@@ -17,8 +17,9 @@ from informers import Client, ObjectKey
 from informers.private_files import write_private
 from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
-from qrm import Pod, QrmError
+from qrm import QrmError
 from qrm.demo.sandbox import MIB, Sandbox
+from qrm.pods import Pod
 from tests.support.kubectl import Kubectl
 from tests.support.waiting import eventually
 

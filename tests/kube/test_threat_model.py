@@ -23,11 +23,13 @@ import pytest
 from informers import Client, Object, yaml
 from informers.objects.views import Json
 from informers.private_files import write_private
-from pysedna.sedna.api import API_VERSION, KINDS, crds
-from pysedna.sedna.edge import Claims, EdgeObject, Key, edge_dataset
+from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.api.common import API_VERSION
+from pysedna.sedna.edge import EdgeObject, Key
+from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.ledger import Ledger
 from pysedna.sedna.edge.node import Save
-from pysedna.sedna.edge.objects import digest
+from pysedna.sedna.edge.objects import digest, edge_dataset
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import BinariesMissingError, ControlPlane, self_signed
 from pysedna.testing.control_plane.credentials import for_user

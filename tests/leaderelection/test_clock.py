@@ -10,7 +10,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from leaderelection import BootClock, LeaderElector, Leadership, MemoryLock, NotLeading
+from leaderelection import LeaderElector, Leadership, MemoryLock, NotLeading
+from leaderelection.clock import BootClock
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,9 @@ import pytest
 
 from informers import ObjectKey
 from informers.errors import ForbiddenError, KindNotFoundError
-from leaderelection import FENCING_ANNOTATION, Config, Leadership, NotLeading, Superseded, fenced_update
+from leaderelection import Config, Leadership, NotLeading, Superseded, fenced_update
 from leaderelection.core import ElectorCore, Record, Version
+from leaderelection.fencing import FENCING_ANNOTATION
 from pysedna.testing import Cluster, FakeClient
 from workqueue.testing import FakeClock
 

@@ -11,11 +11,12 @@ from typing import Any
 
 import pytest
 
-from qrm import Pod, QrmError
+from qrm import QrmError
 from qrm.agent import SETTLE_SECONDS, SYNC_SECONDS, Agent
 from qrm.bpf import Kill
 from qrm.ceilings import MIRROR_KEY
 from qrm.oom.order import Container
+from qrm.pods import Pod
 from qrm.reports import Reports
 from workqueue.testing import FakeClock
 

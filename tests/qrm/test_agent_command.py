@@ -20,8 +20,9 @@ from click.testing import CliRunner
 from informers import yaml
 from pysedna.cli import cli
 from pysedna.testing import FakeClient
-from qrm import Pod, QrmError
+from qrm import QrmError
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
+from qrm.pods import Pod
 
 ROOT = Path(__file__).parents[2]
 

@@ -8,12 +8,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from qrm import Ceilings, Pod, QoSLevel
-from qrm.ceilings import MIRROR_KEY
+from qrm.ceilings import MIRROR_KEY, Ceilings
 from qrm.oom.desired import desired_entries
 from qrm.oom.order import Container, adjustments
 from qrm.plugin.placement import Placement, placement_of
-from qrm.qos import ENHANCEMENT_KEY, IGNORED, LAST, LEVEL_KEY
+from qrm.pods import Pod
+from qrm.qos import ENHANCEMENT_KEY, IGNORED, LAST, LEVEL_KEY, QoSLevel
 
 CEILINGS = Ceilings.parse(["shop=150", "batch=-50"])
 CLUSTER, NODE = "system-cluster-critical", "system-node-critical"

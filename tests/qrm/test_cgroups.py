@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from qrm import Pod, QrmError
+from qrm import QrmError
 from qrm.cgroups import CgroupFinder, container_cgroups, hierarchies, processes, walk
+from qrm.pods import Pod
 
 UID = "0f5e7a2c-4b1d-4c3e-9a8f-1b2c3d4e5f60"
 UNDERSCORES = UID.replace("-", "_")

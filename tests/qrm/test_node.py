@@ -11,13 +11,14 @@ from pathlib import Path
 import grpc
 import pytest
 
-from qrm import Pod, node
+from qrm import node
 from qrm.bpf import Capabilities, Capability
 from qrm.node import Node, NodeConfig
 from qrm.plugin.memory_plugin import SOCKET
 from qrm.plugin.protocol import resourceplugin_pb2 as pb
 from qrm.plugin.service import Client
 from qrm.pod_sources import FilePods
+from qrm.pods import Pod
 
 EVERYTHING = pb.GetResourcesAllocationRequest()
 

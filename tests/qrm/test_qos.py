@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from qrm import InvalidOomPriority, OomPriority, QoSLevel, priority_of, qos_level
-from qrm.qos import ENHANCEMENT_KEY, IGNORED, LAST, LEVEL_KEY
+from qrm import InvalidOomPriority
+from qrm.qos import ENHANCEMENT_KEY, IGNORED, LAST, LEVEL_KEY, OomPriority, QoSLevel, priority_of, qos_level
 
 SHARED, RECLAIMED, DEDICATED, SYSTEM = "shared_cores", "reclaimed_cores", "dedicated_cores", "system_cores"
 

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from qrm import Pod
 from qrm.bpf import Kill
 from qrm.oom.order import Container
+from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY
 from qrm.reports import KillKind, Reports
 

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from informers import Object
-from qrm import Pod
 from qrm.ceilings import MIRROR_KEY
 from qrm.demo.sandbox import annotations_for
 from qrm.eviction.ranking import PodInfo, evicted_for_memory
+from qrm.pods import Pod
 from qrm.trimmed_pods import trim
 
 LOW = "The node was low on resource: memory. " + "Details. " * 1000

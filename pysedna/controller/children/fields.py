@@ -14,7 +14,8 @@ from typing import Any
 
 import msgspec
 
-Json = dict[str, Any]
+from informers.objects.views import Json
+
 Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
 _BEFORE_FIRST_APPLY = "before-first-apply"  # the server's name for the writer of an object without managedFields

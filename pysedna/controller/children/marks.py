@@ -14,8 +14,8 @@ from typing import Any, Literal, NamedTuple
 
 from informers import Object, ObjectKey
 from informers.key import as_key
+from informers.objects.views import Json
 
-Json = dict[str, Any]
 Adopt = bool | Literal["controlled"]
 
 CONTROLLER = "pysedna.io/controller"  # the label that the caches select, and an annotation

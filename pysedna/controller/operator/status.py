@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from informers.objects.views import Json
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.readiness import Readiness
-
-Json = dict[str, Any]
 
 READY, CHILDREN_LEFT = "Ready", "ChildrenLeft"
 RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")

@@ -10,8 +10,7 @@ from typing import Any
 
 from informers import ObjectKey
 from informers.key import as_key
-
-Json = dict[str, Any]
+from informers.objects.views import Json
 
 VERBS = (
     *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),

@@ -5,8 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from informers.objects.unknown_fields import match_items
-
-Json = dict[str, Any]
+from informers.objects.views import Json
 
 _KEYS = ("type", "name", "id")  # the usual keys of lists in a status
 

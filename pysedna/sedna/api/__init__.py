@@ -6,13 +6,7 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.api.common import (
-    API_VERSION,
-    GROUP,
-    VERSION,
-    KeyValue,
-    Reference,
-)
+from pysedna.sedna.api.common import KeyValue, Reference
 from pysedna.sedna.api.crds import KINDS, crds
 from pysedna.sedna.api.dataset import Dataset, DatasetSpec, DatasetStatus
 from pysedna.sedna.api.feature_extraction import FeatureExtractionService, FeatureExtractionServiceSpec
@@ -38,10 +32,7 @@ from pysedna.sedna.api.video_analytics import VideoAnalyticsJob, VideoAnalyticsJ
 from pysedna.sedna.api.workloads import DeploymentWorker, JobWorker
 
 __all__ = [
-    "API_VERSION",
-    "GROUP",
     "KINDS",
-    "VERSION",
     "Dataset",
     "DatasetSpec",
     "DatasetStatus",

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from pysedna.sedna.edge.claims import Claims, EdgeSink, NodeStatus, NullSink
+from pysedna.sedna.edge.claims import EdgeSink
 from pysedna.sedna.edge.errors import BadFrame, EdgeError, InsecureConnection, ListenError, Refused
-from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.locations import HostPaths
-from pysedna.sedna.edge.objects import EdgeObject, Key, Memory, edge_dataset, edge_object
+from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
 
 __all__ = [
     "BadFrame",
-    "Claims",
     "EdgeError",
     "EdgeObject",
     "EdgeSink",
@@ -19,10 +17,5 @@ __all__ = [
     "Key",
     "ListenError",
     "Memory",
-    "NodeStatus",
-    "NullSink",
     "Refused",
-    "Report",
-    "edge_dataset",
-    "edge_object",
 ]

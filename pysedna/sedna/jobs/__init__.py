@@ -11,7 +11,7 @@ from __future__ import annotations
 from pysedna.sedna.jobs.children.job import Job, completions
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.worker import Input, Worker
-from pysedna.sedna.jobs.reconcile.controller import add_job_controller, cached_jobs, cached_pods
+from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.lifecycle import KeepsRunning, RunsToCompletion
 
@@ -25,7 +25,5 @@ __all__ = [
     "RunsToCompletion",
     "Worker",
     "add_job_controller",
-    "cached_jobs",
-    "cached_pods",
     "completions",
 ]

@@ -9,8 +9,8 @@ from typing import Any
 from informers import Object
 from pysedna.controller import Controller, Manager
 from pysedna.sedna.api.common import DATASET
-from pysedna.sedna.edge import EdgeSink, Key, NullSink
-from pysedna.sedna.edge.claims import NOT_SENT
+from pysedna.sedna.edge import EdgeSink, Key
+from pysedna.sedna.edge.claims import NOT_SENT, NullSink
 from pysedna.sedna.edge.locations import check_location
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.worker import Input

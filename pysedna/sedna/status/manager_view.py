@@ -16,8 +16,8 @@ from informers import Client, InformersError, InformerStatus, Object, SharedInfo
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import EventRecord, Manager
 from pysedna.sedna.api.common import DATASET
-from pysedna.sedna.edge import NodeStatus
-from pysedna.sedna.jobs import cached_jobs, cached_pods
+from pysedna.sedna.edge.claims import NodeStatus
+from pysedna.sedna.jobs.reconcile.controller import cached_jobs, cached_pods
 from pysedna.sedna.status.cluster_view import BRIEFLY, read_warnings
 from pysedna.sedna.status.observe import (
     JobRows,

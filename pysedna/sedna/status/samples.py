@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import ControllerStatus
-from pysedna.sedna.edge import NodeStatus
+from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.status.observe import clean
 from pysedna.sedna.status.snapshot import ControllerLoad, Link
 

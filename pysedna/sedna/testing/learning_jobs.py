@@ -13,7 +13,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.objects import CREDENTIAL
 from pysedna.sedna.edge.stages import (
     COMPLETED,

@@ -18,7 +18,8 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Self
 
 from informers.extras import needs_extra
-from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.testing.learning_jobs import LocalControllerCrashed
 from pysedna.sedna.testing.local_controller_state import LocalControllerState
 

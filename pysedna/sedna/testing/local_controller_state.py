@@ -12,7 +12,8 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.objects import CREDENTIAL
 from pysedna.sedna.testing.learning_jobs import LearningJobs, LocalControllerCrashed
 

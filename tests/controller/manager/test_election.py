@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from informers import ConnectionRefused, ObjectKey
-from leaderelection import FENCING_ANNOTATION, Config, ElectionConfigError, fenced_update
+from leaderelection import Config, ElectionConfigError, fenced_update
+from leaderelection.fencing import FENCING_ANNOTATION
 from pysedna.controller import Context, EventRecorder, LeaderElection, LeadershipLost, Manager, NotLeading
 from pysedna.controller.manager.election import Campaign, new_identity
 from pysedna.testing import Cluster, FakeClient

@@ -5,7 +5,8 @@ import os
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
-from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.sedna.testing.local_controller_state import LocalControllerState
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from informers import ListView, MappingView, thaw
-from informers.objects.views import view
+from informers import MappingView, thaw
+from informers.objects.views import ListView, view
 
 DATA = {"a": {"b": [1, {"c": None}, []]}, "d": "x"}
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from qrm import Pod
 from qrm.oom import cgroup_ids, running
 from qrm.oom.cgroup_ids import CgroupIds
 from qrm.oom.syncer import Syncer
+from qrm.pods import Pod
 from tests.qrm.bpf.test_syncer import MemoryMap, OneMap
 
 UID = "0a1b2c3d-0000-4000-8000-00000000000a"

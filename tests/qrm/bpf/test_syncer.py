@@ -22,10 +22,11 @@ from hypothesis.stateful import (
     run_state_machine_as_test,
 )
 
-from qrm import Pod, QrmError
+from qrm import QrmError
 from qrm.bpf import BpfError, HashMap, MapConfig, MapInitializer
 from qrm.oom.cgroup_ids import PodCgroups
 from qrm.oom.syncer import PriorityMap, Syncer
+from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from qrm import Pod
 from qrm.demo.sandbox import MIB, annotations_for
 from qrm.eviction.ranking import PodInfo
+from qrm.pods import Pod
 
 
 def info(name: str, priority: int, used: int = 100, request: int = 0, **fields: Any) -> PodInfo:

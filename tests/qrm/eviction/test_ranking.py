@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from qrm import Pod
 from qrm.demo.sandbox import MIB
 from qrm.eviction.ranking import PodInfo, evicted_for_memory, kubelet_order, memory_request, spared
+from qrm.pods import Pod
 from qrm.qos import IGNORED
 from tests.qrm.eviction.pods import info
 

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from qrm import Pod
 from qrm.oom.desired import Diff, desired_entries, diff
+from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 
 

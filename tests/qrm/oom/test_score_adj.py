@@ -14,13 +14,14 @@ from typing import Any
 
 import pytest
 
-from qrm import Pod, QrmError
+from qrm import QrmError
 from qrm.cgroups import CgroupFinder, processes
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 from qrm.oom import running, score_adj
 from qrm.oom.order import EXEMPT, Container
 from qrm.oom.running import ContainerTracker, stored_natives
 from qrm.oom.score_adj import ScoreAdjuster, _set_score_adj
+from qrm.pods import Pod
 from qrm.qos import IGNORED
 
 CAP_SYS_RESOURCE = 24

@@ -12,11 +12,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from qrm import Pod, QrmError
+from qrm import QrmError
 from qrm.cgroups import CgroupFinder, processes
 from qrm.demo.sandbox import MIB, Sandbox
 from qrm.oom import running, starts
 from qrm.oom.starts import StartWatcher
+from qrm.pods import Pod
 
 UID = "0f3c2a1e-5b7d-4c9a-8e21-6d4f0b9a7c35"
 POD = Pod("shop", "web", UID)

@@ -7,9 +7,8 @@ from typing import Any
 
 import pytest
 
-from qrm import Ceilings, priority_of
-from qrm.ceilings import MIRROR_KEY
-from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
+from qrm.ceilings import MIRROR_KEY, Ceilings
+from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, priority_of
 from qrm.webhook import Decision, Rules
 
 Annotations = dict[str, str] | None

@@ -13,7 +13,8 @@ import pytest
 
 from informers import InvalidError, SharedInformerFactory, yaml
 from informers.objects.views import Json
-from pysedna.sedna.api import API_VERSION, KINDS, crds
+from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.api.common import API_VERSION
 from pysedna.testing import Cluster
 
 Change = Callable[[Json], object]

@@ -6,7 +6,8 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from pysedna.sedna.edge import Claims, Report
+from pysedna.sedna.edge.claims import Claims
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.identity import Identity
 from pysedna.sedna.edge.ledger import Ledger
 from pysedna.sedna.edge.server import EdgeServer

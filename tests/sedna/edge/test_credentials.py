@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from informers import ForbiddenError, Object
-from pysedna.sedna.edge import Claims, EdgeObject
+from pysedna.sedna.edge import EdgeObject
+from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
 from pysedna.testing import FakeClient, FakeRecorder
 

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from informers import Object
-from pysedna.sedna.edge import Key, edge_object
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.objects import edge_object
 from pysedna.sedna.testing.local_controller import LocalController
 from tests.sedna.edge.running_edge import StartEdge
 

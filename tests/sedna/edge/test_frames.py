@@ -10,8 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pysedna.sedna.edge import BadFrame, Key, Report
-from pysedna.sedna.edge.frames import decode, encode
+from pysedna.sedna.edge import BadFrame, Key
+from pysedna.sedna.edge.frames import Report, decode, encode
 
 HEADER = {"namespace": "default", "resourceKind": "Dataset", "resourceName": "d", "operation": "status"}
 KEY = Key("dataset", "default", "d")

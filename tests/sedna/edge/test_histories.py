@@ -9,7 +9,8 @@ from typing import Any
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from pysedna.sedna.edge import Claims, EdgeObject, Key, Memory
+from pysedna.sedna.edge import EdgeObject, Key, Memory
+from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.frames import encode
 from pysedna.sedna.edge.node import Record, Save, Send, Wait
 from pysedna.sedna.testing.local_controller_state import LocalControllerState

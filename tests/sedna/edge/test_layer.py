@@ -15,10 +15,11 @@ from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from pysedna.controller import Controller, Manager
 from pysedna.controller.reconcile.metrics import exposition
-from pysedna.sedna.edge import Key, disconnections, edge_object, layer
+from pysedna.sedna.edge import Key, disconnections, layer
 from pysedna.sedna.edge.identity import AnyClient, Identity
 from pysedna.sedna.edge.layer import LEADER_LABEL, EdgeLayer, point_service
 from pysedna.sedna.edge.ledger import LABEL, Ledger
+from pysedna.sedna.edge.objects import edge_object
 from pysedna.sedna.edge.server import EdgeServer, Tls
 from pysedna.sedna.testing.local_controller import LocalController
 from pysedna.testing import FakeClient

@@ -14,7 +14,8 @@ import pytest
 from informers import ObjectKey
 from informers.errors import InternalError
 from pysedna.controller import Controller, Manager, TerminalError
-from pysedna.sedna.edge import EdgeError, Key, Report, gate, rates
+from pysedna.sedna.edge import EdgeError, Key, gate, rates
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.identity import Credentials, ServiceAccountTokens
 from pysedna.sedna.edge.report_writer import ReportWriter
 from pysedna.sedna.edge.stages import put, state

@@ -9,7 +9,8 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.controller import Manager
-from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.report_writer import ReportWriter
 from pysedna.sedna.edge.reports import apply_report, status_change
 from pysedna.sedna.edge.stages import put

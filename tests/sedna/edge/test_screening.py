@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.model_metrics import MAX_METRICS, score, status_metrics
 from pysedna.sedna.edge.reports import apply_report
 from pysedna.sedna.edge.stages import data_of, models_of, put

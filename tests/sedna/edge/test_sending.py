@@ -10,8 +10,10 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.sedna.edge import Claims, EdgeObject, InsecureConnection, Key, Memory, edge_dataset, edge_object
+from pysedna.sedna.edge import EdgeObject, InsecureConnection, Key, Memory
+from pysedna.sedna.edge.claims import Claims
 from pysedna.sedna.edge.node import Record, Save, Send, Wait
+from pysedna.sedna.edge.objects import edge_dataset, edge_object
 
 NODE = "edge-0"
 ANSWER = 0.01  # seconds until a node answers a ping

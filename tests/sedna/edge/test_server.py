@@ -15,9 +15,10 @@ from aiohttp import ClientSession, WSMsgType
 
 from informers import Object
 from informers.errors import ApiError, InternalError, InvalidError, ServiceUnavailableError
-from pysedna.sedna.edge import Key, Refused, edge_dataset, edge_object
+from pysedna.sedna.edge import Key, Refused
 from pysedna.sedna.edge.frames import MAX_FRAME, Report
 from pysedna.sedna.edge.identity import Credentials, NodeTokens
+from pysedna.sedna.edge.objects import edge_dataset, edge_object
 from pysedna.sedna.edge.server import FULL, Connection
 from pysedna.testing import FakeClient
 from tests.sedna.edge.running_edge import StartEdge

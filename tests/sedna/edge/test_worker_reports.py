@@ -9,9 +9,9 @@ from urllib.request import Request, urlopen
 
 import pytest
 
-from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge import Key
 from pysedna.sedna.edge.errors import BadFrame
-from pysedna.sedna.edge.frames import worker_report
+from pysedna.sedna.edge.frames import Report, worker_report
 from pysedna.sedna.edge.identity import NodeTokens
 from tests.sedna.edge.running_edge import StartEdge
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from pysedna.sedna.jobs import federated_learning
-from pysedna.sedna.testing import RecordingSink
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
+from tests.sedna.jobs.recording_sink import RecordingSink
 
 NAMES = ["defects-aggregation-0", "defects-train-0", "defects-train-1"]
 

@@ -13,8 +13,9 @@ from types import SimpleNamespace
 from typing import Any
 
 from informers.objects.timestamps import rfc3339
-from pysedna.sedna.edge import Claims, Key, Report
-from pysedna.sedna.edge.frames import encode
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.claims import Claims
+from pysedna.sedna.edge.frames import Report, encode
 from pysedna.sedna.edge.learning import needed_memory
 from pysedna.sedna.edge.node import Save, Send
 from pysedna.sedna.edge.reports import apply_report

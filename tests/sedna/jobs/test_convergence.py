@@ -16,15 +16,16 @@ import pytest
 from informers import ObjectKey
 from informers.kinds import DEPLOYMENT, POD, SECRET
 from pysedna.controller import Manager
-from pysedna.sedna.api import API_VERSION, KINDS, crds
+from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge import stages
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.sedna.jobs.kinds import JOB_KINDS
-from pysedna.sedna.testing import RecordingSink
 from pysedna.testing import FakeClient, assert_converges
 from tests.sedna.jobs import make, world
+from tests.sedna.jobs.recording_sink import RecordingSink
 
 pytestmark = pytest.mark.slow
 

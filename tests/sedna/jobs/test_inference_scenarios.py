@@ -10,9 +10,9 @@ import pytest
 from informers.errors import ForbiddenError
 from pysedna.sedna.edge import Key
 from pysedna.sedna.jobs import joint_inference
-from pysedna.sedna.testing import RecordingSink
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
+from tests.sedna.jobs.recording_sink import RecordingSink
 
 CLOUD, EDGE = "helmets-deployment-cloud", "helmets-deployment-edge"
 SERVICE = Key("jointinferenceservice", "ns", "helmets")

@@ -11,7 +11,8 @@ from typing import Any
 
 import pytest
 
-from pysedna.sedna.edge import Key, Report
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.edge.stages import AT_WORK, state
 from tests.sedna.jobs import make
 from tests.sedna.jobs.learning_scene import LearningScene, NewScene

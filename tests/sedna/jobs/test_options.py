@@ -1,7 +1,7 @@
 """The options of the manager reach the workers."""
 
 from pysedna.controller import Manager
-from pysedna.sedna.api import API_VERSION
+from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.jobs import JobOptions, video_analytics
 from pysedna.testing import FakeClient
 from tests.sedna.jobs.world import DEFINITIONS

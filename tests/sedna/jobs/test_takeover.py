@@ -14,8 +14,8 @@ import pytest
 from informers import Object
 from informers.errors import ForbiddenError
 from pysedna.controller import owner_reference
-from pysedna.sedna.edge import Key, Report
-from pysedna.sedna.edge.frames import encode
+from pysedna.sedna.edge import Key
+from pysedna.sedna.edge.frames import Report, encode
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.kinds import JOB_KINDS

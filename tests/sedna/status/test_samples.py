@@ -10,7 +10,7 @@ from informers.errors import ForbiddenError
 from informers.objects.timestamps import rfc3339
 from pysedna.controller import ControllerStatus
 from pysedna.controller.events.event_correlator import EventRecord
-from pysedna.sedna.edge import NodeStatus
+from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.status.manager_view import NodeCache, events_of, server_of
 from pysedna.sedna.status.samples import KEPT, Samples
 from pysedna.testing import FakeClient

@@ -16,7 +16,7 @@ from pysedna.cli import cli
 from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
-from pysedna.sedna.edge import NodeStatus
+from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.jobs import federated_learning, reid
 from pysedna.sedna.jobs.reconcile.controller import JobReconciler
 from pysedna.sedna.status import manager_view, web

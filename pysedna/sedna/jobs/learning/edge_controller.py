@@ -20,11 +20,11 @@ from informers.kinds import POD, SECRET, GroupVersionKind
 from pysedna.controller import Context, Controller, Manager, Result, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
 from pysedna.sedna.api.common import DATASET, MODEL
-from pysedna.sedna.edge import EdgeObject, EdgeSink, Key, edge_dataset, stages
+from pysedna.sedna.edge import EdgeObject, EdgeSink, Key, stages
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.credentials import claim_with_credentials, credential_of
 from pysedna.sedna.edge.learning import edge_learning_job
-from pysedna.sedna.edge.objects import edge_model
+from pysedna.sedna.edge.objects import edge_dataset, edge_model
 from pysedna.sedna.edge.stages import Condition, put, state
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.job import Job, read_job

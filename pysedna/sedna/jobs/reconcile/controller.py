@@ -20,7 +20,9 @@ from informers.objects.timestamps import unix_time
 from pysedna.controller import Cancelled, Children, Context, Controller, Manager, Owns, Refusal, Result, rfc3339
 from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import MODEL, Base
-from pysedna.sedna.edge import EdgeSink, Key, NullSink, edge_object
+from pysedna.sedna.edge import EdgeSink, Key
+from pysedna.sedna.edge.claims import NullSink
+from pysedna.sedna.edge.objects import edge_object
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.checks import check_access
 from pysedna.sedna.jobs.children.job import Job, read_job

@@ -1,0 +1,117 @@
+"""Every public name has a reason to be public."""
+
+import inspect
+import re
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, get_args, is_typeddict
+
+from tests.test_docstrings import exports, is_ours
+
+ROOT = Path(__file__).parent.parent
+REFERENCE = "".join(page.read_text() for page in sorted((ROOT / "docs/reference").glob("*.rst")))
+PUBLIC_MODULES = re.findall(r"automodule:: (\S+)(?<!errors)$", REFERENCE, re.MULTILINE)
+COUNTERPARTS = {
+    # workqueue
+    "AsyncWorkQueue": "workqueue.TypedRateLimitingInterface",
+    "BucketRateLimiter": "workqueue.TypedBucketRateLimiter",
+    "ItemFastSlowRateLimiter": "workqueue.TypedItemFastSlowRateLimiter",
+    "MaxOfRateLimiter": "workqueue.TypedMaxOfRateLimiter",
+    "MonotonicClock": "clock.RealClock",
+    "WithMaxWaitRateLimiter": "workqueue.TypedWithMaxWaitRateLimiter",
+    "default_controller_rate_limiter": "workqueue.DefaultTypedControllerRateLimiter",
+    "default_item_based_rate_limiter": "workqueue.DefaultTypedItemBasedRateLimiter",
+    "parallelize": "workqueue.ParallelizeUntil",
+    # informers
+    "DeltaFIFO": "cache.DeltaFIFO",
+    "FakeListWatch": "framework.FakeControllerSource",
+    "Impersonation": "rest.ImpersonationConfig",
+    "NAMESPACE_INDEX": "cache.NamespaceIndex",
+    "Reflector": "cache.Reflector",
+    "dump": "yaml.Marshal",
+    "field_index": "client.FieldIndexer",
+    "kind_of": "apiutil.GVKForObject",
+    "load": "yaml.Unmarshal",
+    "load_all": "yaml.NewYAMLOrJSONDecoder",
+    "retry_on_conflict": "retry.RetryOnConflict",
+    "thaw": "runtime.DeepCopyJSONValue",
+    "to_json": "runtime.UnstructuredConverter.ToUnstructured",
+    "wait_for_sync": "cache.WaitForCacheSync",
+    # leaderelection
+    "LeaderElector": "leaderelection.LeaderElector",
+    "LeaseLock": "resourcelock.LeaseLock",
+    # pysedna.controller and pysedna.admission
+    "ALL_NAMESPACES": "cache.AllNamespaces",
+    "LOW_PRIORITY": "handler.LowPriority",
+    "add_finalizer": "controllerutil.AddFinalizer",
+    "all_of": "predicate.And",
+    "annotation_changed": "predicate.AnnotationChangedPredicate",
+    "any_of": "predicate.Or",
+    "create_or_update": "controllerutil.CreateOrUpdate",
+    "generation_changed": "predicate.GenerationChangedPredicate",
+    "label_changed": "predicate.LabelChangedPredicate",
+    "label_selector": "predicate.LabelSelectorPredicate",
+    "negate": "predicate.Not",
+    "owner_reference": "metav1.NewControllerRef",
+    "owners": "handler.EnqueueRequestForOwner",
+    "remove_finalizer": "controllerutil.RemoveFinalizer",
+    "resource_version_changed": "predicate.ResourceVersionChangedPredicate",
+    "rfc3339": "metav1.Time.MarshalJSON",
+    "serve_webhooks": "webhook.NewServer",
+    "set_condition": "meta.SetStatusCondition",
+    "set_controller_reference": "controllerutil.SetControllerReference",
+    # pysedna.testing
+    "ControlPlane": "envtest.Environment",
+    "FakeRecorder": "record.FakeRecorder",
+    "install_binaries": "envtest.Environment.DownloadBinaryAssets",
+    "install_webhooks": "envtest.WebhookInstallOptions.Install",
+    "self_signed": "cert.GenerateSelfSignedCertKey",
+}
+"""What client-go, controller-runtime and the Go packages that they expose call our names."""
+
+
+def words(text: str) -> set[str]:
+    return set(re.findall(r"\w+", text))
+
+
+def names_in_guides_and_examples() -> set[str]:
+    """Return the words in the code of the guides, inline or in blocks, and in the examples."""
+    pages = [page for page in (ROOT / "docs").rglob("*.md") if page.parent.name != "internals"]
+    code = [
+        span for page in (ROOT / "README.md", *pages) for _, span in re.findall(r"(?s)(`+)(.+?)\1", page.read_text())
+    ]
+    return words(" ".join([*code, *(path.read_text() for path in (ROOT / "examples").rglob("*.py"))]))
+
+
+def signature(value: Any) -> Iterator[str]:
+    """Yield the annotations of a function, or the bases and public annotations of a class, with aliases expanded."""
+    hints: list[object] = []
+    if inspect.isclass(value):
+        for base in filter(is_ours, value.__mro__):
+            yield base.__name__
+            hints += [hint for name, hint in inspect.get_annotations(base).items() if not name.startswith("_")]
+            for name, member in vars(base).items():
+                if name in ("__init__", "__call__") or not name.startswith("_"):
+                    functions = [member, *(getattr(member, part, None) for part in ("fget", "func", "__func__"))]
+                    for function in filter(inspect.isfunction, functions):
+                        yield from signature(function)
+    elif inspect.isfunction(value):
+        hints += inspect.get_annotations(value).values()
+    for word in words(str(hints)):
+        named = getattr(sys.modules[value.__module__], word, None)
+        yield from words(f"{word} {get_args(named)}")
+        if is_typeddict(named):  # keyword arguments
+            yield from signature(named)
+
+
+def test_each_public_name_is_in_a_guide_or_a_signature_or_has_a_counterpart_in_go() -> None:
+    public = [(module, name, value) for module in PUBLIC_MODULES for name, value in exports(module).items()]
+    needed = names_in_guides_and_examples() | COUNTERPARTS.keys()
+    needed |= {name for _, name, value in public if inspect.isclass(value) and issubclass(value, BaseException)}
+    unexplained = public
+    while found := [value for _, name, value in unexplained if name in needed]:
+        unexplained = [(module, name, value) for module, name, value in unexplained if name not in needed]
+        needed |= {word for value in found for word in signature(value)}
+    assert [f"{module}.{name}" for module, name, _ in unexplained] == []
+    assert COUNTERPARTS.keys() <= {name for _, name, _ in public}
