@@ -9,8 +9,7 @@ import msgspec
 from lightkube.models import apps_v1, core_v1, meta_v1, policy_v1
 from lightkube.models import networking_v1 as net
 
-from informers import InformersError
-from pysedna import Child, Context, CustomResource, Manager, Owns, Status, crd
+from pysedna import Child, Context, CustomResource, InformersError, Manager, Owns, Status, crd
 
 
 class AppSpec(msgspec.Struct):

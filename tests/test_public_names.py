@@ -1,17 +1,22 @@
-"""Every public name has a reason to be public."""
+"""Every public name has a reason to be public, and an operator needs only the two front doors."""
 
 import inspect
 import re
+import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, get_args, is_typeddict
 
-from tests.test_docstrings import exports, is_ours
+import pytest
+
+from tests.test_docstrings import PACKAGES, exports, is_ours
 
 ROOT = Path(__file__).parent.parent
 REFERENCE = "".join(page.read_text() for page in sorted((ROOT / "docs/reference").glob("*.rst")))
 PUBLIC_MODULES = re.findall(r"automodule:: (\S+)(?<!errors)$", REFERENCE, re.MULTILINE)
+FRONT_DOORS = {"pysedna", "pysedna.testing"}
+SINGLE_PACKAGE_EXAMPLES = ("pod_watcher.py", "work_queue.py")
 COUNTERPARTS = {
     # workqueue
     "AsyncWorkQueue": "workqueue.TypedRateLimitingInterface",
@@ -115,3 +120,27 @@ def test_each_public_name_is_in_a_guide_or_a_signature_or_has_a_counterpart_in_g
         needed |= {word for value in found for word in signature(value)}
     assert [f"{module}.{name}" for module, name, _ in unexplained] == []
     assert COUNTERPARTS.keys() <= {name for _, name, _ in public}
+
+
+def test_the_tutorial_the_scaffold_and_the_operators_import_only_from_the_front_doors() -> None:
+    files = [ROOT / "docs/start/tutorial.md", *ROOT.glob("pysedna/cli/project/*.py"), *ROOT.glob("examples/**/*.py")]
+    others = [
+        f"{file.relative_to(ROOT)} imports {module}"
+        for file in files
+        if file.name not in SINGLE_PACKAGE_EXAMPLES
+        for module in re.findall(r"^ *(?:from|import) ([\w.]+)", file.read_text(), re.MULTILINE)
+        if module.partition(".")[0] in PACKAGES and module not in FRONT_DOORS
+        if not (file.parent.name == "batch_inference" and module.startswith("pysedna.sedna."))
+    ]
+    assert others == []
+
+
+@pytest.mark.parametrize("door", sorted(FRONT_DOORS))
+def test_each_name_of_a_front_door_resolves(door: str) -> None:
+    assert None not in exports(door).values()
+    assert not hasattr(sys.modules[door], "Missing")
+
+
+def test_importing_pysedna_loads_no_other_module() -> None:
+    code = "import importlib, sys, typing; before = {*sys.modules}; import pysedna; print(*sys.modules.keys() - before)"
+    assert subprocess.check_output([sys.executable, "-c", code], text=True).split() == ["pysedna"]

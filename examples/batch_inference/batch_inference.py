@@ -17,8 +17,7 @@ from typing import Any
 
 import msgspec
 
-from pysedna import Manager, crd
-from pysedna.controller import Controller
+from pysedna import Controller, Manager, crd
 from pysedna.sedna.api import JobWorker, Reference
 from pysedna.sedna.jobs import (
     Input,
