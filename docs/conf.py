@@ -16,6 +16,7 @@ release = metadata.version("pysedna")
 extensions = [
     "myst_parser",
     "sphinx.ext.autodoc",
+    "sphinx.ext.autosummary",
     "sphinx_click",
     "sphinx_copybutton",
     "sphinxcontrib.mermaid",
@@ -34,6 +35,7 @@ mermaid_height = "auto"
 
 default_role = "py:obj"  # `Name` in a docstring is a link if `Name` is documented
 autodoc_default_options = {"members": True}
+autosummary_generate = False
 autodoc_member_order = "bysource"
 autodoc_preserve_defaults = True
 autodoc_typehints_format = "short"

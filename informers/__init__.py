@@ -2,6 +2,16 @@
 
 A `SharedInformer` (usually from a `SharedInformerFactory`) lists and watches one kind, keeps an indexed cache of its
 objects and notifies handlers of changes. Errors are in `informers.errors`, test helpers in `informers.testing`.
+
+.. code-block:: python
+
+    from informers import Client, SharedInformerFactory
+
+    with Client.from_kubeconfig() as client, SharedInformerFactory(client) as factory:
+        namespaces = factory.informer("v1", "Namespace")
+        namespaces.add_event_handler(on_delete=lambda obj, _: print("deleted", obj.key))
+        factory.wait_for_sync(timeout=30)
+        print(namespaces.lister.get("default").name)  # reads the cache, not the server
 """
 
 from informers.cache.backoff import BackoffConfig

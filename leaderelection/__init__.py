@@ -3,6 +3,20 @@
 `LeaderElector` runs a worker while its process is the leader; `Config` holds the durations and computes what they
 guarantee; `LeaseLock` stores the record in the same format as client-go. The rules are in `leaderelection.core`, which
 does no I/O and starts no threads.
+
+.. code-block:: python
+
+    import threading
+
+    from leaderelection import LeaderElector, MemoryLock
+
+    def work(leadership):
+        leadership.guard()  # raises NotLeading if the lease was lost
+        print("leading")
+
+    lock = MemoryLock()  # in a cluster: LeaseLock(client, "default/my-lease")
+    elector = LeaderElector(lock, "replica-1", on_started_leading=work)
+    elector.run(threading.Event())  # returns when work returns
 """
 
 from __future__ import annotations

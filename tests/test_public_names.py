@@ -4,12 +4,16 @@ import inspect
 import re
 import subprocess
 import sys
+import textwrap
 from collections.abc import Iterator
+from contextlib import nullcontext
+from importlib import import_module
 from pathlib import Path
 from typing import Any, get_args, is_typeddict
 
 import pytest
 
+from pysedna.testing import LocalCluster
 from tests.test_docstrings import PACKAGES, exports, is_ours
 
 ROOT = Path(__file__).parent.parent
@@ -144,3 +148,26 @@ def test_each_name_of_a_front_door_resolves(door: str) -> None:
 def test_importing_pysedna_loads_no_other_module() -> None:
     code = "import importlib, sys, typing; before = {*sys.modules}; import pysedna; print(*sys.modules.keys() - before)"
     assert subprocess.check_output([sys.executable, "-c", code], text=True).split() == ["pysedna"]
+
+
+@pytest.mark.parametrize(
+    ("package", "output"),
+    [("workqueue", "shop/web shop/db"), ("informers", "default"), ("leaderelection", "leading")],
+)
+def test_the_first_example_of_a_package_runs_and_imports_no_other(
+    package: str,
+    output: str,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    example = textwrap.dedent(str(import_module(package).__doc__).partition(".. code-block:: python")[2])
+    with LocalCluster() if package == "informers" else nullcontext() as cluster:
+        monkeypatch.setenv("KUBECONFIG", cluster.kubeconfig if cluster else "")
+        exec(example, {})
+    assert capsys.readouterr().out.split() == output.split()
+    assert set(re.findall(r"(?:from|import) (\w+)", example)) & PACKAGES == {package}
+
+
+def test_the_first_page_of_the_reference_lists_each_name_of_pysedna() -> None:
+    listed = re.findall(r"^   ~.*\.(\w+)$", (ROOT / "docs/reference/pysedna.rst").read_text(), re.MULTILINE)
+    assert exports("pysedna").keys() - set(listed) == set()

@@ -3,6 +3,18 @@
 Use `WorkQueue` with threads and `AsyncWorkQueue` with asyncio; `workqueue.core` holds the rules of both as a pure state
 machine. `workqueue.metrics` exports Prometheus metrics; `workqueue.testing` has a fake clock and tools to test queues.
 The package needs only the standard library.
+
+.. code-block:: python
+
+    from workqueue import WorkQueue
+
+    queue = WorkQueue()
+    for key in ("shop/web", "shop/db", "shop/web"):
+        queue.add(key)  # a key that is already waiting is not added again
+
+    while len(queue):
+        with queue.processing() as key:  # no other worker gets this key meanwhile
+            print(key)
 """
 
 from __future__ import annotations
