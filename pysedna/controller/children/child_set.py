@@ -9,9 +9,10 @@ from itertools import chain
 
 from informers import ApiError, KindNotFoundError, Object
 from informers.objects.models import from_object, to_json
+from informers.objects.views import Json
 from pysedna.controller.arguments import expect
 from pysedna.controller.children import jobs, marks, plan, retention
-from pysedna.controller.children.marks import ChildId, Json, Owner, Relation
+from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness

@@ -16,7 +16,8 @@ import msgspec
 from cachetools import FIFOCache
 
 from informers import Object
-from pysedna.controller.children.marks import ChildId, Json
+from informers.objects.views import Json
+from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.result import Outcome
 

@@ -14,7 +14,8 @@ from typing import NamedTuple
 import msgspec
 
 from informers import Object
-from pysedna.controller.children.marks import COMPLETED, Json, Owner
+from informers.objects.views import Json
+from pysedna.controller.children.marks import COMPLETED, Owner
 
 JOB = ("batch", "Job")
 TTL = "ttlSecondsAfterFinished"

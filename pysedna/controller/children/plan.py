@@ -13,8 +13,9 @@ from typing import Literal
 
 from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Object
 from informers.objects.quantity import exact_quantity
+from informers.objects.views import Json
 from pysedna.controller.children import fields, jobs, marks
-from pysedna.controller.children.marks import Json, Owner, Relation
+from pysedna.controller.children.marks import Owner, Relation
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.children.wanted import Wanted
 from pysedna.controller.errors import OwnershipConflict, TemporaryError

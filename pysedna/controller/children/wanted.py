@@ -11,8 +11,9 @@ from typing import Any
 import msgspec
 
 from informers import GroupVersionKind, Object, ObjectKey
+from informers.objects.views import Json
 from pysedna.controller.children import jobs
-from pysedna.controller.children.marks import ChildId, Json, Owner, without_marks
+from pysedna.controller.children.marks import ChildId, Owner, without_marks
 from pysedna.controller.children.order import CRD
 from pysedna.controller.reconcile.watches import Owns
 

@@ -24,10 +24,11 @@ from informers import (
     Resource,
     ScopeError,
 )
+from informers.objects.views import Json
 from pysedna.controller.children import fights, marks, plan
 from pysedna.controller.children.created import JustCreated
 from pysedna.controller.children.fights import Fights
-from pysedna.controller.children.marks import Adopt, ChildId, Json, Owner, Relation
+from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome

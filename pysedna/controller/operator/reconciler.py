@@ -13,6 +13,7 @@ from dataclasses import replace
 from cachetools import LRUCache
 
 from informers import Event, Object, ObjectKey, Reason
+from informers.objects.views import Json
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.owned import OwnedKinds
@@ -21,7 +22,6 @@ from pysedna.controller.children.writer import Engine
 from pysedna.controller.operator import status
 from pysedna.controller.operator.run import Run, Shared
 from pysedna.controller.operator.spec import ReconcilerSpec
-from pysedna.controller.operator.status import Json
 from pysedna.controller.operator.status_writer import StatusWriter
 from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.operator.verdicts import Verdicts

@@ -15,9 +15,10 @@ import msgspec
 from informers import Client, ConflictError, Event, InvalidError, NotFoundError, Object, ObjectKey, Resource
 from informers.errors import RequestError
 from informers.objects.timestamps import rfc3339
+from informers.objects.views import Json
 from pysedna.controller.errors import TerminalError
 from pysedna.controller.operator import status
-from pysedna.controller.operator.status import Json, Report
+from pysedna.controller.operator.status import Report
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.changes import merge_patch, rebase, with_changes

@@ -7,12 +7,13 @@ from typing import Any
 
 from informers import MalformedObjectError, Object
 from informers.objects.models import Kind, from_object, kind_of, to_json
+from informers.objects.views import Json
 from pysedna.controller.children import marks
 from pysedna.controller.children.order import is_custom_group
 from pysedna.controller.custom_resource import CustomResource, Status
 from pysedna.controller.errors import TerminalError
 from pysedna.controller.operator import status
-from pysedna.controller.operator.status import READY, Json
+from pysedna.controller.operator.status import READY
 
 
 class UndecodableObject(TerminalError):

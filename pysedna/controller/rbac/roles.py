@@ -13,8 +13,9 @@ from itertools import product
 from typing import Any
 
 from informers.objects.models import to_json
+from informers.objects.views import Json
 from pysedna.controller.arguments import expect
-from pysedna.controller.rbac.permission import RBAC_GROUP, Json, Permission
+from pysedna.controller.rbac.permission import RBAC_GROUP, Permission
 from pysedna.controller.rbac.resources import Resources
 
 ROLES = {"Role": "roles", "ClusterRole": "clusterroles"}

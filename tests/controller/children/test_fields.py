@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from informers.objects.views import Json
 from pysedna.controller.children import fields
-from pysedna.controller.children.fields import Json
 
 PORT = 'k:{"port":80,"protocol":"TCP"}'
 PORTS: Json = {PORT: {".": {}, "f:port": {}, "f:name": {}}}

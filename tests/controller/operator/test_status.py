@@ -2,7 +2,8 @@
 
 import pytest
 
-from pysedna.controller.operator.status import REPORTED_FIELDS, Json, Report, Verdict, with_report
+from informers.objects.views import Json
+from pysedna.controller.operator.status import REPORTED_FIELDS, Report, Verdict, with_report
 from pysedna.controller.util.changes import with_changes
 
 READY = {"type": "Ready", "status": "True", "reason": "Running", "message": ""}
