@@ -272,6 +272,8 @@ class ForbiddenError(ApiError):
 
 
 class NotFoundError(ApiError):
+    """The object does not exist."""
+
     default_status, default_reason = 404, "NotFound"
 
 
@@ -299,6 +301,8 @@ class ConflictError(ApiError):
 
 
 class AlreadyExistsError(ApiError):
+    """An object with this name exists."""
+
     default_status, default_reason = 409, "AlreadyExists"
 
 
@@ -317,6 +321,8 @@ class UnsupportedMediaTypeError(ApiError):
 
 
 class InvalidError(ApiError):
+    """The object did not pass the server's validation."""
+
     default_status, default_reason = 422, "Invalid"
 
 

@@ -71,3 +71,7 @@ def __getattr__(name: str) -> object:
 
         return AsyncWorkQueue
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+
+def __dir__() -> list[str]:
+    return [*globals(), "AsyncWorkQueue"]

@@ -50,6 +50,9 @@ else:
         with needs_extra("localcluster", name):
             return getattr(import_module(_ON_FIRST_USE[name]), name)
 
+    def __dir__() -> list[str]:
+        return [*globals(), *_ON_FIRST_USE]
+
 
 __all__ = [
     "Action",
