@@ -21,7 +21,7 @@ import yaml
 
 from informers.errors import YAMLError
 
-__all__ = ["dump", "dump_all", "load", "load_all"]
+__all__ = ["dump", "load", "load_all"]
 
 FieldPath = tuple[str | int, ...]
 
