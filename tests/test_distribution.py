@@ -29,7 +29,7 @@ def test_the_installed_wheel_works_in_an_empty_environment(tmp_path: Path) -> No
     [wheel] = tmp_path.glob("*.whl")
     run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", wheel)
     run(python, "-c", f"import {', '.join(PACKAGES.split())}")
-    assert "Run the controllers" in run(pysedna, "--help")
+    assert "Run an operator" in run(pysedna, "--help")
     run(python, "-m", "pip", "install", "--quiet", "--constraint", ROOT / "constraints.txt", f"{wheel}[models]")
     with LocalCluster() as cluster:
         command = [pysedna, "run", "--install-crds", "--no-leader-elect", f"--kubeconfig={cluster.kubeconfig}"]

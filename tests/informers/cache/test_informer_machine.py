@@ -390,7 +390,7 @@ DAMAGE = {
     "an object that was re-created is taken for the one before": replaced(
         event_module, "_same_uid", lambda one, other: True),
     "a relist tells of what did not change": replaced(event_module, "_same_version", lambda one, other: False),
-    "an event may come twice": replaced(event_module, "_is_news", lambda obj, cached: True),
+    "an event may come twice": replaced(event_module, "_is_changed", lambda obj, cached: True),
     "a list derives no deletes": replaced(DeltaFIFO, "_missing", lambda self, *arguments: []),
     "a list derives deletes of what it could not read": replaced(
         informer_module.Reflector, "_keep_unreadable", lambda self, keys: None),
