@@ -109,7 +109,7 @@ def test_a_server_that_lost_its_history_with_the_outage_is_listed_at_once(opens)
     ],
     ids=str,
 )
-def test_waits_start_anew_once_a_watch_has_lasted(error, lasted, anew):
+def test_backoff_resets_after_a_long_lived_watch(error, lasted, anew):
     core = watching(_short_watch=1.0)
     now = 1.0
     for _ in range(8):  # until the waits are at their longest
