@@ -9,7 +9,7 @@ import pytest
 
 from informers import InvalidError
 from informers.objects.views import Json
-from pysedna import crd
+from pysedna import crds
 from pysedna.apiserver.registry.rules import RULES, UNCHECKED, definition_problems
 from pysedna.apiserver.registry.schema import StructuralSchema
 from pysedna.testing import FakeClient
@@ -144,8 +144,8 @@ def test_a_rule_that_the_cluster_could_not_apply_is_refused(rule: dict[str, str]
 def test_a_rule_that_needs_a_real_server_is_skipped_with_one_warning(
     rule: Json, caplog: pytest.LogCaptureFixture
 ) -> None:
-    text = Annotated[str, msgspec.Meta(extra_json_schema={RULES: [rule]}), crd.rule("size(self) < 10", "too long")]
-    definition = crd.crd(msgspec.defstruct("Link", [("spec", text, "default")]), "example.com/v1", namespaced=False)
+    text = Annotated[str, msgspec.Meta(extra_json_schema={RULES: [rule]}), crds.rule("size(self) < 10", "too long")]
+    definition = crds.crd(msgspec.defstruct("Link", [("spec", text, "default")]), "example.com/v1", namespaced=False)
     client = FakeClient()
     client.resource(definition["apiVersion"], definition["kind"]).create(definition)
     links = client.resource("example.com/v1", "Link")
