@@ -115,7 +115,7 @@ def test_the_second_stage_of_the_tutorial_passes_the_tests_of_a_new_project(tmp_
     project = tmp_path / "volume-backups"
     controller, tests = project / "src/volume_backups/controller.py", project / "tests/test_controller.py"
     controller.write_text(controller.read_text().partition("def reconcile")[0] + "from pysedna import Owns\n" + stages)
-    tests.write_text(tests.read_text() + "from pysedna.testing import FakeClient, reconcile_once\n" + test)
+    tests.write_text(tests.read_text() + test)
     for words in (["pysedna", "manifests", "volume_backups.controller"], ["pytest", "-p", "no:cacheprovider"]):
         result = subprocess.run([sys.executable, "-m", *words], cwd=project, capture_output=True, text=True)
         assert result.returncode == 0, result.stdout + result.stderr
@@ -154,6 +154,7 @@ def test_the_testing_guide_shows_tests_that_pass() -> None:
     for block in python_blocks((ROOT / "docs/howto/testing.md").read_text()):
         exec(block, shown)
     shown["test_the_config_map_has_the_color"]()
+    shown["test_the_config_map_waits_for_the_job"]()
     shown["test_the_app_expires_after_a_minute"]()
     with LocalCluster() as cluster:
         shown["test_a_deleted_child_comes_back"](cluster)
