@@ -149,7 +149,7 @@ def removal_recipes(declared: Declarations, options: Options, folder: str) -> li
         return []
     names = {f"{kind.plural}.{kind.group}": kind.namespaced for kind in declared.finalized}
     lines = [
-        "finalizers need the running operator, so keep the order of these commands; they DELETE DATA",
+        "for later: these commands DELETE DATA; keep their order, because only the operator removes its finalizers",
         "  to uninstall, and delete all objects of the CRDs with their children:",
         f"    kubectl delete {','.join(names)} --all --all-namespaces && kubectl delete -k {folder}",
     ]

@@ -46,7 +46,7 @@ class Coverage:
         if self.fields_left_out:
             lines.append(f"not edited: {_some(self.fields_left_out)}")
         if self.faults_left_out:
-            lines.append(f"not played: {self.faults_left_out} runs with faults; a larger budget would allow them")
+            lines.append(f"not played: {self.faults_left_out} runs with faults; pass a larger `budget` to play them")
         return "\n  ".join(lines)
 
 
