@@ -161,8 +161,8 @@ BEHAVIOURS = (
     "a handler that fails on the first list",
     "an index function that fails",
     "a handler that is slower than the events",
-    "a handler asks for a resync, the informer for none",
-    "an informer asked of a running factory",
+    "a handler with a resync period on an informer without one",
+    "an informer that is requested from a running factory",
 )
 """What is done with events and informers, each a test of its own at the end."""
 
@@ -242,7 +242,7 @@ def test_the_document_has_every_case() -> None:
     table = text.partition("## Differences from client-go")[2].partition("Differences that the tests cannot compare")[0]
     rows = [line.split("|")[1].strip() for line in table.splitlines() if line.startswith("| ")]
     assert rows == ["situation", "---", *CASES, *BEHAVIOURS]
-    assert {f"test_{name.replace(',', '').replace(' ', '_')}" for name in BEHAVIOURS} <= globals().keys()
+    assert {f"test_{name.replace(' ', '_')}" for name in BEHAVIOURS} <= globals().keys()
 
 
 def test_both_list_again_if_their_version_is_rejected_as_too_large(stage: Stage) -> None:
@@ -349,7 +349,7 @@ def test_a_handler_that_is_slower_than_the_events(stage: Stage, informer: Callab
     assert len(lines(there)) == 2 + 50
 
 
-def test_a_handler_gets_resyncs_although_the_informer_has_no_period(
+def test_a_handler_with_a_resync_period_on_an_informer_without_one(
     stage: Stage, informer: Callable[..., SharedInformer]
 ) -> None:
     recorder, again = ours.Recorder(), threading.Event()
@@ -362,7 +362,7 @@ def test_a_handler_gets_resyncs_although_the_informer_has_no_period(
     assert lines(there) == ["add a-1@101 initial", "add b-1@102 initial"]
 
 
-def test_an_informer_requested_from_a_running_factory_syncs(server: Server, stage: Stage) -> None:
+def test_an_informer_that_is_requested_from_a_running_factory(server: Server, stage: Stage) -> None:
     _, url = stage.open(TWO, "here")
     with Client.from_url(url, timeout=SECONDS) as client, SharedInformerFactory(client, namespace="ns") as factory:
         factory.start()
