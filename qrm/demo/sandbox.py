@@ -80,11 +80,11 @@ class Sandbox:
         return Pod("demo", name, uid=container, annotations=annotations_for(priority), containers={"main": container})
 
     def grow(self, name: str, mib: int, seconds: float) -> None:
-        """Let a program use `mib` MiB more, over this time."""
-        stream = self._programs[name].stdin
-        if stream:
-            stream.write(f"{mib} {seconds}\n".encode())
-            stream.flush()
+        """Let a program use `mib` MiB more, over this time. Nothing happens if it has been killed."""
+        if stream := self._programs[name].stdin:
+            with contextlib.suppress(BrokenPipeError):
+                stream.write(f"{mib} {seconds}\n".encode())
+                stream.flush()
 
     def wait(self, timeout: float) -> list[str]:
         """Return the programs that have been killed since the last call, as soon as there is one."""

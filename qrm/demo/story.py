@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import signal
 import time
 from collections.abc import Iterator, Sequence
@@ -29,6 +30,8 @@ The demo used the backend oom-score-adj, which works on every kernel. The
 backend map needs a kernel with a BPF hook, and affects the whole machine."""
 _ORDINALS = ("first", "second", "third", "last")
 _FRAME = 0.1
+_LARGEST_STEP = 10
+"""MiB per frame: less than a kill frees."""
 _TIMEOUT = 60.0
 
 
@@ -101,10 +104,15 @@ def _play(day: _Day, console: Console, seconds: float) -> None:
         killed: list[str] = []
         _show(view, day, box, killed, day.beginning, seconds * 0.2)
         note = "It is sale day: the shop needs more and more memory."
-        box.grow(_SHOP, _SHOP_NEEDS - _PROGRAMS[_SHOP][1] + _MARGIN, seconds * 0.45)
+        missing = _SHOP_NEEDS - _PROGRAMS[_SHOP][1] + _MARGIN
+        step = min(math.ceil(missing * _FRAME / (seconds * 0.45)), _LARGEST_STEP)
         end = time.monotonic() + _TIMEOUT
         while _SHOP not in killed and box.used(_SHOP) < _SHOP_NEEDS:
             view(_rows(day, box, killed), note)
+            # One step per frame, so that a pause of this process cannot let the shop cause two kills in a row.
+            if more := min(step, missing):
+                box.grow(_SHOP, more, _FRAME)
+                missing -= more
             for name in box.wait(_FRAME):
                 adjuster.on_kills([box.pid(name)])
                 killed.append(name)
