@@ -27,6 +27,7 @@ from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing import FakeClient
 from pysedna.testing.fake_client import backend_of
+from tests.support.waiting import TIMEOUT
 from workqueue import MonotonicClock
 from workqueue.testing import FakeClock
 
@@ -465,7 +466,7 @@ class Turn:
             self.step()
 
     def _wait(self) -> None:
-        assert self._yours.acquire(timeout=30), "the function neither paused nor ended"
+        assert self._yours.acquire(timeout=TIMEOUT), "the function neither paused nor ended"
         if self.done:
             self._thread.join()
             if self.failure is not None:
