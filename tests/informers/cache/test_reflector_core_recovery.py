@@ -1,4 +1,4 @@
-"""How soon a watch is back after an outage, as tables: when waits start anew, how long they get, what stays said."""
+"""How soon a watch resumes after an outage: when the backoff resets, how long it grows, and what is reported."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def test_a_server_that_lost_its_history_with_the_outage_is_listed_at_once(opens)
 
 
 @pytest.mark.parametrize(
-    ("error", "lasted", "anew"),
+    ("error", "lasted", "resets"),
     [
         (None, 0.5, False),  # a stream that ends at once has shown nothing
         (None, 31.0, True),
@@ -109,7 +109,7 @@ def test_a_server_that_lost_its_history_with_the_outage_is_listed_at_once(opens)
     ],
     ids=str,
 )
-def test_backoff_resets_after_a_long_lived_watch(error, lasted, anew):
+def test_backoff_resets_after_a_long_lived_watch(error, lasted, resets):
     core = watching(_short_watch=1.0)
     now = 1.0
     for _ in range(8):  # until the waits are at their longest
@@ -130,8 +130,8 @@ def test_backoff_resets_after_a_long_lived_watch(error, lasted, anew):
     core.next(now)
     core.on_error(now, InternalError("etcd"))
     waited = wait(core, now)
-    assert waited <= (3.2 + 0.01 if anew else 30.0)
-    assert (waited < 10.0) is anew
+    assert waited <= (3.2 + 0.01 if resets else 30.0)
+    assert (waited < 10.0) is resets
 
 
 def test_a_stream_that_began_with_the_list_counts_from_the_end_of_the_list():
