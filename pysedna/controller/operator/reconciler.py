@@ -64,6 +64,7 @@ class ObjectReconciler:
         statuses = StatusWriter(spec.name, fields, custom=is_custom(spec.kind), shard=shard)
         engine = Engine(spec.name, spec.adopt, kinds, Fights(clock), Retries(clock), shard)
         self._shared = Shared(spec, engine, statuses, verdicts)
+        self.status_events = statuses.events
         predicates = [statuses.should_reconcile, self._is_not_own_finalizer_update, *own.predicates]
         self.watches = [replace(own, predicates=predicates, observers=[self._observe]), *kinds.watches]
         self._lock = threading.Lock()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import threading
 import time
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -12,19 +11,19 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from informers import Client, ConflictError, Event, InvalidError, NotFoundError, Object, ObjectKey, Resource
+from informers import Client, ConflictError, Event, InvalidError, NotFoundError, Object, Resource
 from informers.errors import RequestError
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
 from pysedna.controller.errors import TerminalError
 from pysedna.controller.operator import status
 from pysedna.controller.operator.status import Report
+from pysedna.controller.operator.status_events import StatusEvents
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.changes import merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
-_AWAITED_EVENTS = 64  # per object; a new list skips events, so some never come
 _CHECKED_WRITES = 4  # then the changed fields are written whatever the version
 
 
@@ -84,8 +83,7 @@ class StatusWriter:
         self.fields = frozenset(fields)
         """Loses the fields that the schema turns out not to allow."""
         self._name, self._custom, self._shard = name, custom, shard
-        self._lock = threading.Lock()
-        self._replaced: dict[ObjectKey, list[str]] = {}  # the versions that our writes replace, until their events
+        self.events = StatusEvents()
         self._unsaved: dict[str, Change] = {}  # by uid, after the server has failed
 
     def should_reconcile(self, event: Event) -> bool:
@@ -96,27 +94,15 @@ class StatusWriter:
         old, new = event.old, event.new
         if old is None or new is None:
             return True
-        if self._take_replaced(old) or (self.fields and _only_reports(old, new)):
+        is_answer = bool(self.fields) and _only_reports(old, new)
+        if self.events.absorb(old, new, hold=not is_answer) or is_answer:
             return _without_status(old) != _without_status(new)
         return True
 
     def forget(self, obj: Object) -> None:
         """Drop what is remembered of an object that is gone."""
         self._unsaved.pop(obj.uid, None)
-        with self._lock:
-            self._replaced.pop(obj.key, None)
-
-    def _note_replaced(self, obj: Object) -> None:
-        with self._lock:
-            self._replaced[obj.key] = [*self._replaced.get(obj.key, ()), obj.resource_version][-_AWAITED_EVENTS:]
-
-    def _take_replaced(self, obj: Object) -> bool:
-        """Return whether we have replaced this version, and forget it."""
-        with self._lock:
-            versions = self._replaced.pop(obj.key, [])
-            if others := [version for version in versions if version != obj.resource_version]:
-                self._replaced[obj.key] = others
-        return others != versions
+        self.events.forget(obj.key)
 
     def flush(self, obj: Object, client: Client) -> Object:
         """Store the changes of an earlier reconcile that the server did not take, and return the object with them."""
@@ -207,9 +193,9 @@ class StatusWriter:
                 return
             version = {"resourceVersion": current.resource_version} if attempt < _CHECKED_WRITES else {}
             patch = {"metadata": {"uid": current.uid, **version}, "status": merge_patch(stored, wanted)}
-            self._note_replaced(current)
+            send = partial(resource.patch, current.key, patch, subresource=subresource, field_manager=self._name)
             try:
-                draft.current = resource.patch(current.key, patch, subresource=subresource, field_manager=self._name)
+                draft.current = self.events.write(current, send) if version else send()
                 self._drop_pruned_fields(wanted, draft.current)
                 if status.is_ours(status.ready_of(wanted)):
                     self._withdraw_unrecognizable(resource, draft)
@@ -220,9 +206,6 @@ class StatusWriter:
                     return
                 if not version:
                     raise
-            finally:
-                if draft.current.resource_version == current.resource_version:
-                    self._take_replaced(current)
             draft.current = live
 
     def _withdraw_unrecognizable(self, resource: Resource, draft: Draft) -> None:

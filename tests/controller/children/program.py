@@ -5,7 +5,7 @@ from contextlib import ExitStack
 from typing import Any, cast
 
 from informers import Client
-from informers.rest.request import Backend
+from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
 from pysedna.controller.reconcile.controller import stepping
 from pysedna.testing import FakeClient, FakeRecorder
@@ -22,16 +22,24 @@ class Programs(ExitStack):
     def __init__(self, client: FakeClient) -> None:
         super().__init__()
         self.client, self.clock, self.recorder = client, FakeClock(), FakeRecorder()
+        self.events_overtake_responses = False
         self._running: list[tuple[Manager, Controller, Callable[..., object]]] = []
 
     def start(self, kind: Any, reconcile: Any, **options: Any) -> None:
         server = backend_of(self.client)
-        client = Client(cast(Backend, Connection(server, lambda request: server.call(request, None))), compress=False)
+
+        def call(request: Request) -> bytes:
+            try:
+                return server.call(request, None)
+            finally:
+                if self.events_overtake_responses and request.verb == "patch":
+                    _deliver_events(manager)
+
+        client = Client(cast(Backend, Connection(server, call)), compress=False)
         manager = Manager(client, name=f"program-{len(self._running)}", http=None, clock=self.clock)
         manager.recorder = lambda _: self.recorder  # type: ignore[method-assign,assignment]
         controller = manager.reconciler(kind, reconcile, **options)
-        for informer in manager.informers.informers():
-            informer.step()
+        _deliver_events(manager)
         self._running.append((manager, controller, self.enter_context(stepping(controller))))
 
     def settle(self, seconds: float = 0.0) -> int:
@@ -44,10 +52,14 @@ class Programs(ExitStack):
         return count
 
     def _step(self, manager: Manager, controller: Controller, process: Callable[..., object]) -> bool:
-        for informer in manager.informers.informers():
-            informer.step()
+        _deliver_events(manager)
         if not len(controller.queue):
             return False
         process(key := controller.queue.get(0))
         controller.queue.done(key)
         return True
+
+
+def _deliver_events(manager: Manager) -> None:
+    for informer in manager.informers.informers():
+        informer.step()

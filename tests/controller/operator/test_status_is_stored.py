@@ -211,15 +211,32 @@ def test_a_status_that_is_too_large_does_not_block_later_reconciles(app: App, pr
     assert app.get()["status"]["log"] == "short"
 
 
-def test_saving_progress_does_not_cause_another_reconcile(app: App, programs: Programs) -> None:
+@pytest.mark.parametrize("events_first", [False, True])
+def test_saving_progress_does_not_cause_another_reconcile(app: App, programs: Programs, events_first: bool) -> None:
     def reconcile(obj: Json, context: Context) -> Result:
         obj["status"]["phase"] = "Checking"
         context.save_status()
         obj["status"]["phase"] = "Idle"
         return Result(requeue_after=60)
 
+    programs.events_overtake_responses = events_first
     programs.start(APP, reconcile)
     assert programs.settle() == 1
+
+
+@pytest.mark.parametrize("events_first", [False, True])
+def test_a_status_that_another_client_writes_during_a_reconcile_causes_another_one(
+    app: App, programs: Programs, events_first: bool
+) -> None:
+    def reconcile(obj: Json, _: Context) -> None:
+        obj["status"]["answer"] = obj["status"].get("question", "none")
+        subresource = "status" if "status" in app.client.resource(APP).info().subresources else None
+        app.edit(APP, {"status": {"question": "new"}}, subresource=subresource)
+
+    programs.events_overtake_responses = events_first
+    programs.start(APP, reconcile)
+    programs.settle()
+    assert app.get()["status"]["answer"] == "new"
 
 
 @pytest.mark.parametrize("finalizers", [[], ["example.com/former"]])
