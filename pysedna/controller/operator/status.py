@@ -43,11 +43,13 @@ class Report:
 
     :param ready: None leaves the condition as it is, unless it reports an earlier failure
     :param left: the children that are no longer named but stay; None if that is not known
+    :param revokes: it replaces an earlier verdict, which the server may have although the cache does not show it
     """
 
     reconciler: str
     ready: Verdict | None = None
     left: Sequence[ChildId] | None = None
+    revokes: bool = False
 
 
 def not_ready(child: ChildId, state: Readiness) -> Verdict:

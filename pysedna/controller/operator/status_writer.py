@@ -186,13 +186,14 @@ class StatusWriter:
         for attempt in range(_CHECKED_WRITES + 1):
             current = draft.current
             stored = status_of(current)
-            wanted = _wanted(
-                draft, stored, change, report and report(), fields, has_subresource=subresource is not None
-            )
-            if wanted == stored:
+            latest = report and report()
+            wanted = _wanted(draft, stored, change, latest, fields, has_subresource=subresource is not None)
+            # The event for a verdict causes no reconcile, so an empty patch has to find out if `stored` is out of date.
+            is_in_doubt = latest is not None and latest.revokes and {status.CONDITIONS, status.VERDICTS} <= {*fields}
+            if wanted == stored and not is_in_doubt:
                 return
             version = {"resourceVersion": current.resource_version} if attempt < _CHECKED_WRITES else {}
-            patch = {"metadata": {"uid": current.uid, **version}, "status": merge_patch(stored, wanted)}
+            patch = {"metadata": {"uid": current.uid, **version}} | merge_patch({"status": stored}, {"status": wanted})
             send = partial(resource.patch, current.key, patch, subresource=subresource, field_manager=self._name)
             try:
                 draft.current = self.events.write(current, send) if version else send()

@@ -28,6 +28,11 @@ class Verdicts:
                 else worst(self._verdicts.get(obj.uid, {}).values())
             )
 
+    def differs(self, obj: Object, reconciler: str, verdict: Verdict | None) -> bool:
+        """Whether the last verdict of a reconciler was another one."""
+        with self._lock:
+            return self._verdicts.get(obj.uid, {}).get(reconciler, verdict) != verdict
+
     def forget(self, obj: Object, reconciler: str) -> None:
         """Drop the verdict of a reconciler."""
         with self._lock:

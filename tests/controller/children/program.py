@@ -23,6 +23,8 @@ class Programs(ExitStack):
         super().__init__()
         self.client, self.clock, self.recorder = client, FakeClock(), FakeRecorder()
         self.events_overtake_responses = False
+        self.lag: dict[str, int] = {}
+        """See `Connection.lag`."""
         self._running: list[tuple[Manager, Controller, Callable[..., object]]] = []
 
     def start(self, kind: Any, reconcile: Any, **options: Any) -> None:
@@ -35,7 +37,9 @@ class Programs(ExitStack):
                 if self.events_overtake_responses and request.verb == "patch":
                     _deliver_events(manager)
 
-        client = Client(cast(Backend, Connection(server, call)), compress=False)
+        connection = Connection(server, call)
+        connection.lag = self.lag
+        client = Client(cast(Backend, connection), compress=False)
         manager = Manager(client, name=f"program-{len(self._running)}", http=None, clock=self.clock)
         manager.recorder = lambda _: self.recorder  # type: ignore[method-assign,assignment]
         controller = manager.reconciler(kind, reconcile, **options)
