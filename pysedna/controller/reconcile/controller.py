@@ -222,7 +222,7 @@ class Controller:
             missing = self._missing_kinds()
             initial = []
             for watch, informer in self._sources:
-                registrations.append(informer.add_event_handler(on_event=self._handler(watch)))
+                registrations.append(self._register(watch, informer))
                 if informer.has_synced():
                     initial.append(registrations[-1])
             if not _poll_until(lambda: all(registration.has_synced() for registration in initial), stop):
@@ -252,6 +252,10 @@ class Controller:
         """Keep a reconcile from reading a cache that has not synced, such as that of another controller."""
         if not any(cache.informer is informer and cache.is_absent() for cache in self.caches):
             informer.wait_for_sync(min(_SYNC_SECONDS, self._timeout or math.inf), fail_fast=True)
+
+    def _register(self, watch: Watch, informer: SharedInformer) -> Registration:
+        # Merged events would hide a state that a reconcile has seen, such as a child that was created and deleted.
+        return informer.add_event_handler(on_event=self._handler(watch), max_pending=None)
 
     def _handler(self, watch: Watch) -> Callable[[Event], None]:
         own = self.cache
@@ -458,7 +462,7 @@ def stepping(
     with ExitStack() as stack:
         stack.enter_context(controller._runtime.opened())
         for watch, informer in controller._sources:
-            stack.callback(informer.add_event_handler(on_event=controller._handler(watch)).remove)
+            stack.callback(controller._register(watch, informer).remove)
         yield partial(controller._process, stop=threading.Event())
 
 

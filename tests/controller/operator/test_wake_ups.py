@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from informers import RequestTimeout
+from informers import RequestTimeout, SharedInformer
 from pysedna.controller import Context, Result, TemporaryError, generation_changed
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import (
@@ -16,6 +16,7 @@ from tests.controller.children.apps import (
     child,
     condition,
     definition,
+    naming,
 )
 from tests.controller.children.program import Programs
 
@@ -56,3 +57,16 @@ def test_a_failure_is_withdrawn_although_the_cache_does_not_show_it_yet(
     programs.lag.clear()
     programs.settle()
     assert (condition(app.get()) or {}).get("reason") == (before or {}).get("reason")
+
+
+def test_a_child_that_comes_and_goes_in_a_burst_of_events_is_created_again(
+    app: App, programs: Programs, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setitem(SharedInformer.add_event_handler.__kwdefaults__ or {}, "max_pending", 1)  # two are a burst
+    programs.start(APP, naming([child(MAP)]), owns=[MAP])
+    programs.lag["ConfigMap"] = 0
+    programs.settle()
+    programs.client.resource(MAP).delete(app.key)
+    programs.lag.clear()
+    programs.settle()
+    assert app.get(MAP) is not None

@@ -245,7 +245,7 @@ class HandInformer:
         failure = FailureKind.NOT_FOUND.value if self._kind in self._unserved else ""
         return SimpleNamespace(sources=[SimpleNamespace(failure=failure)], unreadable=0)
 
-    def add_event_handler(self, *, on_event: Callable[[Event], None]) -> Any:
+    def add_event_handler(self, *, on_event: Callable[[Event], None], max_pending: None) -> Any:
         self.handlers.append(on_event)
         for obj in self.indexer.list():
             on_event(Event(EventType.ADD, None, obj, Reason.INITIAL))
