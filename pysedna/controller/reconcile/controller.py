@@ -237,6 +237,8 @@ class Controller:
                     keys = self.cache.informer.lister.keys()
                     for key in keys:
                         self.enqueue(key, priority=LOW_PRIORITY)
+                for key in self._own_writes.vanished():
+                    self.enqueue(key)
         finally:
             for registration in registrations:
                 registration.remove()

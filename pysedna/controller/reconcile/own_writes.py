@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from itertools import islice
+from typing import NamedTuple
 
 from informers import InformerStopped, Object, ObjectKey, SharedInformer, Timeout
 from informers.objects.resource_version import is_number
@@ -25,6 +26,11 @@ Kind = tuple[str, str]
 Wait = Callable[[float], None]
 
 
+class _Write(NamedTuple):
+    wait: Wait
+    has_vanished: Callable[[], bool] = lambda: False
+
+
 class OwnWrites:
     """The writes for each key that the caches may not show yet. Thread-safe.
 
@@ -34,7 +40,7 @@ class OwnWrites:
     def __init__(self, caches: Iterable[Cache]) -> None:
         self._caches = {cache.informer: cache for cache in caches}.values()
         self._lock = threading.Lock()
-        self._waits: dict[ObjectKey, list[Wait]] = {}  # those of the oldest key come first
+        self._waits: dict[ObjectKey, list[_Write]] = {}  # those of the oldest key come first
         self._late: set[ObjectKey] = set()  # the keys whose waits have timed out since a cache last caught up
         after_fork(self, OwnWrites._after_fork)
 
@@ -58,8 +64,21 @@ class OwnWrites:
             oldest = list(islice(self._waits, 2)) if key not in self._waits and len(self._waits) >= RECENT else []
             self._waits.setdefault(key, []).extend(waits)
         for other in oldest:
-            with suppress(Timeout, InformerStopped):
-                self._wait_for_caches(other, 0.0)
+            if not self._has_vanished(other):
+                with suppress(Timeout, InformerStopped):
+                    self._wait_for_caches(other, 0.0)
+
+    def vanished(self) -> list[ObjectKey]:
+        """Return the keys that have written an object which a later list lacks.
+
+        If it was created and deleted while the watch was down, no event tells of it.
+        """
+        with self._lock:
+            keys = [*self._waits]
+        return [*filter(self._has_vanished, keys)]
+
+    def _has_vanished(self, key: ObjectKey) -> bool:
+        return any(write.has_vanished() for write in self._waits.get(key, ()))
 
     def wait(self, key: ObjectKey, timeout: float) -> None:
         """Block until the caches show all writes for `key`; raises informers.Timeout, or InformerStopped.
@@ -82,8 +101,8 @@ class OwnWrites:
             waits = list(self._waits.get(key, ()))
         if not waits:
             return
-        for wait in waits:
-            wait(timeout)
+        for write in waits:
+            write.wait(timeout)
         if key in self._late:
             self._late.clear()
         with self._lock:
@@ -92,19 +111,22 @@ class OwnWrites:
                 self._waits[key] = left
 
 
-def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) -> Wait | None:
-    """Return the function that waits until `cache` shows a write; None if there is nothing to wait for."""
+def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) -> _Write | None:
+    """Return how to wait until `cache` shows a write; None if there is nothing to wait for."""
     informer = cache.informer
+    is_listed = partial(informer.has_listed_since, time.monotonic(), target.namespace)
     if stored is None:
         cached = informer.lister.get(target) if informer.has_synced(target.namespace) else None
         gone = uid or (cached.uid if cached is not None else "")
-        return _until_listed(informer, target, partial(informer.wait_for_deletion, target, gone)) if gone else None
+        return _Write(_until(is_listed, partial(informer.wait_for_deletion, target, gone))) if gone else None
     if not is_number(stored.resource_version):
         return None  # such versions cannot be compared, so the wait might never end
     if informer.namespaces and target.namespace not in informer.namespaces:
         return None
-    wait = informer.wait_for if cache.selects(stored) else partial(_wait_if_cached, informer)
-    return _until_listed(informer, target, partial(wait, stored))
+    if not cache.selects(stored):
+        return _Write(_until(is_listed, partial(_wait_if_cached, informer, stored)))
+    wait = _until(is_listed, partial(informer.wait_for, stored))
+    return _Write(wait, lambda: is_listed() and informer.lister.get(target) is None)
 
 
 def _wait_if_cached(informer: SharedInformer, stored: Object, timeout: float) -> None:
@@ -115,7 +137,6 @@ def _wait_if_cached(informer: SharedInformer, stored: Object, timeout: float) ->
         informer.wait_for(stored, timeout)
 
 
-def _until_listed(cache: SharedInformer, target: ObjectKey, wait: Wait) -> Wait:
+def _until(is_listed: Callable[[], bool], wait: Wait) -> Wait:
     """Skip `wait` once the cache has a list from after the write: what that list lacks will never arrive."""
-    written = time.monotonic()
-    return lambda timeout: None if cache.has_listed_since(written, target.namespace) else wait(timeout)
+    return lambda timeout: None if is_listed() else wait(timeout)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import copy
 import threading
 from typing import Any
 
 import pytest
 
-from informers import GroupVersionKind, Indexer, InformerStopped, Object, ObjectKey, Timeout
+from informers import GroupVersionKind, Indexer, InformerStopped, Object, ObjectKey, Timeout, WatchEvent, WatchStream
 from pysedna.controller import CacheOptions, Cancelled, Context, Manager, Result, owner_reference
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache
@@ -49,6 +50,24 @@ class FakeInformer:
     def _wait(self, shown: bool) -> None:
         if not shown:
             raise Timeout("not yet")
+
+
+class SilentStream(WatchStream):
+    def __init__(self) -> None:
+        self._closed = threading.Event()
+
+    def __next__(self) -> WatchEvent:
+        self._closed.wait()
+        raise StopIteration
+
+    def close(self) -> None:
+        self._closed.set()
+
+
+def with_silent_watches(backend: Any) -> Any:
+    silent = copy.copy(backend)
+    silent.watch = lambda *_, **__: SilentStream()
+    return silent
 
 
 class World:
@@ -198,6 +217,37 @@ def test_a_reconcile_sees_the_writes_of_the_previous_one(run: RunManager) -> Non
     shows.set()
     assert second.wait(WAIT)
     assert seen[:2] == [0, 1]
+
+
+def test_a_key_is_reconciled_if_a_list_lacks_the_child_that_it_has_created(run: RunManager) -> None:
+    """The child comes and goes while the watch is silent, so no event ever tells of it."""
+    client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns"}})
+    created = threading.Semaphore(0)
+
+    def reconcile(key: ObjectKey, context: Context) -> None:
+        context.client.resource("v1", "Secret").create({"metadata": {"name": "a", "namespace": "ns"}})
+        created.release()
+
+    manager = Manager(client.wrap(with_silent_watches), name="m", http=None)
+    manager.controller("maps", ("v1", "ConfigMap"), reconcile, owns=[("v1", "Secret")])
+    run(manager)
+    assert created.acquire(timeout=WAIT)
+    client.resource("v1", "Secret").delete("ns/a")
+    manager.informers.informer("v1", "Secret").catch_up()
+    assert created.acquire(timeout=WAIT)
+
+
+def test_a_key_whose_object_has_vanished_is_kept_until_it_runs() -> None:
+    world = World()
+    world.writes.record(KEY, POD, ObjectKey("ns", "a"), make_object("a", rv="5"))
+    assert world.writes.vanished() == []
+    world.cache.listed_again = True
+    for number in range(100):
+        world.cache.indexer.add(obj := make_object(f"pod-{number}", rv="5"))
+        world.writes.record(ObjectKey("ns", f"owner-{number}"), POD, obj.key, obj)
+    assert world.writes.vanished() == [KEY]
+    assert world.is_shown()
+    assert world.writes.vanished() == []
 
 
 def test_a_cache_that_has_stopped_ends_the_wait() -> None:
