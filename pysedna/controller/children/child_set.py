@@ -217,6 +217,8 @@ class ChildSet:
             elif outcome.stored is None:
                 run = plan.completed_run(self.owner, child)
                 outcome.stored = jobs.stand_in(child.manifest, run) if run else child.read
+            elif outcome.stored.deletion_timestamp is not None:
+                self.writer.expect_deletion(outcome.stored)
 
     def _postpone(self, stage: Sequence[Wanted], reason: str) -> None:
         for child in stage:

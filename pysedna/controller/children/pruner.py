@@ -111,6 +111,7 @@ class Pruner:
                 left = child.obj
             if left is not None and child.id[:2] in defined:
                 self.waits_for = min(child.id, self.waits_for or child.id)
+                self._writer.expect_deletion(left)
 
         order = retention.deletion_order(doomed, defined)
         for number, wave in enumerate(order, start=1):

@@ -44,6 +44,7 @@ from pysedna.controller.util.ownership import add_finalizer, write_checked
 
 _log = logging.getLogger(__name__)
 _WRITES = 8  # for one child, including those that meet a conflict
+_STRAY_SECONDS = 10.0  # between two checks whether a child that is not cached is gone
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +72,7 @@ class ChildWriter:
         self.owner = Owner(owner, engine.name, engine.adopt)
         """Replaced when it is patched."""
         self.delays: list[float] = []
-        """The seconds after which a write that was put off can be sent. No event announces that."""
+        """The seconds after which there is more to do, such as a write that was put off. No event announces that."""
         self.check = True
         """The option of `Context.apply_children`."""
         self.errors: list[Exception] = []
@@ -153,6 +154,11 @@ class ChildWriter:
 
         kind = child.api_version, child.kind
         return write_checked(self.resource(kind), child.key, child, write)
+
+    def expect_deletion(self, child: Object) -> None:
+        """Make sure that a reconcile follows when a terminating child is gone. A stray gets no label and no event."""
+        if not self._engine.kinds[child.api_version, child.kind].cache.selects(child):
+            self.delays.append(_STRAY_SECONDS)
 
     def add_finalizer(self) -> None:
         """Keep the owner until the reconciler has cleaned up."""

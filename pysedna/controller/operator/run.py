@@ -100,7 +100,7 @@ class Run:
         if pruner.waits_for is not None:
             waiting = Readiness("InProgress", "it has to be gone before the other children are deleted")
             self._write_status(status.not_ready(pruner.waits_for, waiting))
-            return None
+            return self._with_delays(None)
         if (change := self._change()).old != change.new:
             self._write_status(None)
         self._set_finalizers(held=False)

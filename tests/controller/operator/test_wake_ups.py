@@ -7,9 +7,11 @@ import pytest
 
 from informers import RequestTimeout, SharedInformer
 from pysedna.controller import Context, Result, TemporaryError, generation_changed
+from pysedna.controller.children.marks import CONTROLLER
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import (
     APP,
+    DEPLOYMENT,
     MAP,
     App,
     Json,
@@ -17,8 +19,11 @@ from tests.controller.children.apps import (
     condition,
     definition,
     naming,
+    new_kind,
+    workload,
 )
 from tests.controller.children.program import Programs
+from tests.support.waiting import eventually
 
 
 @pytest.fixture
@@ -70,3 +75,32 @@ def test_a_child_that_comes_and_goes_in_a_burst_of_events_is_created_again(
     programs.lag.clear()
     programs.settle()
     assert app.get(MAP) is not None
+
+
+def test_a_terminating_child_without_the_label_is_replaced_when_it_is_gone(app: App, programs: Programs) -> None:
+    programs.start(APP, naming([child(MAP)]), owns=[MAP])
+    programs.settle()
+    app.edit(MAP, {"metadata": {"labels": {CONTROLLER: None}, "finalizers": ["example.com/wait"]}})
+    programs.client.resource(MAP).delete(app.key)
+    programs.settle()
+    app.edit(MAP, {"metadata": {"finalizers": None}})
+    programs.settle(60)
+    assert app.get(MAP) is not None
+
+
+def test_an_owner_is_released_when_a_terminating_child_without_the_label_is_gone() -> None:
+    crd = definition(kind := new_kind())
+    with Programs(FakeClient(kinds=[definition()])) as programs:
+        app = App(programs.client)
+        owns = [DEPLOYMENT, kind, (crd["apiVersion"], crd["kind"])]
+        reconcile = naming([child(kind), workload(), crd])
+        eventually(lambda: app.reconcile(reconcile, *owns, name="apps") or app.get(kind))
+        programs.start(APP, reconcile, owns=owns, name="apps")
+        programs.settle()
+        app.edit(kind, {"metadata": {"labels": {CONTROLLER: None}, "finalizers": ["example.com/wait"]}})
+        programs.client.resource(APP).delete(app.key)
+        programs.settle()
+        assert "has to be gone" in condition(app.get())["message"]
+        app.edit(kind, {"metadata": {"finalizers": None}})
+        programs.settle(60)
+        assert app.get() is None
