@@ -63,6 +63,7 @@ class ObjectReconciler:
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
         statuses = StatusWriter(spec.name, fields, custom=is_custom(spec.kind), shard=shard)
         engine = Engine(spec.name, spec.adopt, kinds, Fights(clock), Retries(clock), shard)
+        verdicts.selects[spec.name] = self._cache.selects
         self._shared = Shared(spec, engine, statuses, verdicts)
         self.status_events = statuses.events
         predicates = [statuses.should_reconcile, self._is_not_own_finalizer_update, *own.predicates]

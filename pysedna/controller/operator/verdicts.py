@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Callable
 
 from informers import Object
 from pysedna.controller.operator.status import Verdict, worst
@@ -12,6 +13,8 @@ class Verdicts:
     """The last verdict of each reconciler on each object. Thread-safe."""
 
     def __init__(self) -> None:
+        self.selects: dict[str, Callable[[Object], bool]] = {}
+        """By reconciler, whether an object is its business. Its own cache may learn later that one no longer is."""
         self._lock = threading.Lock()
         self._verdicts: dict[str, dict[str, Verdict]] = {}  # by uid and reconciler
 
@@ -22,11 +25,10 @@ class Verdicts:
         with self._lock:
             if verdict is not None:
                 self._verdicts.setdefault(obj.uid, {})[reconciler] = verdict
-            return (
-                verdict
-                if verdict is not None and verdict.is_failure
-                else worst(self._verdicts.get(obj.uid, {}).values())
-            )
+            if verdict is not None and verdict.is_failure:
+                return verdict
+            verdicts = self._verdicts.get(obj.uid, {})
+            return worst(each for name, each in verdicts.items() if name == reconciler or self.selects[name](obj))
 
     def differs(self, obj: Object, reconciler: str, verdict: Verdict | None) -> bool:
         """Whether the last verdict of a reconciler was another one."""

@@ -5,10 +5,13 @@ from typing import Any
 
 import pytest
 
-from informers import RequestTimeout, SharedInformer
-from pysedna.controller import Context, Result, TemporaryError, generation_changed
+from informers import Client, RequestTimeout, SharedInformer
+from pysedna.controller import CacheOptions, Context, Controller, Manager, Result, TemporaryError, generation_changed
 from pysedna.controller.children.marks import CONTROLLER
+from pysedna.controller.reconcile.controller import stepping
 from pysedna.testing import FakeClient
+from pysedna.testing.convergence.process import Connection
+from pysedna.testing.fake_client import backend_of
 from tests.controller.children.apps import (
     APP,
     DEPLOYMENT,
@@ -104,3 +107,28 @@ def test_an_owner_is_released_when_a_terminating_child_without_the_label_is_gone
         app.edit(kind, {"metadata": {"finalizers": None}})
         programs.settle(60)
         assert app.get() is None
+
+
+def test_the_verdict_of_a_reconciler_that_no_longer_selects_the_object_does_not_count() -> None:
+    def fail(*_: object) -> None:
+        raise TemporaryError("not now")
+
+    def reconcile(controller: Controller) -> None:
+        controller.cache.informer.step()
+        workers[controller](key := controller.queue.get(0))
+        controller.queue.done(key)
+
+    app = App(client := FakeClient(kinds=[definition()]))
+    server = backend_of(client)
+    connection: Any = Connection(server, lambda request: server.call(request, None))
+    manager = Manager(Client(connection, compress=False), name="test", http=None)
+    first = manager.reconciler(APP, naming([]), name="first")
+    second = manager.reconciler(APP, fail, name="second", cache=CacheOptions(labels="!done"))
+    with stepping(first) as step_first, stepping(second) as step_second:
+        workers = {first: step_first, second: step_second}
+        reconcile(second)
+        reconcile(first)
+        assert condition(app.get())["reason"] == "ReconcileFailed"
+        app.edit(APP, {"metadata": {"labels": {"done": ""}}})
+        reconcile(first)  # before the cache of the second has the event
+    assert condition(app.get())["status"] == "True"
