@@ -39,7 +39,6 @@ COUNTERPARTS = {
     "NAMESPACE_INDEX": "cache.NamespaceIndex",
     "Reflector": "cache.Reflector",
     "dump": "yaml.Marshal",
-    "field_index": "client.FieldIndexer",
     "kind_of": "apiutil.GVKForObject",
     "load": "yaml.Unmarshal",
     "load_all": "yaml.NewYAMLOrJSONDecoder",
