@@ -64,7 +64,7 @@ def test_status_bodies_round_trip():
     assert again.retry_after == 2.0
 
 
-def test_an_expired_token_brings_a_fresh_one_along():
+def test_an_expired_error_carries_the_new_continue_token():
     error = ApiError.from_status({"reason": "Expired", "metadata": {"continue": "abc"}}, http_status=410)
     assert error.continue_token == "abc"
     assert error.to_status()["metadata"] == {"continue": "abc"}

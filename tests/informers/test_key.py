@@ -9,7 +9,7 @@ from informers.key import as_key
 @pytest.mark.parametrize(
     ("text", "key"), [("ns/name", ObjectKey("ns", "name")), ("name", ObjectKey("", "name")), ("a/b.c", ("a", "b.c"))]
 )
-def test_text_and_key_are_each_others_reverse(text, key):
+def test_a_key_survives_parsing_and_formatting(text, key):
     assert ObjectKey.parse(text) == key
     assert str(ObjectKey.parse(text)) == text
 

@@ -73,7 +73,7 @@ def test_an_error_names_the_line_without_quoting_it(text: str) -> None:
 
 
 @needs_kubectl
-def test_kubectl_confirms_the_tables() -> None:
+def test_kubectl_accepts_and_refuses_the_same_values() -> None:
     read = read_with_kubectl("value:\n" + "".join(f"- a: {text}\n" for text in VALUES))
     assert canonical([item["a"] for item in read]) == canonical(list(VALUES.values()))
     for text in REFUSED:

@@ -72,7 +72,9 @@ def test_the_default_request_timeout_lets_a_second_attempt_fit() -> None:
         (Config(1.9, 1.5, 1.2), {}, -0.5),
     ],
 )
-def test_margin_and_overlap(config: Config, options: dict[str, float], margin: float) -> None:
+def test_margin_and_overlap_follow_from_the_durations_and_the_drift(
+    config: Config, options: dict[str, float], margin: float
+) -> None:
     assert config.margin(**options) == pytest.approx(margin, abs=1e-4)
     assert config.max_overlap(**options) == pytest.approx(max(0, -margin), abs=1e-4)
     if abs(margin) > 1e-6:
@@ -80,13 +82,13 @@ def test_margin_and_overlap(config: Config, options: dict[str, float], margin: f
 
 
 @pytest.mark.parametrize("deadline", [15, 16, 20])
-def test_safe_needs_the_strict_order(deadline: float) -> None:
+def test_a_config_is_safe_only_if_its_durations_are_strictly_ordered(deadline: float) -> None:
     assert not Config(15, deadline, 2).safe()
     assert not Config(15, 10, 10).safe()
     assert Config(15, 14.999, 2).safe()
 
 
-def test_failover_bound() -> None:
+def test_max_failover_grows_with_latency_and_drift() -> None:
     assert Config().max_failover() == pytest.approx(23.8)
     assert Config().max_failover(latency=0.1) == pytest.approx(24.1)
     assert Config().max_failover(drift=0.5) == pytest.approx(47.6)

@@ -70,7 +70,7 @@ def test_a_released_lock_is_taken_at_once_with_the_next_term() -> None:
 
 
 @pytest.mark.parametrize("written", [2, 15, 60])
-def test_a_standby_waits_as_long_as_the_holder_has_written(written: int) -> None:
+def test_a_standby_waits_for_the_lease_duration_in_the_record(written: int) -> None:
     me = core()
     record = foreign(lease_duration=written)
     assert me.on_read(record, 100, WALL) is None
@@ -99,7 +99,7 @@ def test_any_change_of_uid_or_version_restarts_the_wait(change: dict[str, object
     assert me.on_read(changed, 29, WALL) is not None
 
 
-def test_the_times_in_the_record_are_never_judged() -> None:
+def test_the_timestamps_in_the_record_do_not_affect_expiry() -> None:
     for renew_time in (None, 0, 1, WALL - 10**12, WALL + 10**12):
         me = core()
         record = foreign(renew_time=renew_time, acquire_time=renew_time)
@@ -211,7 +211,7 @@ def test_a_second_deletion_restarts_the_wait() -> None:
     assert me.on_read(record, 29, WALL) is not None
 
 
-def test_a_candidate_that_was_cut_off_does_not_count_from_an_earlier_deletion() -> None:
+def test_a_partitioned_candidate_does_not_count_its_wait_from_an_earlier_deletion() -> None:
     me = core()
     me.on_read(foreign(), 0, WALL)
     lost = me.on_read(None, 1, WALL)
@@ -311,7 +311,7 @@ def test_two_writes_never_have_one_renew_time_even_if_the_wall_clock_stands_or_s
         me.on_write_response(stored(write, version), 1)
 
 
-def test_once_the_deadline_has_passed_the_term_is_over_even_if_the_answer_still_comes() -> None:
+def test_a_renewal_that_is_acknowledged_after_the_deadline_does_not_extend_the_term() -> None:
     me = core()
     lead(me)
     renewal = me.begin(5, WALL)
@@ -397,7 +397,7 @@ def test_a_foreign_change_of_our_term_ends_it() -> None:
     assert not me.leads(1)
 
 
-def test_a_change_of_something_else_in_the_lock_is_only_read_and_renewed() -> None:
+def test_an_unrelated_change_of_the_lock_does_not_end_the_term() -> None:
     me = core()
     record = lead(me)
     labelled = replace(record, version=Version("u1", "11"), origin="labelled")
@@ -438,7 +438,7 @@ def test_an_acquisition_whose_answer_was_lost_is_recognised() -> None:
     assert me.term.token == FencingToken(2, 3, "u1")
 
 
-def test_a_read_that_is_behind_ends_nothing_and_moves_nothing_back() -> None:
+def test_a_stale_read_neither_ends_the_term_nor_moves_its_deadline_back() -> None:
     me = core()
     first = lead(me)
     renewal = me.begin(2, WALL)
@@ -509,7 +509,7 @@ def test_release_recognises_an_acquisition_whose_answer_was_lost() -> None:
     assert me.release(stored(write, 1), WALL) is not None
 
 
-def test_candidates_wait_a_period_and_a_random_part() -> None:
+def test_a_candidate_waits_one_retry_period_plus_jitter() -> None:
     me = core()
     assert me.candidate_delay(0.0) == 2
     assert me.candidate_delay(0.5) == pytest.approx(3.2)

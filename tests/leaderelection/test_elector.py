@@ -54,7 +54,7 @@ def test_renewals_move_the_deadline_and_count_no_term(arena: Arena, lock: Memory
 # -- stopping
 
 
-def test_stopped_the_worker_returns_first_then_the_lock_is_released(arena: Arena, lock: MemoryLock) -> None:
+def test_on_stop_the_lock_is_released_only_after_the_worker_returns(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a")
     one.finish.clear()
     one.start()
@@ -100,7 +100,7 @@ def test_without_release_on_stop_the_lock_is_left_to_run_out(arena: Arena, lock:
     assert lock.record.holder == "a"
 
 
-def test_a_campaign_ends_soon_after_stop_and_leaves_others_lock_alone(arena: Arena, lock: MemoryLock) -> None:
+def test_a_stopped_candidate_exits_soon_and_does_not_touch_the_lock(arena: Arena, lock: MemoryLock) -> None:
     stored = lock.write(OTHER)
     one = arena.candidate("a").start()
     arena.let_pass(3)
@@ -111,7 +111,7 @@ def test_a_campaign_ends_soon_after_stop_and_leaves_others_lock_alone(arena: Are
     assert one.log == []  # stopped is only called after started
 
 
-def test_stopped_before_it_runs_does_nothing(arena: Arena, lock: MemoryLock) -> None:
+def test_an_elector_that_is_stopped_before_it_runs_sends_no_request(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a")
     one.stop.set()
     one.start()
@@ -119,7 +119,9 @@ def test_stopped_before_it_runs_does_nothing(arena: Arena, lock: MemoryLock) -> 
     assert not lock.calls
 
 
-def test_stopped_while_it_acquires_the_lock_is_given_back_unused(arena: Arena, lock: MemoryLock) -> None:
+def test_a_stop_during_acquisition_releases_the_lock_without_starting_the_worker(
+    arena: Arena, lock: MemoryLock
+) -> None:
     one = arena.candidate("a")
 
     def stop_meanwhile(verb: str) -> None:
@@ -363,7 +365,7 @@ def test_an_elector_cannot_run_twice_at_the_same_time(arena: Arena) -> None:
 # -- callbacks, health, metrics
 
 
-def test_on_new_leader_is_called_once_a_term(arena: Arena, lock: MemoryLock) -> None:
+def test_on_new_leader_is_called_once_per_term(arena: Arena, lock: MemoryLock) -> None:
     seen: list[str] = []
     lock.write(OTHER)
     one = arena.candidate("a", on_new_leader=seen.append).start()
@@ -389,7 +391,7 @@ def test_a_failing_callback_ends_nothing(arena: Arena, lock: MemoryLock, caplog:
 
 
 @pytest.mark.parametrize("error", [LockError("x"), ValueError("x"), OSError("x"), KeyError("x")])
-def test_any_error_of_the_lock_is_a_failed_attempt_and_survived(
+def test_any_lock_error_counts_as_a_failed_attempt_and_is_retried(
     arena: Arena, lock: MemoryLock, error: Exception
 ) -> None:
     lock.fail_next("get", error, count=3)
@@ -415,7 +417,7 @@ def test_release_is_tried_again_and_given_up_in_the_end(arena: Arena, lock: Memo
     assert two.error is None
 
 
-def test_check_complains_of_a_worker_that_outlives_its_lease(arena: Arena, lock: MemoryLock) -> None:
+def test_check_fails_if_a_worker_outlives_its_lease(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a")
     one.elector.check()
     one.finish.clear()

@@ -41,7 +41,7 @@ def test_a_response_that_is_not_a_record_counts_as_a_failed_attempt(arena: Arena
 
 
 @pytest.mark.parametrize("answer", [None, "garbage"])
-def test_renewals_answered_with_no_record_are_found_out_by_reading(arena: Arena, answer: Any) -> None:
+def test_a_leader_keeps_its_term_if_renewal_responses_have_no_record(arena: Arena, answer: Any) -> None:
     lock = LyingLock("update", answer)
     lock.lies = False
     one = arena.candidate("a", lock=lock).start()
@@ -51,7 +51,7 @@ def test_renewals_answered_with_no_record_are_found_out_by_reading(arena: Arena,
     assert one.log == ["started"]
 
 
-def test_a_release_answered_with_no_record_ends_the_run(arena: Arena) -> None:
+def test_an_elector_stops_cleanly_if_the_release_response_has_no_record(arena: Arena) -> None:
     lock = LyingLock("update", None)
     lock.lies = False
     one = arena.candidate("a", lock=lock).start()
@@ -147,7 +147,7 @@ class BrokenMetrics:
         raise RuntimeError("full")
 
 
-def test_metrics_that_fail_cost_no_term(arena: Arena, lock: MemoryLock) -> None:
+def test_failing_metrics_do_not_end_the_term(arena: Arena, lock: MemoryLock) -> None:
     one = arena.candidate("a", metrics=BrokenMetrics()).start()
     assert one.started.wait(LONG)
     lock.write(lock.record)  # type: ignore[arg-type] # so that a renewal has to read first
@@ -177,7 +177,7 @@ def test_an_invalid_worker_timeout_is_refused(lock: MemoryLock, timeout: float) 
 
 
 @pytest.mark.parametrize("identity", ["", None, 5])
-def test_an_identity_is_a_text(lock: MemoryLock, identity: Any) -> None:
+def test_an_empty_or_non_string_identity_is_refused(lock: MemoryLock, identity: Any) -> None:
     with pytest.raises(ElectionConfigError, match="identity"):
         LeaderElector(lock, identity, on_started_leading=lambda _: None)
 

@@ -92,7 +92,7 @@ def test_client_go_may_act_longer_but_not_beyond_its_stalls() -> None:
     assert "one_leader_at_a_time" in judge(read(stalled), config)
 
 
-def test_a_schedule_depends_on_its_seed_only_and_leaves_a_candidate_without_fault() -> None:
+def test_a_fault_schedule_is_deterministic_and_spares_one_candidate() -> None:
     for seed in range(300):
         faults = generate(seed, 3.0)
         assert faults == generate(seed, 3.0)

@@ -15,7 +15,7 @@ def take(core: QueueState[str], now: float) -> str | None:
     return None if entry is None else entry.item
 
 
-def test_the_longest_ready_item_is_served_at_most_once_in_eight_hand_outs() -> None:
+def test_aged_items_get_one_in_eight_gets() -> None:
     core = state(max_priority_age=10)
     for index in range(100):
         core.add(f"old {index}", -100, 0)

@@ -54,7 +54,7 @@ def test_a_queue_needs_no_loop_to_be_made_and_fed() -> None:
     assert queue.shutting_down
 
 
-def test_the_blocking_queue_does_without_asyncio() -> None:
+def test_the_blocking_queue_does_not_import_asyncio() -> None:
     code = (
         "import sys, workqueue; workqueue.WorkQueue(); assert 'asyncio' not in sys.modules; workqueue.AsyncWorkQueue()"
     )
@@ -106,7 +106,7 @@ def test_get_times_out_on_the_clock_of_the_queue() -> None:
     run(main())
 
 
-def test_get_waits_for_a_delayed_item_and_no_longer() -> None:
+def test_get_returns_a_delayed_item_as_soon_as_it_is_due() -> None:
     async def main() -> None:
         clock = FakeClock()
         queue: AsyncWorkQueue[str] = AsyncWorkQueue(clock=clock)
@@ -137,7 +137,7 @@ def test_a_shorter_delay_wakes_a_waiting_getter() -> None:
     run(main())
 
 
-def test_a_getter_that_leaves_hands_the_timer_to_the_next() -> None:
+def test_the_next_getter_takes_over_the_timer_when_a_getter_returns() -> None:
     async def main() -> None:
         clock = FakeClock()
         queue: AsyncWorkQueue[str] = AsyncWorkQueue(clock=clock)
@@ -157,7 +157,7 @@ def test_a_getter_that_leaves_hands_the_timer_to_the_next() -> None:
     run(main())
 
 
-def test_several_due_at_once_wake_several() -> None:
+def test_items_that_are_due_together_wake_one_getter_each() -> None:
     async def main() -> None:
         clock = FakeClock()
         queue: AsyncWorkQueue[int] = AsyncWorkQueue(clock=clock)
@@ -273,7 +273,7 @@ def test_done_wakes_a_getter_for_the_rerun() -> None:
     run(main())
 
 
-def test_processing_is_get_and_done_however_the_block_ends() -> None:
+def test_processing_calls_done_however_the_block_ends() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[str] = AsyncWorkQueue()
         queue.add("a")

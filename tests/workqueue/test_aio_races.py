@@ -51,7 +51,7 @@ def test_without_another_task_the_item_of_a_cancelled_one_stays_ready() -> None:
     asyncio.run(main())
 
 
-def test_a_cancelled_time_keeper_passes_its_duty_on() -> None:
+def test_the_next_getter_takes_over_the_timer_when_a_getter_is_cancelled() -> None:
     async def main() -> None:
         clock = FakeClock()
         queue: AsyncWorkQueue[str] = AsyncWorkQueue(clock=clock)
@@ -89,7 +89,7 @@ def test_a_timeout_of_asyncio_that_fires_as_an_item_comes_loses_no_item(added_fi
     asyncio.run(main())
 
 
-def test_wait_for_that_gives_up_leaves_nothing_in_process() -> None:
+def test_a_get_that_wait_for_times_out_leaves_nothing_in_process() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[str] = AsyncWorkQueue()
         with pytest.raises(TimeoutError):
@@ -162,7 +162,7 @@ def test_a_thread_wakes_the_task_that_waits() -> None:
     asyncio.run(main())
 
 
-def test_a_thread_that_is_done_or_cancels_ends_a_drain() -> None:
+def test_done_and_cancel_from_another_thread_end_a_drain() -> None:
     async def main() -> None:
         queue: AsyncWorkQueue[str] = AsyncWorkQueue()
         queue.add("running")
@@ -202,7 +202,7 @@ def test_tasks_of_several_loops_share_a_queue(background: Background) -> None:
 
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning", "ignore::ResourceWarning")
-def test_a_loop_closed_with_a_task_that_waits_costs_the_others_nothing() -> None:
+def test_a_getter_on_a_closed_loop_does_not_block_the_others() -> None:
     clock = FakeClock()
     queue: AsyncWorkQueue[str] = AsyncWorkQueue(clock=clock)
     queue.add_after("b", 1)

@@ -53,14 +53,14 @@ def test_a_timeout_of_nan_is_refused_instead_of_spinning() -> None:
 
 
 @pytest.mark.parametrize("seconds", [math.nan, math.inf, -1])
-def test_a_fake_clock_goes_forward_by_a_number_of_seconds(seconds: float) -> None:
+def test_a_fake_clock_refuses_a_negative_or_non_finite_advance(seconds: float) -> None:
     clock = FakeClock(5)
     with pytest.raises(ValueError, match="seconds must be"):
         clock.advance(seconds)
     assert clock.now() == 5
 
 
-def test_a_fake_clock_starts_at_a_number() -> None:
+def test_a_fake_clock_refuses_nan_as_its_start() -> None:
     with pytest.raises(ValueError, match="nan"):
         FakeClock(math.nan)
 
@@ -72,7 +72,7 @@ def test_no_clock_waits_for_nan_seconds(clock: Any) -> None:
         clock.wait(condition, math.nan)
 
 
-def test_a_bucket_has_a_number_of_tokens() -> None:
+def test_a_bucket_refuses_nan_as_its_burst() -> None:
     with pytest.raises(ValueError, match="burst"):
         BucketRateLimiter(1.0, math.nan)  # type: ignore[arg-type]
 

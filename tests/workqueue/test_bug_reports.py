@@ -23,7 +23,7 @@ QUEUE, CORE, LIMITERS = ("workqueue/test_queue", "workqueue/test_core", "workque
 
 ELSEWHERE = {
     "client-go#382: without a handler no resync ever fires, also not for one that comes later":
-        "informers/cache/test_informer_lifecycle.test_a_handler_may_ask_for_resync_where_the_informer_does_not_and_late",
+        "informers/cache/test_informer_lifecycle.test_a_late_handler_is_resynced_although_the_informer_has_no_resync_period",
     "kubernetes#101928: shutdown does not wait for what is in process":
         f"{QUEUE}.test_drain_returns_true_when_everything_ready_and_in_process_is_done",
     "kubernetes#131200: is what is queued still handed out after shutdown?":
@@ -33,7 +33,7 @@ ELSEWHERE = {
     "kubernetes#141079: a drain returns before a re-run": f"{QUEUE}.test_drain_waits_for_a_rerun",
     "kubernetes#141079: the second of two drains hangs": f"{QUEUE}.test_two_drains_both_return",
     "kubernetes#110642, #112325, #126027: an add does not cancel the delayed add of the item, which runs twice":
-        f"{CORE}.test_ready_and_waiting_count_together_so_add_makes_a_waiting_item_ready_now",
+        f"{CORE}.test_add_makes_a_delayed_item_ready_now_and_drops_its_delay",
     "kubernetes#112328: a delayed add of an item that is ready runs it twice":
         f"{CORE}.test_add_after_of_a_ready_item_does_not_queue_it_twice",
     "kubernetes#138743: failures that nobody forgets are kept for ever":
@@ -97,7 +97,7 @@ def test_a_queue_has_no_thread_that_could_outlive_it(living_threads: Callable[[]
     assert living_threads() == []
 
 
-def test_getters_and_producers_in_full_swing_all_return_at_shutdown(background: Background) -> None:
+def test_busy_getters_and_producers_all_return_at_shutdown(background: Background) -> None:
     """controller-runtime#3538: an item on its way to a getter that has left at shutdown blocks the queue for good."""
 
     def work(queue: WorkQueue[int], item: int) -> str:
@@ -150,7 +150,7 @@ def test_an_item_that_fails_does_not_wait_for_the_failures_of_others(clock: Fake
     assert ready_within(queue, clock, 0.005) == 10_000
 
 
-def test_a_bucket_may_be_asked_for_and_then_spaces_its_items_evenly(clock: FakeClock) -> None:
+def test_a_bucket_rate_limiter_spaces_items_evenly(clock: FakeClock) -> None:
     """controller-runtime#1594: who wants a bucket gets one. As upstream, each rate limited add takes a token of it."""
     queue: WorkQueue[int] = WorkQueue(rate_limiter=BucketRateLimiter(8, 1, clock=clock), clock=clock)
     for item in range(4):
@@ -183,7 +183,7 @@ def test_an_add_does_not_wait_for_the_backoff_and_keeps_the_count(clock: FakeClo
     assert queue.num_requeues("a") == 16
 
 
-def test_a_wait_is_put_off_by_cancel(clock: FakeClock) -> None:
+def test_cancel_lets_a_delayed_add_be_replaced_by_a_later_one(clock: FakeClock) -> None:
     """client-go#131, #1104, kubernetes#113607: a delayed add cannot be taken back, nor replaced by a later one."""
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("a", 5)
@@ -219,7 +219,7 @@ def test_items_of_the_initial_list_run_although_the_queue_is_never_empty(clock: 
     assert {f"listed {number}" for number in range(3)} <= set(seen[:60])
 
 
-def test_a_thousand_priorities_are_one_depth() -> None:
+def test_depth_is_one_time_series_for_all_priorities() -> None:
     """controller-runtime#3396: a time series for each priority there ever was."""
     provider = PrometheusMetricsProvider()
     queue: WorkQueue[int] = WorkQueue("q", metrics=provider)

@@ -94,7 +94,7 @@ def test_a_wait_counts_from_the_time_that_the_thread_last_read(clock: FakeClock)
     assert waiting(clock, threading.Condition(), 5) is False  # would block for ever otherwise
 
 
-def test_a_reading_counts_for_one_wait_only(clock: FakeClock, background: Background) -> None:
+def test_a_reading_of_the_clock_is_the_start_of_only_one_wait(clock: FakeClock, background: Background) -> None:
     def twice() -> float:
         clock.now()
         clock.advance(5)
@@ -108,7 +108,7 @@ def test_a_reading_counts_for_one_wait_only(clock: FakeClock, background: Backgr
     assert result() == 10
 
 
-def test_no_timeout_has_passed_at_once_and_none_waits_for_a_notification(
+def test_a_zero_timeout_returns_at_once_and_none_waits_for_a_notification(
     clock: FakeClock, background: Background
 ) -> None:
     condition = threading.Condition()

@@ -22,7 +22,7 @@ def test_two_adds_before_a_get_collapse_to_one() -> None:
     assert drain(core) == ["a"]
 
 
-def test_ready_and_waiting_count_together_so_add_makes_a_waiting_item_ready_now() -> None:
+def test_add_makes_a_delayed_item_ready_now_and_drops_its_delay() -> None:
     core = state()
     core.add_after("a", 5, None, 0)
     assert core.add("a", None, 1)
@@ -92,7 +92,7 @@ def test_an_item_added_in_process_is_handed_out_once_more_after_done() -> None:
     assert drain(core) == ["a"]
 
 
-def test_due_while_in_process_means_a_rerun() -> None:
+def test_an_item_that_becomes_due_in_process_is_requeued_at_done() -> None:
     core = state()
     core.add("a", None, 0)
     take(core)
@@ -103,7 +103,7 @@ def test_due_while_in_process_means_a_rerun() -> None:
     assert drain(core, 3) == ["a"]
 
 
-def test_due_at_the_very_done_means_a_rerun() -> None:
+def test_an_item_that_is_due_exactly_at_done_is_requeued() -> None:
     core = state()
     core.add("a", None, 0)
     take(core)
@@ -190,14 +190,14 @@ def test_priority_of_an_unknown_item_is_an_error() -> None:
 # -- order
 
 
-def test_fifo_within_one_priority() -> None:
+def test_items_of_one_priority_are_served_in_fifo_order() -> None:
     core = state()
     for item in "cab":
         core.add(item, None, 0)
     assert drain(core) == ["c", "a", "b"]
 
 
-def test_higher_priority_first() -> None:
+def test_items_of_higher_priority_are_served_first() -> None:
     core = state()
     for item, priority in (("low", -100), ("mid", 0), ("high", 5), ("mid2", 0)):
         core.add(item, priority, 0)
@@ -267,7 +267,7 @@ def test_a_rerun_becomes_ready_at_done() -> None:
     assert drain(core, 3) == ["b", "a"]
 
 
-def test_a_rerun_is_as_old_as_the_done_before_it_and_was_queued_when_it_was_asked_for() -> None:
+def test_a_rerun_ages_from_done_but_its_queue_time_starts_at_its_add() -> None:
     core = state()
     core.add("a", None, 0)
     take(core)
@@ -280,7 +280,7 @@ def test_a_rerun_is_as_old_as_the_done_before_it_and_was_queued_when_it_was_aske
 
 
 @pytest.mark.parametrize("delay", [0, -1.0, -math.inf])
-def test_no_delay_is_add(delay: float) -> None:
+def test_add_after_without_a_positive_delay_adds_at_once(delay: float) -> None:
     core = state()
     assert core.add_after("a", delay, None, 0)
     assert take(core) == "a"
@@ -413,7 +413,7 @@ def test_seconds_are_floats_also_where_nothing_runs() -> None:
         assert seconds == 0.0
 
 
-def test_advanced_entries_never_outnumber_the_live_ones() -> None:
+def test_entries_superseded_by_a_shorter_delay_never_outnumber_the_live_ones() -> None:
     core = state()
     for delay in range(1000, 0, -1):
         core.add_after("a", delay, None, 0)

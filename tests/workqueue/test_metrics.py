@@ -77,7 +77,7 @@ def test_counters_include_earlier_queues_of_the_same_name() -> None:
         gc.collect()
 
 
-def test_the_seven_names_and_the_label_name() -> None:
+def test_seven_metrics_are_exported_with_a_name_label() -> None:
     registry = CollectorRegistry()
     provider = PrometheusMetricsProvider(registry)
     assert provider.registry is registry

@@ -21,7 +21,7 @@ def test_emptied_priority_classes_do_not_pile_up() -> None:
     assert sorted(core._classes) == core._priorities == [-1, 999]
 
 
-def test_only_a_queue_with_two_priorities_at_once_has_classes() -> None:
+def test_priority_classes_exist_only_while_several_priorities_are_queued() -> None:
     core = state()
     for priority in (0, 7, -3):
         for item in "ab":

@@ -53,7 +53,7 @@ def test_get_times_out_on_the_clock_of_the_queue(clock: FakeClock, background: B
         result()
 
 
-def test_get_waits_for_a_delayed_item_and_no_longer(clock: FakeClock, background: Background) -> None:
+def test_get_returns_a_delayed_item_as_soon_as_it_is_due(clock: FakeClock, background: Background) -> None:
     queue: WorkQueue[str] = WorkQueue(clock=clock)
     queue.add_after("a", 3)
     result = background.start(queue.get)
@@ -163,7 +163,7 @@ def test_done_raises_for_an_item_that_is_not_in_process() -> None:
         queue.done("a")
 
 
-def test_processing_is_get_and_done_however_the_block_ends() -> None:
+def test_processing_calls_done_however_the_block_ends() -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     with queue.processing() as item:
@@ -177,7 +177,7 @@ def test_processing_is_get_and_done_however_the_block_ends() -> None:
         pytest.fail("there was nothing to process")
 
 
-def test_priority_of_a_queued_item_and_of_a_run() -> None:
+def test_priority_returns_that_of_the_current_run_or_else_the_queued_one() -> None:
     queue: WorkQueue[str] = WorkQueue("q")
     queue.add("a", priority=3)
     assert queue.priority("a") == 3
@@ -223,7 +223,7 @@ def test_a_cancelled_delay_does_not_hold_up_the_next_ones(clock: FakeClock) -> N
     assert queue.statistics().cancelled == 2
 
 
-def test_equal_items_are_one() -> None:
+def test_equal_items_are_deduplicated() -> None:
     queue: WorkQueue[Hashable] = WorkQueue("q")
     queue.add(("ns", "name"))
     queue.add(("ns", "name"))
@@ -257,7 +257,7 @@ def test_the_default_limiter_is_per_item_exponential_from_5_ms(clock: FakeClock)
     assert len(queue) == 1
 
 
-def test_any_limiter_of_hashables_fits(clock: FakeClock) -> None:
+def test_a_queue_of_strings_accepts_the_default_controller_rate_limiter(clock: FakeClock) -> None:
     queue: WorkQueue[str] = WorkQueue(rate_limiter=default_controller_rate_limiter(clock=clock), clock=clock)
     queue.add_rate_limited("a")
     assert queue.num_requeues("a") == 1
@@ -348,7 +348,7 @@ def test_shut_down_wakes_all_getters(background: Background) -> None:
             result()
 
 
-def test_after_shutdown_a_rerun_is_for_the_worker_that_calls_done() -> None:
+def test_a_rerun_is_handed_out_after_shutdown_once_done_is_called() -> None:
     queue: WorkQueue[str] = WorkQueue()
     queue.add("a")
     queue.get()

@@ -70,19 +70,19 @@ EXAMPLES = pytest.mark.parametrize("examples", [20, pytest.param(300, marks=pyte
 
 
 @EXAMPLES
-def test_the_core_keeps_the_rules(examples: int) -> None:
+def test_the_core_passes_the_state_machine(examples: int) -> None:
     can = QueueCapabilities(rate_limits=False, blocking=False, drain=False)
     machine = queue_machine(StateAdapter, capabilities=can, max_priority_age=MAX_AGE)
     run_state_machine_as_test(machine, settings=settings(max_examples=examples, stateful_step_count=60))
 
 
 @EXAMPLES
-def test_the_threads_queue_keeps_the_rules(examples: int) -> None:
+def test_the_blocking_queue_passes_the_state_machine(examples: int) -> None:
     machine = queue_machine(WorkQueueAdapter, max_priority_age=MAX_AGE)
     run_state_machine_as_test(machine, settings=settings(max_examples=examples, stateful_step_count=60))
 
 
 @EXAMPLES
-def test_the_asyncio_queue_keeps_the_rules(examples: int) -> None:
+def test_the_asyncio_queue_passes_the_state_machine(examples: int) -> None:
     machine = queue_machine(AsyncWorkQueueAdapter, max_priority_age=MAX_AGE)
     run_state_machine_as_test(machine, settings=settings(max_examples=examples, stateful_step_count=60))

@@ -53,7 +53,7 @@ def test_exponential_doubles_per_item_until_forgotten() -> None:
         (5, 1, 1, 1),
     ],
 )
-def test_exponential_table(base: float, maximum: float, nth: int, expected: float) -> None:
+def test_exponential_delay_doubles_up_to_its_maximum(base: float, maximum: float, nth: int, expected: float) -> None:
     limiter: ItemExponentialFailureRateLimiter[str] = ItemExponentialFailureRateLimiter(base, maximum)
     assert delays(limiter, "a", nth)[-1] == expected
 
@@ -159,7 +159,7 @@ def test_delays_must_be_finite_and_not_negative(wrong: float) -> None:
             make()
 
 
-def test_default_limiters(clock: FakeClock) -> None:
+def test_the_default_limiters_have_the_delays_of_client_go(clock: FakeClock) -> None:
     controller = default_controller_rate_limiter(clock=clock)
     assert [controller.when("a") for _ in range(3)] == [0.005, 0.01, 0.02]
     for index in range(97):

@@ -37,7 +37,9 @@ ELSEWHERE = {
     # client-go: default_rate_limiters_test.go
     "TestItemExponentialFailureRateLimiter":
         "test_rate_limiters.test_exponential_doubles_per_item_until_forgotten",
-    "TestItemExponentialFailureRateLimiterOverFlow": "test_rate_limiters.test_exponential_table",
+    "TestItemExponentialFailureRateLimiterOverFlow": (
+        "test_rate_limiters.test_exponential_delay_doubles_up_to_its_maximum"
+    ),
     "TestItemFastSlowRateLimiter":
         "test_rate_limiters.test_fast_slow_uses_the_slow_delay_after_the_fast_attempts_per_item",
     "TestMaxOfRateLimiter": "test_rate_limiters.test_max_of_asks_all_limiters_and_returns_the_longest_delay",
@@ -47,7 +49,7 @@ ELSEWHERE = {
     "TestParallelizeUntil": "test_parallelize.test_each_piece_is_done_exactly_once",
     # controller-runtime: priorityqueue_test.go
     "returns an item": "test_queue.test_get_polls_with_a_timeout_of_zero",
-    "returns items in order": "test_core.test_fifo_within_one_priority",
+    "returns items in order": "test_core.test_items_of_one_priority_are_served_in_fifo_order",
     "returns an item as soon as its unlocked": "test_core.test_a_rerun_becomes_ready_at_done",
     "de-duplicates items": "test_core.test_two_adds_before_a_get_collapse_to_one",
     "enqueues a locked item": "test_core.test_an_item_added_in_process_is_handed_out_once_more_after_done",
@@ -60,11 +62,11 @@ ELSEWHERE = {
     "follows FIFO order in the new priority queue when item priority changes":
         "test_core.test_a_rise_of_priority_puts_the_item_at_the_end_of_its_new_class",
     "TestItemIsOnlyReturnedAfterAfterHasPassed":
-        "test_queue.test_get_waits_for_a_delayed_item_and_no_longer",
+        "test_queue.test_get_returns_a_delayed_item_as_soon_as_it_is_due",
     "TestItemIsReturnedAsSoonAsPossible": "test_queue.test_get_blocks_until_something_is_added",
     "TestGetFromPriorityQueueIsUnblockedOnShutdown": "test_queue.test_shut_down_wakes_all_getters",
     "TestPriorityQueueDoesNotDeadlockOnShutdownWhileHandingOutItems":
-        "test_bug_reports.test_getters_and_producers_in_full_swing_all_return_at_shutdown",
+        "test_bug_reports.test_busy_getters_and_producers_all_return_at_shutdown",
 }  # fmt: skip
 
 ENDINGS = ["shut_down", "shut_down_with_drain"]
@@ -235,7 +237,7 @@ def test_an_item_added_later_may_be_due_earlier(queue: WorkQueue[str], clock: Fa
 # -- client-go: rate_limiting_queue_test.go, metrics_test.go
 
 
-def test_retries_of_each_item_are_delayed_for_themselves(clock: FakeClock) -> None:
+def test_retries_back_off_per_item(clock: FakeClock) -> None:
     """TestRateLimitingQueue"""
     queue: WorkQueue[str] = WorkQueue(rate_limiter=ItemExponentialFailureRateLimiter(1, 1000, clock=clock), clock=clock)
 
@@ -274,7 +276,7 @@ def test_the_age_of_work_is_computed_when_read_so_that_shutdown_has_nothing_to_s
 # -- controller-runtime: priorityqueue_test.go
 
 
-def test_an_item_in_process_is_passed_over(measured: WorkQueue[str], metrics: Metrics) -> None:
+def test_get_skips_an_item_that_is_in_process(measured: WorkQueue[str], metrics: Metrics) -> None:
     """doesn't return an item that is currently locked"""
     measured.add("foo")
     assert measured.get(timeout=0) == "foo"
@@ -312,7 +314,7 @@ def test_len_and_depth_count_a_delayed_item_only_once_it_is_due(
         assert len(measured) == metrics("depth") == 0
 
 
-def test_many_items_and_workers_at_once(background: Background) -> None:
+def test_a_hundred_workers_get_each_of_a_thousand_items_once(background: Background) -> None:
     """returns many items: 1,000 items, some delayed, others of random priority, and 100 workers; again and again."""
     queue: WorkQueue[str] = WorkQueue()
     source = random.Random(1)

@@ -61,7 +61,7 @@ def test_backoff_bounds_the_retry_rate_of_a_flapping_connection(lasts):
 
 
 @pytest.mark.parametrize(("base", "cap"), [(0, 1), (-1, 1), (2, 1)])
-def test_a_backoff_without_sense_is_refused(base, cap):
+def test_an_invalid_backoff_config_is_refused(base, cap):
     with pytest.raises(ValueError, match="base"):
         BackoffConfig(base=base, cap=cap)
 

@@ -166,7 +166,7 @@ def test_removed_handlers_are_not_kept(informer):
     assert len(informer._removed) <= 2
 
 
-def test_a_version_of_any_length_spoils_no_batch(informer, source, recorder):
+def test_a_very_long_resource_version_does_not_fail_its_batch(informer, source, recorder):
     informer.add_event_handler(on_event=recorder)
     informer.start()
     informer.wait_for_sync(10)

@@ -54,7 +54,7 @@ def fifo() -> DeltaFIFO:
     return DeltaFIFO()
 
 
-def test_basic_every_key_pops_once_and_in_order_with_concurrent_adds(fifo):
+def test_concurrent_adds_are_popped_once_and_in_order_per_key(fifo):
     def add(prefix: str) -> None:
         for version in range(1, 501):
             fifo.add(pod(f"{prefix}{version % 7}", version))
@@ -100,7 +100,7 @@ def test_enqueueing_with_a_store_queues_deletes_of_known_keys(known):
     assert drain(fifo) == [["Added foo@10"], ["Updated bar@15"], ["Deleted baz@20"]]
 
 
-def test_two_consecutive_deletes_are_one_and_the_more_telling_one_stays(fifo):
+def test_consecutive_deletes_collapse_to_one_and_an_observed_delete_wins(fifo):
     fifo.add(pod("a", 1))
     fifo.delete(pod("a", 2))
     fifo.delete(pod("a", 3))
@@ -118,7 +118,7 @@ def test_an_observed_delete_replaces_a_tombstone_that_is_the_only_delta(known):
     assert ["Deleted foo@8"] in drain(fifo)
 
 
-def test_detect_line_jumpers_a_queued_key_keeps_its_place(fifo):
+def test_a_queued_key_keeps_its_place_when_it_is_added_again(fifo):
     fifo.add(pod("foo", 10))
     fifo.add(pod("bar", 1))
     fifo.add(pod("foo", 11))
@@ -132,7 +132,7 @@ def test_detect_line_jumpers_a_queued_key_keeps_its_place(fifo):
 # ---- replace
 
 
-def test_add_replace_gives_both_in_order(fifo):
+def test_an_add_and_a_replace_are_both_delivered_in_order(fifo):
     fifo.add(pod("foo", 10))
     fifo.replace([pod("foo", 15)], "15")
     assert pop(fifo) == ["Added foo@10", "Replaced foo@15"]
@@ -335,7 +335,7 @@ SYNCED = {
 
 
 @pytest.mark.parametrize(("calls", "pops", "expected"), SYNCED.values(), ids=SYNCED)
-def test_has_synced(fifo, calls, pops, expected):
+def test_has_synced_is_true_once_the_first_list_is_popped(fifo, calls, pops, expected):
     for call, names in calls:
         objs = [pod(name, 1) for name in names]
         if call == "replace":

@@ -119,7 +119,7 @@ def test_a_later_call_adds_indices_but_cannot_change_the_transform(client):
 
 
 @pytest.mark.parametrize("namespace", [[], ["a", ""]])
-def test_a_scope_without_sense_is_refused(client, namespace):
+def test_an_empty_namespace_or_namespace_list_is_refused(client, namespace):
     with pytest.raises(ValueError, match=r"^namespace: "):
         SharedInformerFactory(client).informer("v1", "Pod", namespace=namespace)
 

@@ -98,7 +98,7 @@ def test_index_keys_are_sorted_and_values_listed_twice_count_once(store):
     assert store.index_keys("users", "nobody") == []
 
 
-def test_the_namespace_index_has_cluster_scoped_objects_under_nothing(store):
+def test_cluster_scoped_objects_are_indexed_under_the_empty_namespace(store):
     store.add(pod("a", namespace="ns1"))
     store.add(pod("b", namespace=""))
     assert keys(store.by_index(NAMESPACE_INDEX, "ns1")) == ["a"]

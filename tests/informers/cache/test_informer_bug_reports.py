@@ -26,7 +26,7 @@ ELSEWHERE = {
     "kubernetes#65012, client-go#374: after a network failure a watch is dead, and nobody notices":
         f"{REFLECTOR}.test_a_silent_stream_is_closed_and_opened_again",
     "external-dns#1458: a broken stream has no time-out":
-        "../transport/test_watch.test_a_server_that_outlives_its_time_is_taken_for_dead",
+        "../transport/test_watch.test_a_watch_times_out_if_the_server_does_not_end_it_in_time",
     "kubernetes#140890, #139716, #135895, #129408, openyurt#2745: a server that never ends the streamed list hangs all":
         "../transport/test_streamed_lists.test_watch_list_support_is_remembered_across_readers",
     "kubernetes-client/python#868, #819, #2223, #728, #700: a watch that fails loses events, or hangs":
@@ -49,7 +49,9 @@ ELSEWHERE = {
         f"{INFORMER}.test_a_relist_delivers_only_what_changed",
     "kubernetes#124337, client-go#1348: a resync transforms again":
         "test_delta_fifo.test_the_transform_runs_once_on_entry_and_not_on_tombstones_or_sync",
-    "kubernetes#27004, #27984: a stale update after the delete": "test_process_deltas.test_rule",
+    "kubernetes#27004, #27984: a stale update after the delete": (
+        "test_process_deltas.test_deltas_give_the_expected_events_and_cached_object"
+    ),
     "kubernetes#133565, #22878, ovn-kubernetes#3252: a re-created object is told as an update":
         f"{INFORMER}.test_deleted_and_recreated_in_a_gap_is_a_delete_and_an_add_and_the_cache_holds_the_new_one",
     "fabric8#3969, client-go#529, #902: unchanged objects are told of after a list":
@@ -98,14 +100,14 @@ ELSEWHERE = {
     "python: one slow handler holds the watch up": f"{INFORMER}.test_a_slow_handler_is_bounded_and_blocks_no_other",
     "python: after a lost version the world is added again":
         f"{CORE}.test_synthetic_added_events_do_not_move_the_version",
-    "python: who changes an object changes the cache": "../objects/test_object.test_nothing_in_it_can_be_changed",
+    "python: who changes an object changes the cache": "../objects/test_object.test_an_object_is_deeply_immutable",
 }  # fmt: skip
 
 TESTS = Path(__file__).parent
 
 
 @pytest.mark.parametrize("report", ELSEWHERE)
-def test_a_rule_holds_it_off(report: str) -> None:
+def test_reports_covered_elsewhere_refer_to_existing_tests(report: str) -> None:
     file, name = ELSEWHERE[report].rsplit(".", 1)
     text = (TESTS / f"{file}.py").read_text()
     assert re.search(rf"^def {name}\(", text, re.MULTILINE), ELSEWHERE[report]

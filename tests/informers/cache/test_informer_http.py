@@ -139,7 +139,7 @@ def test_a_crd_may_be_installed_removed_and_reinstalled(cluster, factory, record
     crds.delete(name)
 
 
-def test_pages_and_streams_give_the_same(cluster, config_map, namespace):
+def test_paged_streamed_and_stale_lists_give_the_same_objects(cluster, config_map, namespace):
     maps = cluster.client.resource("v1", "ConfigMap")
     for number in range(7):
         maps.create(config_map(f"page-{number}", test="pages"))

@@ -44,7 +44,7 @@ def test_each_handler_is_resynced_at_its_own_period(source, informers, clock):
     assert len(never.events) == 2
 
 
-def test_a_handler_may_ask_for_resync_where_the_informer_does_not_and_late(source, informers, recorder, clock):
+def test_a_late_handler_is_resynced_although_the_informer_has_no_resync_period(source, informers, recorder, clock):
     informer = informers(source, clock=clock, random=lambda: 0.5)
     informer.start()
     informer.wait_for_sync(10)
@@ -176,7 +176,7 @@ def test_fail_fast_raises_errors_that_need_intervention(source, informers, error
     assert str(error) in informer.status().last_error
 
 
-def test_fail_fast_does_not_despair_of_a_list_that_may_not_be_streamed(source, informers):
+def test_fail_fast_does_not_raise_if_only_the_watch_is_forbidden(source, informers):
     source.fail_next("watch", ForbiddenError("cannot watch"), times=10**4)
     informer = informers(source)
     informer.start()

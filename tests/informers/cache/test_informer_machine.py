@@ -409,7 +409,7 @@ DAMAGE = {
 
 
 @pytest.mark.parametrize("damage", DAMAGE.values(), ids=DAMAGE)
-def test_the_session_finds(damage, monkeypatch):
+def test_random_sessions_detect_an_injected_bug(damage, monkeypatch):
     monkeypatch.setattr(Session, "patience", 150)
     damage(monkeypatch)
     with pytest.raises(AssertionError):
@@ -417,5 +417,5 @@ def test_the_session_finds(damage, monkeypatch):
 
 
 @pytest.mark.slow
-def test_without_damage_it_finds_nothing():
+def test_random_sessions_pass_without_an_injected_bug():
     play_all(25)

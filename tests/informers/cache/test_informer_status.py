@@ -177,7 +177,7 @@ def test_an_earlier_failure_does_not_count_toward_the_current_one(watched, clock
         eventually(lambda: not informer.status().last_error)
 
 
-def test_several_that_are_missing_are_logged_together(informers, monkeypatch, caplog, request_time):
+def test_informers_that_have_not_synced_are_logged_in_one_line(informers, monkeypatch, caplog, request_time):
     caplog.set_level(logging.WARNING)
     monkeypatch.setattr("informers.cache.wait_for_sync.LOG_INTERVAL", 0.01)
     log = logging.getLogger("informers.cache.wait_for_sync")

@@ -44,18 +44,20 @@ ELSEWHERE = {
     "TestThreadSafeStoreRV": f"{INDEXER}.test_the_version_is_that_of_the_last_change",
     "TestGetIndexFuncValues": f"{INDEXER}.test_index_keys_are_sorted_and_values_listed_twice_count_once",
     "TestMultiIndexKeys": f"{INDEXER}.test_an_object_moves_between_index_values",
-    "TestObjectNames": "../test_key.test_text_and_key_are_each_others_reverse",
+    "TestObjectNames": "../test_key.test_a_key_survives_parsing_and_formatting",
     "TestObjectNames/too many slashes": "../test_key.test_an_invalid_key_is_refused_and_quoted_in_the_error",
     "TestListAll": f"{INFORMER}.test_the_lister_finds_by_key_selector_namespace_and_index",
-    "TestMutationDetector": "../objects/test_object.test_nothing_in_it_can_be_changed",
+    "TestMutationDetector": "../objects/test_object.test_an_object_is_deeply_immutable",
     "TestNewInformerName": "../test_informer_metrics.test_informers_of_one_name_are_summed_and_dead_ones_are_dropped",
-    "TestSingleFileTracker, TestAsyncTracker": f"{INFORMER}.test_has_synced_has_two_levels",
+    "TestSingleFileTracker, TestAsyncTracker": (
+        f"{INFORMER}.test_a_handler_syncs_only_after_it_has_processed_the_initial_objects"
+    ),
     "TestResourceEventHandlerFuncs": f"{HANDLERS}.test_functions_that_are_not_given_are_skipped",
     "TestResourceEventHandlerDetailedFuncs": f"{HANDLERS}.test_each_event_calls_its_function_and_on_event",
     "TestFilteringResourceEventHandler": f"{HANDLERS}.test_the_filter_depends_on_the_last_delivered_state",
     "TestNameForHandler": f"{HANDLERS}.test_a_handler_is_named_after_its_functions",
     # delta_fifo_test.go, the_real_fifo_test.go, fifo_test.go
-    "TestDeltaFIFO_basic": f"{FIFO}.test_basic_every_key_pops_once_and_in_order_with_concurrent_adds",
+    "TestDeltaFIFO_basic": f"{FIFO}.test_concurrent_adds_are_popped_once_and_in_order_per_key",
     "TestDeltaFIFO_replaceWithDeleteDeltaIn": f"{FIFO}.test_replace_with_a_delete_delta_in_the_queue_loses_neither",
     "TestDeltaFIFOW_ReplaceMakesDeletionsForObjectsOnlyInQueue":
         f"{FIFO}.test_replace_makes_deletions_for_objects_only_in_the_queue",
@@ -64,20 +66,20 @@ ELSEWHERE = {
     "TestDeltaFIFO_enqueueingNoLister":
         f"{FIFO}.test_enqueueing_without_a_store_drops_deletes_of_keys_that_are_not_queued",
     "TestDeltaFIFO_enqueueingWithLister": f"{FIFO}.test_enqueueing_with_a_store_queues_deletes_of_known_keys",
-    "TestDeltaFIFO_addReplace": f"{FIFO}.test_add_replace_gives_both_in_order",
+    "TestDeltaFIFO_addReplace": f"{FIFO}.test_an_add_and_a_replace_are_both_delivered_in_order",
     "TestDeltaFIFO_ResyncNonExisting": f"{FIFO}.test_resync_of_nothing_known_emits_nothing",
     "TestDeltaFIFO_Resync": f"{FIFO}.test_resync_emits_one_sync_for_each_known_object",
     "TestDeltaFIFO_DeleteExistingNonPropagated": f"{FIFO}.test_add_update_delete_of_one_key_are_one_entry",
     "TestDeltaFIFO_ReplaceMakesDeletions":
         f"{FIFO}.test_replace_makes_deletions_for_known_objects_first_then_the_list",
     "TestDeltaFIFO_ReplaceMakesDeletionsReplaced": f"{FIFO}.test_a_tombstone_carries_the_newest_state_queued_or_known",
-    "TestDeltaFIFO_ReplaceDeltaType": f"{FIFO}.test_add_replace_gives_both_in_order",
+    "TestDeltaFIFO_ReplaceDeltaType": f"{FIFO}.test_an_add_and_a_replace_are_both_delivered_in_order",
     "TestDeltaFIFO_UpdateResyncRace":
         f"{FIFO}.test_update_resync_race_a_pending_change_is_not_followed_by_a_stale_sync",
     "TestDeltaFIFO_HasSyncedCorrectOnDeletion": f"{FIFO}.test_derived_deletions_belong_to_the_first_list",
-    "TestDeltaFIFO_detectLineJumpers": f"{FIFO}.test_detect_line_jumpers_a_queued_key_keeps_its_place",
+    "TestDeltaFIFO_detectLineJumpers": f"{FIFO}.test_a_queued_key_keeps_its_place_when_it_is_added_again",
     "TestDeltaFIFO_KeyOf": f"{FIFO}.test_a_tombstone_of_a_tombstone_carries_the_object",
-    "TestDeltaFIFO_HasSynced": f"{FIFO}.test_has_synced",
+    "TestDeltaFIFO_HasSynced": f"{FIFO}.test_has_synced_is_true_once_the_first_list_is_popped",
     "TestDeltaFIFO_PopShouldUnblockWhenClosed": f"{FIFO}.test_pop_unblocks_when_closed",
     "TestRealFIFO_PopMultipleDeltaInBatch": f"{FIFO}.test_a_batch_ends_where_the_first_list_ends",
     "TestRealFIFO_PopMultipleDeltaInBatch/split by size":
@@ -85,14 +87,14 @@ ELSEWHERE = {
     "TestRealFIFO_ReplaceAtomic, TestRealFIFO_ReplaceAtomicPop, TestRealFIFO_ResyncAtomic":
         f"{FIFO}.test_replace_makes_deletions_for_known_objects_first_then_the_list",
     # controller_test.go
-    "TestUpdate": "test_informer_machine.test_without_damage_it_finds_nothing",
+    "TestUpdate": "test_informer_machine.test_random_sessions_pass_without_an_injected_bug",
     "TestPanicPropagated": f"{INFORMER}.test_an_exception_in_a_handler_is_counted_and_ends_nothing",
     "TestTransformingInformer": f"{INFORMER}.test_cache_and_handlers_see_transformed_objects",
     "TestTransformingInformerRace": f"{FIFO}.test_the_transform_runs_once_on_entry_and_not_on_tombstones_or_sync",
     "TestDeletionHandlingObjectToName, TestDeletedObjectGetKey":
         f"{FIFO}.test_a_tombstone_carries_the_newest_state_queued_or_known",
     "TestProcessDeltasInBatch": f"{INDEXER}.test_with_a_hook_the_object_is_stored_and_absent_from_that_index",
-    "TestReplaceEvents": f"{EVENTS}.test_rule",
+    "TestReplaceEvents": f"{EVENTS}.test_deltas_give_the_expected_events_and_cached_object",
     "TestResetWatch": f"{REFLECTOR}.test_changes_in_a_gap_that_was_compacted_come_with_the_next_list",
     # reflector_test.go
     "TestRunUntil": f"{REFLECTOR}.test_run_blocks_until_the_event_is_set",
@@ -135,7 +137,7 @@ ELSEWHERE = {
     "TestWatchList/not synced without the bookmark":
         f"{REFLECTOR}.test_a_streamed_list_that_never_ends_falls_back_to_pages",
     "TestWatchList/not supported": (
-        f"{PROTOCOL}.test_a_server_without_watch_list_is_listed_at_once_and_for_ever_without_a_failure"
+        f"{PROTOCOL}.test_a_server_without_watch_list_gets_plain_lists_from_then_on_and_no_failure_is_reported"
     ),
     "TestWatchList/any other error falls back": f"{REFLECTOR}.test_after_any_failure_the_sink_equals_the_source",
     "TestWatchList/synced after the bookmark, changes during the stream":
@@ -151,7 +153,7 @@ ELSEWHERE = {
     "TestIndexer": f"{INFORMER}.test_an_index_may_be_added_while_running",
     "TestListenerResyncPeriods": f"{LIFE}.test_each_handler_is_resynced_at_its_own_period",
     "TestListenerResyncPeriodsDelayed, TestResyncCheckPeriod":
-        f"{LIFE}.test_a_handler_may_ask_for_resync_where_the_informer_does_not_and_late",
+        f"{LIFE}.test_a_late_handler_is_resynced_although_the_informer_has_no_resync_period",
     "TestSharedInformerInitializationRace, TestSharedInformerStartRace":
         f"{LIFE}.test_the_start_race_no_handler_is_lost",
     "TestSharedInformerWatchDisruption": f"{INFORMER}.test_a_relist_delivers_only_what_changed",
@@ -169,7 +171,7 @@ ELSEWHERE = {
     "TestEventPanics": "test_callback_errors.test_a_handler_that_exits_or_fails_without_a_text_costs_only_that_event",
     # wait_test.go, informers/factory, dynamicinformer, metadatainformer, fake_controller_source_test.go
     "TestWaitFor, TestSyncResult": f"{LIFE}.test_wait_for_sync_of_several_names_all_that_are_missing",
-    "TestWaitFor/logging": "test_informer_status.test_several_that_are_missing_are_logged_together",
+    "TestWaitFor/logging": "test_informer_status.test_informers_that_have_not_synced_are_logged_in_one_line",
     "TestFilteredDynamicSharedInformerFactory": "test_factory.test_the_factorys_scope_is_the_default",
     "TestDynamicSharedInformerFactory":
         "test_informer_http.test_the_cache_follows_the_server_through_dropped_watches_and_compactions",
@@ -329,7 +331,7 @@ def test_a_resync_that_fails_is_counted_and_ends_nothing():
 
 
 @pytest.mark.own_process
-def test_an_object_of_a_list_does_not_keep_the_list():
+def test_a_listed_object_does_not_keep_the_response_body_in_memory():
     """TestReflectorListExtract."""
     item = b'{"metadata":{"name":"p%d","namespace":"ns","uid":"%d","resourceVersion":"1"},"x":"' + b"x" * 10_000 + b'"}'
     tracemalloc.start()

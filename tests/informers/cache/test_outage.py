@@ -71,7 +71,7 @@ OVERLOADED = [
 
 
 @pytest.mark.parametrize(("error", "gap"), OVERLOADED, ids=[f"{error}, {error.retry_after}" for error, _ in OVERLOADED])
-def test_each_informer_leaves_an_overloaded_server_alone_for_longer_and_longer(error, gap):
+def test_informers_back_off_from_an_overloaded_server(error, gap):
     asked, _ = play(error, informers=50, seconds=600.0, seed=1)
     assert sum(moment < 60.0 for moment in asked) <= 50 * (4 + 60.0 / gap)
     assert sum(60.0 <= moment < 600.0 for moment in asked) <= 50 * 540.0 / gap

@@ -45,7 +45,7 @@ MERGES = {
 
 
 @pytest.mark.parametrize(("first", "then", "expected"), MERGES.values(), ids=MERGES)
-def test_merge(first, then, expected):
+def test_two_events_of_one_object_merge_into_the_expected_event(first, then, expected):
     merged = merge(event(first), event(then))
     assert (None if merged is None else show(merged)) == expected
 
@@ -96,7 +96,7 @@ def test_without_a_bound_nothing_is_merged():
     assert len(row) == 5000
 
 
-def test_a_recreated_object_is_another_one():
+def test_events_of_a_recreated_object_do_not_merge_with_those_of_the_old_one():
     row = Pending(1)
     row.extend(Batch([event("update 1 2"), event("delete 3"), event("add 4", "v"), event("update 4 5", "v")]))
     assert [show(event) for event in row.take(10)] == ["delete 3", "add 5"]
@@ -110,7 +110,7 @@ def test_the_end_of_the_first_events_keeps_its_place():
     assert [show(event) for event in row.take(10)] == ["add 1", "add 2", "synced", "add 1"]
 
 
-def test_one_batch_serves_rows_that_merge_and_rows_that_do_not():
+def test_merging_for_one_handler_does_not_change_the_batch_for_another():
     batch = Batch([event("update 2 3"), event("add 5", "v")])
     merging, plain = Pending(1), Pending(None)
     for row in (merging, plain):

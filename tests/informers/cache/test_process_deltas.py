@@ -47,7 +47,7 @@ TABLE = {
 
 
 @pytest.mark.parametrize(("before", "deltas", "expected", "after", "dropped"), TABLE.values(), ids=TABLE)
-def test_rule(before, deltas, expected, after, dropped):
+def test_deltas_give_the_expected_events_and_cached_object(before, deltas, expected, after, dropped):
     def parse(text):
         if text == "-":
             return None

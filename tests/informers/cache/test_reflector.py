@@ -233,7 +233,7 @@ def test_a_silent_stream_is_closed_and_opened_again(store, clock):
     assert reflector.stop(10)
 
 
-def test_a_stream_that_has_shown_a_bookmark_is_given_up_after_the_silence_that_this_allows(store, clock):
+def test_a_watch_that_sent_a_bookmark_is_reopened_after_a_shorter_silence(store, clock):
     source = FakeListWatch([pod("a")], clock=clock)
     reflector_config = ReflectorConfig(watch_list=False, _watch_timeout=(600.0, 600.0))
     changes = threading.Semaphore(0)
@@ -378,7 +378,7 @@ def test_a_stop_while_the_watch_is_opened_closes_it(store):
     assert source.open_watches == 0
 
 
-def test_a_failure_that_is_remembered_keeps_nothing_of_the_answer_alive(store):
+def test_a_recorded_failure_does_not_keep_its_exception_alive(store):
     class Refused(Exception):
         pass
 

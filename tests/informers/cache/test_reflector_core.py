@@ -266,7 +266,7 @@ def test_the_streamed_list_is_complete_at_the_annotated_bookmark_and_the_stream_
     ],
     ids=str,
 )
-def test_a_server_without_watch_list_is_listed_at_once_and_for_ever_without_a_failure(error, in_stream):
+def test_a_server_without_watch_list_gets_plain_lists_from_then_on_and_no_failure_is_reported(error, in_stream):
     core = protocol()
     core.next(0)
     if in_stream:
@@ -444,7 +444,7 @@ def test_a_watch_that_cannot_be_opened_is_tried_again_without_a_list(error):
     assert now > 0.8
 
 
-def test_a_watch_that_opens_again_has_overcome_the_failure():
+def test_a_reopened_watch_clears_the_failure():
     core = listed("10")
     core.next(0)
     core.on_error(0, ConnectionRefused("nobody"))
@@ -479,7 +479,7 @@ def test_another_error_in_the_stream_relists_after_a_wait():
 # ---- liveness
 
 
-def test_a_watch_may_be_silent_for_its_time_out_and_a_grace():
+def test_the_deadline_of_a_silent_watch_is_its_timeout_plus_a_grace_period():
     assert watching("10").deadline() == 330
 
 
@@ -569,7 +569,9 @@ def test_a_short_watch_that_brings_no_new_version_is_followed_by_a_wait():
         (streaming, 60, "on_silence", [], "SILENT", "LISTING", RequestList),
     ],
 )
-def test_a_stream_that_fails_leaves_its_reason(start, now, report, arguments, kind, phase, step):
+def test_a_failed_stream_records_the_kind_of_failure_and_picks_the_next_step(
+    start, now, report, arguments, kind, phase, step
+):
     core = start()
     getattr(core, report)(now, *arguments)
     assert (core.failure.kind.name, core.phase.name) == (kind, phase)

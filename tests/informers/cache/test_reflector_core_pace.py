@@ -106,7 +106,7 @@ def test_no_server_behavior_causes_a_hot_loop(config, answers, events, seed):
 
 @settings(max_examples=60)
 @given(CONFIGS, st.lists(ANSWERS, min_size=1, max_size=6), st.integers(0, 3), st.integers(0, 2**16))
-def test_once_the_server_is_well_the_next_minute_brings_a_watch(config, answers, events, seed):
+def test_a_watch_resumes_about_a_minute_after_the_server_recovers_at_the_latest(config, answers, events, seed):
     core = ReflectorCore(config, random.Random(seed).random)
     server = Server(answers, events)
     now = run(core, server, until=60.0)

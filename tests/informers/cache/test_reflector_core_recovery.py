@@ -134,7 +134,7 @@ def test_backoff_resets_after_a_long_lived_watch(error, lasted, resets):
     assert (waited < 10.0) is resets
 
 
-def test_a_stream_that_began_with_the_list_counts_from_the_end_of_the_list():
+def test_the_time_spent_streaming_the_list_does_not_reset_the_backoff():
     core, now = ReflectorCore(ReflectorConfig(watch_list=True), random=lambda: 0.999999), 0.0
     for _ in range(8):
         assert isinstance(core.next(now), RequestWatch)

@@ -49,7 +49,7 @@ def test_versions_compare_as_numbers_of_any_length_or_not_at_all(version, than, 
 
 
 @pytest.mark.parametrize("consistent", [True, False])
-def test_a_list_without_a_version_after_one_with_a_version_is_not_believed(consistent):
+def test_a_list_without_a_version_is_stale_if_an_earlier_list_had_one(consistent):
     core = watching("10", prefer_stale=not consistent)
     core.on_error(1, ExpiredError("too old"))
     step, now = asked(core, 1)
@@ -62,7 +62,7 @@ def test_a_list_without_a_version_after_one_with_a_version_is_not_believed(consi
     assert core.on_page(now, "12", None) is Verdict.SNAPSHOT
 
 
-def test_neither_is_a_streamed_one():
+def test_a_streamed_list_without_a_version_is_stale_if_an_earlier_list_had_one():
     core = ReflectorCore(ReflectorConfig(watch_list=True), random=lambda: 0.0)
     core.next(0)
     core.on_open(0)

@@ -119,7 +119,7 @@ def test_deleted_and_recreated_in_a_gap_is_a_delete_and_an_add_and_the_cache_hol
     assert cached[1:] == ["uid-3", "uid-3"]
 
 
-def test_time_travel_is_dropped_and_counted(informers, recorder):
+def test_an_event_with_an_older_resource_version_is_dropped_and_counted(informers, recorder):
     class Replaying(FakeListWatch):
         """Sends the first change once more, as a lagging server behind a load balancer does."""
 
@@ -183,7 +183,7 @@ def test_a_late_handlers_first_events_are_initial(source, informers, recorder):
     assert [event.reason for event in recorder.events] == [Reason.INITIAL, Reason.INITIAL]
 
 
-def test_has_synced_has_two_levels(source, informers):
+def test_a_handler_syncs_only_after_it_has_processed_the_initial_objects(source, informers):
     go_on = threading.Event()
     informer = informers(source)
     registration = informer.add_event_handler(on_add=lambda obj, is_initial: go_on.wait(10))
@@ -326,7 +326,7 @@ def test_one_function_registered_twice_is_called_twice(source, informers, record
 
 
 @pytest.mark.parametrize("options", [{}, {"on_event": print, "max_pending": 0}, {"on_event": print, "resync": -1.0}])
-def test_a_handler_without_sense_is_refused(source, informers, options):
+def test_invalid_handler_options_are_refused(source, informers, options):
     with pytest.raises(ValueError, match=r"at least|negative"):
         informers(source).add_event_handler(**options)
 

@@ -43,16 +43,16 @@ def show(parts) -> list[str]:
         ("B1 ?2 M3", ["BOOKMARK", "NEW", "3"]),
     ],
 )
-def test_changes_in_a_row_are_one_run(text, expected):
+def test_consecutive_changes_form_one_batch(text, expected):
     assert show(runs(events(text), lambda: True)) == expected
 
 
-def test_changes_are_batched_only_once_they_are_plain():
+def test_changes_are_batched_only_when_the_reflector_allows_it():
     answers = iter([False, False, True])
     assert show(runs(events("A1 A2 M3 M4"), lambda: next(answers))) == ["ADDED", "ADDED", "3+4"]
 
 
-def test_a_run_for_another_namespace_is_refused_as_a_whole():
+def test_a_batch_with_an_object_of_another_namespace_is_refused_as_a_whole():
     fifo = DeltaFIFO(namespaces=["one", "two"])
     sink = QueueSink(fifo, "one")
     good, bad = pod("a", 1, namespace="one"), pod("b", 2, namespace="two")
@@ -125,7 +125,7 @@ class BatchSink(Sink):
     ],
     ids=["together", "one refused", "a sink of single changes"],
 )
-def test_a_reflector_hands_a_batch_over_and_an_error_costs_one_object(sink, text, told, refused):
+def test_a_reflector_delivers_a_batch_and_a_sink_error_loses_only_one_object(sink, text, told, refused):
     config = ReflectorConfig(watch_list=False)
     reflector = Reflector(Source(events(text)), sink, reflector_config=config)
     for _ in range(2):  # one list, one watch; the shell's thread would do no more

@@ -74,7 +74,7 @@ def test_an_object_is_a_mapping_equal_to_its_dict():
         obj["status"]
 
 
-def test_nothing_in_it_can_be_changed():
+def test_an_object_is_deeply_immutable():
     obj = Object.from_dict(POD)
     with pytest.raises(AttributeError):
         obj.uid = "other"
@@ -224,7 +224,7 @@ def test_the_repr_of_an_object_is_one_short_line():
     assert repr(Object.from_dict({"metadata": {}})) == "<Object>"
 
 
-def test_the_garbage_collector_does_not_track_it():
+def test_the_garbage_collector_does_not_track_an_object():
     obj = Object.from_dict(POD)
     assert not gc.is_tracked(obj)
     gc.collect()

@@ -93,7 +93,7 @@ def test_equal_selectors_print_alike():
     assert hash(LabelSelector.parse("a=1,b=2")) == hash(LabelSelector.parse("b=2,a=1"))
 
 
-def test_the_structured_form():
+def test_match_labels_and_match_expressions_are_combined():
     selector = LabelSelector.from_dict(
         {
             "matchLabels": {"app": "web"},
@@ -110,7 +110,7 @@ def test_the_structured_form():
     assert str(selector) == "app,app=web,tier in (back,front),!x,z!=1"
 
 
-def test_an_empty_structure_matches_everything_and_none_nothing():
+def test_an_empty_selector_matches_everything_and_a_null_selector_nothing():
     assert LabelSelector.from_dict({}).matches(None)
     assert LabelSelector.from_dict({}).empty
     nothing = LabelSelector.from_dict(None)
@@ -177,7 +177,7 @@ def test_field_selectors_compare_texts_at_dotted_paths(text, matches, as_object)
     assert FieldSelector.parse(str(selector)) == selector
 
 
-def test_escapes_in_field_selectors():
+def test_field_selectors_support_backslash_escapes():
     selector = FieldSelector.parse(r"spec.x=a\,b\=c\\d")
     assert selector.exact("spec.x") == r"a,b=c\d"
     assert selector.matches({"spec": {"x": r"a,b=c\d"}})

@@ -16,7 +16,7 @@ from informers.objects.timestamps import format_micro_time, parse_micro_time, un
         (1_700_000_000_999_999, "2023-11-14T22:13:20.999999Z"),
     ],
 )
-def test_six_digits_and_z(micros: int, text: str) -> None:
+def test_a_micro_time_has_six_fractional_digits_and_ends_in_z(micros: int, text: str) -> None:
     assert format_micro_time(micros) == text
     assert parse_micro_time(text) == micros
 
@@ -38,12 +38,12 @@ def test_other_forms_of_rfc_3339_are_read(text: str, micros: int) -> None:
 @pytest.mark.parametrize(
     "wrong", ["", "now", "2023-11-14", "2023-11-14T22:13:20", "2023-13-14T22:13:20Z", None, 5, ["x"]]
 )
-def test_anything_else_is_none(wrong: object) -> None:
+def test_an_invalid_timestamp_parses_to_none(wrong: object) -> None:
     assert parse_micro_time(wrong) is None
 
 
 @given(st.integers(0, 4_102_444_800_000_000))
-def test_round_trip(micros: int) -> None:
+def test_a_micro_time_survives_formatting_and_parsing(micros: int) -> None:
     assert parse_micro_time(format_micro_time(micros)) == micros
 
 

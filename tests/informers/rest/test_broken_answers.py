@@ -15,7 +15,7 @@ ODD_NAMES = ['a "quote"', "back\\slash", "new\nline", "\x00", "", "é", "\U0001f
 
 
 @pytest.mark.parametrize("name", ODD_NAMES)
-def test_a_field_of_any_name_costs_neither_its_object_nor_those_beside_it(name):
+def test_objects_with_unusual_field_names_are_decoded(name):
     odd = {"metadata": {"name": "odd", "managedFields": []}, "spec": {}, name: {"a": 1}}
     even = {"metadata": {"name": "even"}, "spec": {}}
     decoder = ObjectDecoder("v1", "Pod")
@@ -43,12 +43,12 @@ def test_a_mismatch_with_an_unnamed_type_is_a_malformed_object_error():
         Object.from_dict({"metadata": {"name": "a"}}).decode(int | None)
 
 
-def test_a_string_without_an_end_in_the_depths_is_found_broken_in_one_pass():
+def test_an_unterminated_string_is_rejected_in_one_pass():
     with pytest.raises(ValueError, match="brackets"):
         fields(b'{"a":[],"b":"' + rb"\"" * 1_000_000)  # a look from each quote to the end would take hours
 
 
-def test_equal_namespaces_and_equal_values_of_a_field_are_one_string():
+def test_namespaces_and_field_index_values_are_interned():
     line = '{"type":"ADDED","object":{"metadata":{"name":"%s","namespace":"of all"},"spec":{"nodeName":"node"}}}'
     decoder, node = ObjectDecoder("v1", "Pod"), field_index("spec.nodeName")
     one, other = (decoder.event((line % name).encode()).object for name in "ab")
@@ -56,7 +56,7 @@ def test_equal_namespaces_and_equal_values_of_a_field_are_one_string():
     assert node(one)[0] is node(other)[0]
 
 
-def test_texts_of_which_each_is_new_are_not_kept_for_ever():
+def test_the_string_interner_is_bounded():
     shared = StringInterner()
     for number in range(25_000):
         text = f"pod-{number}"

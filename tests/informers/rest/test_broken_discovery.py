@@ -29,7 +29,7 @@ def test_a_group_that_answers_nonsense_does_not_hide_the_others(versions, answer
     assert [info.qualified for info in found] == ["pods", "pods.good"]
 
 
-def test_null_verbs_are_no_verbs():
+def test_null_verbs_are_read_as_empty():
     assert discovery(_api_v1=PODS).resolve("v1", kind="Pod", timeout=10.0).verbs == ()
 
 

@@ -25,7 +25,7 @@ def event(kind, obj):
     return json.dumps({"type": kind, "object": obj}).encode()
 
 
-def test_a_page_gives_items_version_token_and_rest():
+def test_a_page_has_items_version_continue_token_and_remaining_count():
     found = decoder.page(page(item("a"), item("b"), **{"continue": "t", "remainingItemCount": 7}))
     assert [obj.name for obj in found] == ["a", "b"]
     assert (found.resource_version, found.continue_, found.remaining, len(found)) == ("9", "t", 7, 2)
@@ -96,7 +96,7 @@ def test_partial_metadata_keeps_its_own_kind():
     assert (obj.kind, obj["kind"], obj["apiVersion"]) == ("Deployment", "Deployment", "apps/v1")
 
 
-def test_events():
+def test_a_watch_event_is_decoded_with_its_type_and_object():
     found = decoder.event(event("MODIFIED", {"kind": "Pod", **item("a")}))
     assert isinstance(found, WatchEvent)
     assert (found.type, found.object.key, found.object.kind) == ("MODIFIED", ObjectKey("ns", "a"), "Pod")
@@ -136,12 +136,12 @@ def test_an_unreadable_event_is_reported_not_raised(line, key):
 
 
 @pytest.mark.parametrize("body", [b"", b"{", b"null", b'{"spec":{}}', b"<html>"])
-def test_an_answer_that_is_no_object_is_refused_and_shown(body):
+def test_a_body_that_is_not_an_object_is_refused_and_quoted(body):
     with pytest.raises(MalformedResponseError, match=r"begins|empty"):
         decoder.object(body)
 
 
-def test_bytes_that_are_no_utf8_do_not_get_past_the_first_look_into_them():
+def test_invalid_utf8_raises_when_the_field_is_first_read():
     body = b'{"items":[{"metadata":{"name":"a"},"data":{"x":"\xff"}}],"metadata":{}}'
     found = decoder.page(body)
     for obj in found:

@@ -83,7 +83,7 @@ def test_an_event_that_is_nested_too_deeply_is_named():
 
 
 @pytest.mark.parametrize("event", [b'{"object":' + DEEP + b"}", b'{"type":"ADDED","x":' + ABYSS + b"}", ABYSS], ids=len)
-def test_an_event_that_is_none_around_the_abyss_is_malformed(event):
+def test_a_deeply_nested_event_without_a_type_or_object_is_malformed(event):
     assert isinstance(ObjectDecoder("v1", "Pod").event(event), Malformed)
 
 
@@ -104,6 +104,6 @@ def test_managed_fields_that_are_dropped_anyway_cannot_hide_an_object(depths):
         assert listed["metadata"] == json.loads(META)
 
 
-def test_the_parser_really_needs_a_stack():
+def test_the_deep_sample_exceeds_the_recursion_limit_of_msgspec():
     with pytest.raises(RecursionError):
         msgspec.json.decode(DEEP, type=dict[str, msgspec.Raw])

@@ -84,7 +84,7 @@ def test_managed_fields_are_cut_where_metadata_has_them_and_nowhere_else():
     assert found.to_dict() == obj
 
 
-def test_a_field_that_was_seen_once_is_known_from_then_on():
+def test_a_shape_decodes_only_the_fields_that_it_has_learned():
     shape = COMMON.with_fields(["data"])
     assert shape.fields == {"apiVersion", "kind", "metadata", "spec", "status", "data"}
     assert [*shape.page(page(named("a", data=1))).items]
@@ -93,7 +93,7 @@ def test_a_field_that_was_seen_once_is_known_from_then_on():
     assert shape.with_fields(["data"]) is shape
 
 
-def test_fields_without_end_teach_nothing():
+def test_the_number_of_learned_fields_is_bounded():
     shape = Shape(f"field{number}" for number in range(29))
     assert shape.with_fields(["one more", "and another"]) is shape
     decoder = ObjectDecoder()
@@ -102,13 +102,13 @@ def test_fields_without_end_teach_nothing():
         assert found[f"m{number}"] == number
 
 
-def test_a_broken_item_teaches_nothing_and_the_others_arrive():
+def test_a_broken_item_does_not_affect_the_other_items_of_its_page():
     found = ObjectDecoder().page(page(named("a", data=1), {"metadata": {"name": 5}, "other": 2}, named("b")))
     assert [obj.name for obj in found] == ["a", "b"]
     assert len(found.unreadable) == 1
 
 
-def test_many_lines_are_decoded_together_unless_one_needs_a_closer_look():
+def test_lines_are_decoded_as_a_batch_only_if_all_are_valid_changes():
     decoder = ObjectDecoder("v1", "Pod")
     plain = json.dumps({"type": "MODIFIED", "object": named("a")}).encode()
     bookmark = json.dumps({"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": "9"}}}).encode()

@@ -70,7 +70,7 @@ def test_a_replacement_of_an_old_version_is_a_conflict(maps):
     assert maps.replace(old, unconditional=True).get("data", {}) == {}
 
 
-def test_a_replacement_needs_a_version_or_consent(maps):
+def test_replace_needs_a_resource_version_unless_it_is_unconditional(maps):
     maps.create(config_map())
     with pytest.raises(ValueError, match="resourceVersion"):
         maps.replace(config_map(x="1"))
@@ -150,7 +150,7 @@ def test_lists_select_and_come_in_pages(maps):
     assert len({obj.key for obj in maps.iterate(page_size=2)}) == 7
 
 
-def test_metadata_only_gives_no_more_and_keeps_the_kind(maps):
+def test_metadata_only_returns_just_the_metadata_and_the_original_kind(maps):
     maps.create(config_map(x="1"))
     (obj,) = maps.list(metadata_only=True)
     assert (list(obj), obj.kind) == (["apiVersion", "kind", "metadata"], "ConfigMap")
@@ -190,7 +190,7 @@ def test_a_delete_reports_whether_the_object_is_only_marked(maps):
         maps.delete("ns/b")
 
 
-def test_preconditions_of_a_delete(maps):
+def test_a_delete_with_a_failed_precondition_is_a_conflict(maps):
     created = maps.create(config_map())
     with pytest.raises(ConflictError):
         maps.delete("ns/a", uid="other")
@@ -214,7 +214,7 @@ def test_the_description_of_a_resource_names_kind_namespace_and_selector(maps):
     assert source.description == "v1 ConfigMap in namespace ns (labels a=b)"
 
 
-def test_a_list_watch_is_the_resource_in_one_scope(maps):
+def test_a_list_watch_is_limited_to_its_namespace(maps):
     maps.create(config_map("a", "ns"))
     maps.create(config_map("a", "other"))
     source = maps.list_watch(namespace="ns")

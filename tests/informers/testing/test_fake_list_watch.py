@@ -170,7 +170,7 @@ def test_waiting_for_requests_times_out(source):
 # ---- faults by name
 
 
-def test_410_hits_the_open_watches_and_the_next_one(source):
+def test_the_gone_fault_expires_open_watches_and_the_next_one(source):
     stream = source.watch(resource_version="2")
     source.add(pod("late"))
     source.inject(Fault.GONE)
@@ -241,7 +241,7 @@ def test_a_poison_event_is_counted_and_named_and_later_events_arrive(source):
     assert (stream.unreadable, stream.last_unreadable) == (1, "MODIFIED of something without a readable key")
 
 
-def test_duplicates_come_one_after_the_other_until_recovery(source):
+def test_the_duplicate_fault_repeats_each_event_until_recovery(source):
     stream = source.watch(resource_version="2")
     source.inject(Fault.DUPLICATE)
     source.add(pod("x"))
@@ -271,7 +271,7 @@ def test_the_reorder_fault_affects_only_new_connections(source):
 
 
 @pytest.mark.parametrize("verb", ["list", "watch"])
-def test_an_empty_answer_is_a_success_with_nothing_in_it(source, verb):
+def test_the_empty_fault_gives_one_response_without_a_body(source, verb):
     source.inject(Fault.EMPTY)
     if verb == "list":
         with pytest.raises(MalformedResponseError):

@@ -27,7 +27,7 @@ def in_chunks(size: int, *, end: str = "0\r\n\r\n", extension: str = "") -> byte
     ids=["one", "some", "many with extensions", "with trailers"],
 )
 @pytest.mark.parametrize("pause_at", [None, 1, -1, -2, -3, -6, 5000])
-def test_a_chunked_body_is_whole_and_its_connection_is_used_again(serve, connect, sent, pause_at):
+def test_a_chunked_body_is_read_completely_and_its_connection_is_reused(serve, connect, sent, pause_at):
     def handler(connection, request):
         connection.start_chunks()
         if pause_at is None:
@@ -44,7 +44,7 @@ def test_a_chunked_body_is_whole_and_its_connection_is_used_again(serve, connect
 
 
 @pytest.mark.parametrize("end", [b"", b"zz\r\n", b"-5\r\nabc\r\n", b"5\r\nab", b"x" * 5000])
-def test_a_chunked_body_that_breaks_off_or_is_none_is_an_error(serve, connect, end):
+def test_a_truncated_or_malformed_chunked_body_is_a_retriable_error(serve, connect, end):
     def handler(connection, request):
         connection.start_chunks()
         connection.chunk(BODY)

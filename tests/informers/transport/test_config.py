@@ -369,7 +369,7 @@ def test_changed_certificates_make_new_connections(tmp_path, kubeconfig, certifi
     assert source.load(first).pool is not first.pool
 
 
-def test_a_url_source_loads_the_same_each_time():
+def test_reloading_a_url_source_keeps_its_connection_pool():
     source = UrlSource("http://127.0.0.1:1/")
     first = source.load()
     assert first.server == "http://127.0.0.1:1"

@@ -46,13 +46,13 @@ def token(credentials: Credentials) -> str:
     return credentials.current(10).headers()["Authorization"]
 
 
-def test_a_failure_is_worth_another_request_only_if_loading_gave_something_new():
+def test_a_request_is_retried_only_if_the_reloaded_credentials_differ():
     for source, changed in ((Tokens("a", "b"), True), (Tokens("a", "a"), False)):
         credentials = Credentials(source)
         assert credentials.renew(credentials.endpoint, REFUSED, 10) is changed
 
 
-def test_many_failures_load_once():
+def test_repeated_failures_reload_the_credentials_once():
     source = Tokens("a")
     credentials = Credentials(source)
     for _ in range(10):
@@ -60,7 +60,7 @@ def test_many_failures_load_once():
     assert source.loads == 2
 
 
-def test_each_kind_of_failure_may_load():
+def test_a_different_kind_of_failure_reloads_the_credentials_again():
     """A server that comes back with other certificates is first not there, and then not trusted."""
     source = Tokens("a", "a", "b")
     credentials = Credentials(source)
@@ -109,7 +109,7 @@ def test_a_configuration_that_cannot_be_loaded_leaves_the_old_one_and_is_tried_a
     assert caplog.text.count("half a file") == 1, "said once"
 
 
-def test_a_configuration_that_is_whole_again_is_used(monkeypatch):
+def test_a_configuration_is_used_once_it_can_be_loaded_again(monkeypatch):
     monkeypatch.setattr("informers.transport.credentials._PAUSE", 0.0)
     credentials = Credentials(Tokens("a", ConfigError("half a file"), "b", expires_after=0))
     assert [token(credentials) for _ in range(2)] == ["a", "b"]

@@ -61,7 +61,7 @@ def test_a_list_that_takes_longer_than_the_time_out_arrives_while_it_makes_progr
     assert len(page.items) == 300
 
 
-def test_a_list_that_drips_ends(serve, connect):
+def test_a_list_that_arrives_too_slowly_times_out(serve, connect):
     server = serve(in_pieces(listed(300), 1, 0.02))
     with pytest.raises(RequestTimeout):
         connect(server).resource("v1", "Pod").list_watch().list(timeout=0.4)

@@ -17,7 +17,7 @@ from informers.transport.server_warnings import parse_warnings, warning_logger
         ("nonsense", []),
     ],
 )
-def test_parsing(header, texts):
+def test_warning_headers_are_parsed(header, texts):
     assert [*parse_warnings(header.encode())] == texts
 
 

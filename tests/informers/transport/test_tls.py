@@ -15,7 +15,7 @@ POD = {"metadata": {"name": "a", "namespace": "ns"}}
 STORED = {"apiVersion": "v1", "kind": "Pod", "metadata": {**POD["metadata"], "uid": "u", "resourceVersion": "1"}}
 
 
-def test_tls_with_the_right_authority(serve, server_tls, certificates, kubeconfig):
+def test_a_server_certificate_from_the_configured_ca_is_accepted(serve, server_tls, certificates, kubeconfig):
     server = serve(lambda connection, request: connection.answer(STORED), tls=server_tls)
     path = kubeconfig(server.url, **{"certificate-authority": str(certificates / "ca.crt")})
     with Client.from_kubeconfig(path) as client:
@@ -23,7 +23,7 @@ def test_tls_with_the_right_authority(serve, server_tls, certificates, kubeconfi
 
 
 @pytest.mark.parametrize("seconds", [0.01, 30, 3600])
-def test_a_timeout_is_never_too_short_and_hardly_too_long(seconds):
+def test_a_socket_timeout_is_rounded_up_only_slightly(seconds):
     context = Certificates().context(verify=False)
     near, far = socket.socketpair()
     with far, context.wrap_socket(near, do_handshake_on_connect=False) as sock:
@@ -35,7 +35,7 @@ def test_a_timeout_is_never_too_short_and_hardly_too_long(seconds):
             assert sock.gettimeout() == wanted
 
 
-def test_tls_with_the_wrong_authority(serve, server_tls, certificates, kubeconfig):
+def test_a_server_certificate_from_another_ca_is_a_permanent_tls_error(serve, server_tls, certificates, kubeconfig):
     server = serve(lambda connection, request: connection.answer(STORED), tls=server_tls)
     path = kubeconfig(server.url, **{"certificate-authority": str(certificates / "other.crt")})
     with (
@@ -48,7 +48,7 @@ def test_tls_with_the_wrong_authority(serve, server_tls, certificates, kubeconfi
     assert not caught.value.maybe_applied
 
 
-def test_tls_to_a_server_that_speaks_none(serve, kubeconfig, certificates):
+def test_https_to_a_plain_http_server_is_a_transport_error(serve, kubeconfig, certificates):
     def handle(connection, request):
         connection.answer(b"what?", 400)
 

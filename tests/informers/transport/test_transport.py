@@ -46,7 +46,7 @@ def elapsed(call):
     return time.monotonic() - start
 
 
-def test_a_request_and_its_answer(serve, connect, traces):
+def test_a_get_returns_the_object_and_is_traced(serve, connect, traces):
     server = serve(lambda connection, request: connection.answer(STORED))
     pods = connect(server).resource("v1", "Pod")
     obj = pods.get("ns/a")
@@ -63,7 +63,7 @@ def test_names_are_quoted_in_paths(serve, connect):
     assert server.asked[-1].path == "/api/v1/nodes/a%20b%23c%3Fd"
 
 
-def test_nothing_listens(connect, reserved_port):
+def test_a_refused_connection_is_retriable_and_names_the_address(connect, reserved_port):
     url = f"http://127.0.0.1:{reserved_port}"
     with pytest.raises(ConnectionRefused, match="refused") as caught:
         connect(url).resource("v1", "Pod").get("ns/a")
@@ -83,7 +83,7 @@ def test_an_unreachable_host_is_not_reported_as_a_timeout(connect, monkeypatch):
     assert not isinstance(caught.value, TimeoutError)
 
 
-def test_a_name_that_does_not_resolve(connect):
+def test_an_unresolvable_host_is_a_dns_error(connect):
     with pytest.raises(DnsError, match="cannot resolve the host name") as caught:
         connect("http://no-such-host.invalid:6443").raw("GET", "/version")
     assert "no-such-host.invalid" in str(caught.value)
@@ -188,20 +188,20 @@ def test_a_request_that_is_connecting_can_be_aborted(connect, unreachable, monke
     raise AssertionError("it is still connecting")
 
 
-def test_a_reset_before_the_answer(serve, connect):
+def test_a_reset_before_the_response_raises_connection_reset(serve, connect):
     client = connect(serve(lambda connection, request: connection.reset()))
     with pytest.raises(ConnectionReset) as caught:
         client.raw("GET", "/x")
     assert not caught.value.maybe_applied
 
 
-def test_a_connection_closed_without_an_answer(serve, connect):
+def test_a_close_before_the_response_raises_connection_reset(serve, connect):
     client = connect(serve(lambda connection, request: connection.close()))
     with pytest.raises(ConnectionReset, match="while waiting for the response"):
         client.raw("GET", "/x")
 
 
-def test_half_a_body(serve, connect):
+def test_a_truncated_body_raises_connection_reset(serve, connect):
     def handle(connection, request):
         connection.send(b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{")
         connection.close()
@@ -210,7 +210,7 @@ def test_half_a_body(serve, connect):
         connect(serve(handle)).raw("GET", "/x")
 
 
-def test_half_a_chunked_body(serve, connect):
+def test_a_truncated_chunked_body_raises_connection_reset(serve, connect):
     def handle(connection, request):
         connection.start_chunks()
         connection.chunk(b"{")
@@ -329,7 +329,7 @@ def test_the_requests_of_an_informer_are_left_to_its_own_backoff(serve, connect,
     assert len(server.asked) == 1 + discovery
 
 
-def test_503_without_a_wish_is_not_repeated(serve, connect):
+def test_503_without_retry_after_is_not_retried(serve, connect):
     server = serve(lambda connection, request: connection.answer(b"upstream gone", 503))
     with pytest.raises(ServiceUnavailableError, match="upstream gone"):
         connect(server).resource("v1", "Pod").get("ns/a")
@@ -435,7 +435,7 @@ def test_traces_hold_no_secrets(serve, kubeconfig, traces):
         assert secret not in text
 
 
-def test_requests_name_their_sender_and_whom_they_act_for(serve, connect):
+def test_requests_carry_the_user_agent_and_impersonation_headers(serve, connect):
     from informers import Impersonation
 
     server = serve(lambda connection, request: connection.answer(STORED))
@@ -487,7 +487,7 @@ def test_many_threads_share_a_client(serve, connect):
     assert not wrong
 
 
-def test_401_is_final_where_nothing_can_be_loaded_again(serve, connect):
+def test_401_is_not_retried_if_the_credentials_cannot_be_reloaded(serve, connect):
     server = serve(lambda connection, request: connection.answer(status(401, "Unauthorized"), 401))
     with pytest.raises(UnauthorizedError):
         connect(server).resource("v1", "Pod").get("ns/a")

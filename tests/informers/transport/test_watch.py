@@ -101,7 +101,7 @@ def test_close_from_another_thread_ends_a_read_that_waits(serve, connect):
     assert list(stream) == []
 
 
-def test_close_before_the_first_read(serve, connect):
+def test_a_stream_that_is_closed_before_the_first_read_is_empty(serve, connect):
     stream = pods(connect, serve(stream_of(line()))).watch()
     stream.close()
     assert list(stream) == []
@@ -168,7 +168,7 @@ def test_a_malformed_chunk_is_an_error(serve, connect, garbage):
         next(stream)
 
 
-def test_a_server_that_outlives_its_time_is_taken_for_dead(serve, connect, request_time):
+def test_a_watch_times_out_if_the_server_does_not_end_it_in_time(serve, connect, request_time):
     stream = pods(connect, serve(stream_of(line(), end=b""))).watch(timeout_seconds=600)
     assert next(stream).object.name == "a"
     request_time.advance(629.95)  # the server may be 30 s late
@@ -176,7 +176,7 @@ def test_a_server_that_outlives_its_time_is_taken_for_dead(serve, connect, reque
         next(stream)
 
 
-def test_the_opening_has_a_deadline_the_stream_has_not(serve, connect, request_time):
+def test_the_request_timeout_does_not_apply_to_an_open_stream(serve, connect, request_time):
     late = threading.Event()
 
     def handle(connection, request):
@@ -191,7 +191,7 @@ def test_the_opening_has_a_deadline_the_stream_has_not(serve, connect, request_t
     assert [event.object.name for event in stream] == ["a"]
 
 
-def test_a_server_that_does_not_open_the_stream_in_time(serve, connect):
+def test_a_watch_that_does_not_open_in_time_raises_a_timeout(serve, connect):
     with pytest.raises(RequestTimeout):
         pods(connect, serve(lambda connection, request: connection.wait_for_end())).watch(timeout=0.3)
 
@@ -247,7 +247,7 @@ def pieces_of(data, cuts):
 
 
 @given(st.binary(max_size=200), st.lists(st.integers(1, 50), max_size=20), st.lists(st.integers(0, 400), max_size=12))
-def test_chunks_are_taken_apart_wherever_the_socket_cuts(payload, sizes, cuts):
+def test_chunks_are_decoded_however_the_data_is_split(payload, sizes, cuts):
     sizes = [*sizes, len(payload) + 1]
     decoder = Dechunker()
     found = [piece for data in pieces_of(chunked(payload, sizes), cuts) for piece in decoder.feed(data)]
@@ -260,7 +260,7 @@ def test_chunks_are_taken_apart_wherever_the_socket_cuts(payload, sizes, cuts):
     st.lists(st.binary(max_size=20).map(lambda text: text.replace(b"\n", b"")), max_size=6),
     st.lists(st.integers(0, 120)),
 )
-def test_lines_are_whole_wherever_the_pieces_end(texts, cuts):
+def test_lines_are_reassembled_however_the_data_is_split(texts, cuts):
     lines = Lines()
     data = b"\n".join([*texts, b"rest"])
     found = [line for piece in pieces_of(data, cuts) for line in lines.feed(piece)]
@@ -278,7 +278,7 @@ def answered_with(head, body):
     return handle
 
 
-def test_an_answer_of_a_given_length_ends_there_though_the_connection_stays_open(serve, connect):
+def test_a_watch_with_a_content_length_ends_although_the_connection_stays_open(serve, connect):
     body = line() + line(name="b")
     server = serve(answered_with(b"200 OK\r\nContent-Type: application/json", body))
     assert [event.object.name for event in pods(connect, server).watch()] == ["a", "b"]

@@ -115,7 +115,7 @@ def test_without_faults_the_leader_stays() -> None:
 
 
 @pytest.mark.parametrize("deadline", range(3, 31))
-def test_overlap_and_vacancy_by_renew_deadline(deadline: int) -> None:
+def test_the_renew_deadline_determines_overlap_and_vacancy(deadline: int) -> None:
     simulation = cut_after_6(SimConfig(renew_deadline=deadline), ticks=60)
     assert (simulation.overlap, simulation.vacant) == (max(deadline - 16, 0), max(16 - deadline, 0))
 
@@ -124,7 +124,7 @@ def test_overlap_and_vacancy_by_renew_deadline(deadline: int) -> None:
     ("deadline", "overlaps", "vacancies"),
     [(10, [0] * 9, [5, 6, 5, 6, 5, 8, 11, 6, 8]), (20, [5, 4, 5, 4, 5, 2, 0, 4, 2], [0, 0, 0, 0, 0, 0, 1, 0, 0])],
 )
-def test_overlap_and_vacancy_by_retry_period(deadline: int, overlaps: list[int], vacancies: list[int]) -> None:
+def test_the_retry_period_shifts_overlap_and_vacancy(deadline: int, overlaps: list[int], vacancies: list[int]) -> None:
     runs = [cut_after_6(SimConfig(15, deadline, retry), ticks=60) for retry in range(1, 10)]
     assert [run.overlap for run in runs] == overlaps
     assert [run.vacant for run in runs] == vacancies
@@ -162,7 +162,7 @@ F = Fraction
         ({"c1": F(3, 4), "c2": F(5, 4)}, 18, 20, 2, 0),
     ],
 )
-def test_clocks_that_run_at_different_rates(
+def test_clock_drift_causes_overlap_or_vacancy(
     clocks: dict[str, Fraction], takes: int | None, stops: int | None, overlap: int, vacant: int
 ) -> None:
     simulation = Simulation(SimConfig(), "c1", "c2")

@@ -62,7 +62,7 @@ def played() -> tuple[list[Event], WorkQueue[int]]:
     return log.events(), queue
 
 
-def test_a_log_as_it_happened_is_accepted() -> None:
+def test_a_genuine_log_is_accepted() -> None:
     events, queue = played()
     summary = check_log(events, queue.statistics())
     assert (summary.items, summary.adds, summary.retries) == (6, 5, 4)
@@ -119,7 +119,7 @@ def also(*more: Event) -> Callable[[list[Event]], list[Event]]:
         (moved(DONE, 4, 0, 2.0), "the drain ended at"),
     ],
 )
-def test_a_doctored_log_is_refused(doctor: Callable[[list[Event]], list[Event]], message: str) -> None:
+def test_a_tampered_log_is_refused(doctor: Callable[[list[Event]], list[Event]], message: str) -> None:
     events, _ = played()
     with pytest.raises(LogRefused, match=message):
         check_log(doctor(events))
