@@ -199,7 +199,7 @@ def test_a_controller_that_cannot_be_loaded_is_named(monkeypatch: pytest.MonkeyP
         manager_command.load_controllers("all")
 
 
-def test_a_controller_that_is_no_function_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_controller_entry_point_that_is_not_a_function_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     wrong = EntryPoint("wrong", "os:sep", manager_command.GROUP)
     monkeypatch.setattr("importlib.metadata.entry_points", lambda group: [wrong])
     with pytest.raises(click.ClickException, match="wrong: os:sep is not a function"):
@@ -320,7 +320,7 @@ def test_a_kubeconfig_that_cannot_be_written_is_named(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("nodes", ["A B", "one,one"])
-def test_names_that_no_nodes_can_have_are_wrong_usage(nodes: str) -> None:
+def test_invalid_or_duplicate_node_names_are_a_usage_error(nodes: str) -> None:
     result = CliRunner().invoke(cli, ["localcluster", "--nodes", nodes])
     assert result.exit_code == 2
     assert "Usage:" in result.stderr

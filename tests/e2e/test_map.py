@@ -60,7 +60,7 @@ def test_without_sys_admin_the_agent_names_the_module_and_uses_oom_score_adj(nod
     assert "oom-score-adj" in checks
 
 
-def test_the_pin_outlasts_the_agent_and_300_is_killed_last_when_the_node_runs_out(node: Node, hogs: Hogs) -> None:
+def test_the_pinned_map_outlives_the_agent_and_priority_300_is_killed_last(node: Node, hogs: Hogs) -> None:
     node.reserve(0, evict=False)
     install_with_map(node)
     assert "(enforce)" in node.guest("cat /proc/$(pgrep -xo pysedna)/attr/current")  # AppArmor

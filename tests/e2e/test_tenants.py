@@ -15,7 +15,9 @@ DUMP = ["perl", "-e", "$0 = 'hog:database'; push @held, 'x' x (1 << 20) while 1"
 """A command that takes all memory at once."""
 
 
-def test_decoys_crowds_and_sandboxes_are_killed_in_order(node: Node, hogs: Hogs) -> None:
+def test_pods_with_decoy_processes_many_processes_or_sandboxes_are_killed_in_priority_order(
+    node: Node, hogs: Hogs
+) -> None:
     node.reserve(RESERVED, evict=False)
     install_agent(node)
     victims = (

@@ -221,7 +221,7 @@ def test_a_page_shows_the_example_as_it_is(page: str, example: str) -> None:
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=str)
-def test_no_link_leads_nowhere(document: Path) -> None:
+def test_every_relative_link_has_a_target(document: Path) -> None:
     targets = re.findall(r"\]\((?!https?://|#)([^)#\s]+)", document.read_text())
     missing = [target for target in targets if not (document.parent / target).exists()]
     assert missing == []

@@ -47,7 +47,7 @@ def read_until(process: subprocess.Popen[str], wanted: Sequence[str]) -> list[st
     raise AssertionError(f"the example ended without {wanted}: {''.join(lines)}")
 
 
-def test_work_queue() -> None:
+def test_the_work_queue_example_deduplicates_retries_and_drains() -> None:
     result = subprocess.run(
         [sys.executable, str(EXAMPLES / "work_queue.py")], capture_output=True, text=True, check=True
     )
@@ -55,7 +55,7 @@ def test_work_queue() -> None:
     assert "drained: True; runs: {'apples': 1, 'bread': 1, 'cheese': 4}" in result.stdout
 
 
-def test_pod_watcher() -> None:
+def test_the_pod_watcher_example_prints_pods_until_they_run() -> None:
     with started("pod_watcher.py") as process:
         lines = read_until(process, ["-> Running on node-1"] * 3)
         assert any(line.startswith(("added default/web-", "found default/web-")) for line in lines)

@@ -143,7 +143,7 @@ def test_each_change_of_a_field_is_seen_once_with_its_old_value(project: Path) -
     assert upgrades(project, {}, "1", "1", "2", "2", "3") == ["upgrading from 1 to 2", "upgrading from 2 to 3"]
 
 
-def test_the_posts_are_counted_after_a_delay_on_a_timer_and_when_the_blog_has_news(project: Path) -> None:
+def test_the_posts_are_counted_after_a_delay_on_a_timer_and_on_a_websocket_message(project: Path) -> None:
     setup = runpy.run_path(str(project / "my_operator/posts.py"))["setup"]
     client, posts, listeners = FakeClient(CRD), list[str](), list[web.WebSocketResponse]()
     blogs = client.resource(BLOG)

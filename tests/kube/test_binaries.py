@@ -24,7 +24,7 @@ def settings(tmp_path: Path) -> Settings:
     return Settings(cache=tmp_path / "cache")
 
 
-def test_a_variable_beats_the_folder_and_the_folder_the_cache(tmp_path: Path) -> None:
+def test_a_binary_is_taken_from_its_variable_then_the_assets_folder_then_the_cache(tmp_path: Path) -> None:
     cache = cache_directory(Settings(cache=tmp_path))
     own = program(tmp_path / "own" / "etcd")
     for name in PROGRAMS:

@@ -111,7 +111,9 @@ def test_discovery_shows_every_stable_kind(real: Client, embedded: LocalCluster)
 
 
 @pytest.mark.parametrize("sample", SAMPLES)
-def test_an_object_is_stored_alike(real: Client, embedded: LocalCluster, sample: str) -> None:
+def test_the_embedded_server_stores_an_object_like_a_real_one(
+    real: Client, embedded: LocalCluster, sample: str
+) -> None:
     api_version, kind = sample.split()
     ignored = VOLATILE | NOT_IMITATED | CHANGED_BY_1_37.get(kind, set())
     ours = without(dict(lifecycle(embedded.client, api_version, kind)), ignored)

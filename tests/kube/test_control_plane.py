@@ -120,7 +120,7 @@ def test_a_webhook_behind_a_service_without_endpoints_is_not_called(
         configurations.delete(own_namespace)
 
 
-def test_a_user_without_a_namespace_may_do_it_everywhere(control_plane: ControlPlane) -> None:
+def test_a_user_without_a_namespace_gets_cluster_wide_permissions(control_plane: ControlPlane) -> None:
     name = f"auditor-{secrets.token_hex(4)}"
     health = {"verbs": ["get"], "nonResourceURLs": ["/metrics"]}
     one = {"verbs": ["get"], "apiGroups": [""], "resources": ["namespaces"], "resourceNames": ["default"]}

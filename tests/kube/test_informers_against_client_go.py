@@ -120,7 +120,7 @@ def checked(text: str) -> dict[str, list[str]]:
 
 
 @pytest.mark.parametrize("rule", WRONG)
-def test_the_checker_finds(rule: str) -> None:
+def test_the_checker_detects_each_broken_rule(rule: str) -> None:
     assert rule in checked(WRONG[rule])
 
 

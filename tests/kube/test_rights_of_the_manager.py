@@ -269,7 +269,7 @@ def reason(job: Object) -> str:
 
 
 @pytest.mark.usefixtures("nodes")
-def test_the_story_is_played_without_one_refusal_and_every_right_is_needed(
+def test_the_demo_needs_exactly_the_permissions_that_the_manager_is_granted(
     plane: ControlPlane, itself: Client, kubeconfig: Path, audit: Audit, tmp_path: Path, reserved_port: int
 ) -> None:
     audit.begin()
@@ -306,9 +306,7 @@ def test_the_story_is_played_without_one_refusal_and_every_right_is_needed(
     assert {("watch", *resource) for resource in listed - {("", "events")}} <= used
 
 
-def test_where_owners_are_protected_its_children_are_accepted_thanks_to_one_rule(
-    plane: ControlPlane, itself: Client
-) -> None:
+def test_block_owner_deletion_needs_the_rule_for_finalizers(plane: ControlPlane, itself: Client) -> None:
     template = {"spec": {"containers": [{"name": "c", "image": "i"}]}}
     spec: Mapping[str, Any] = {
         "aggregationWorker": {"model": {"name": "m"}, "template": template},

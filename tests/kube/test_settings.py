@@ -48,7 +48,7 @@ def test_timeouts_use_gos_duration_format(text: str, seconds: float) -> None:
 
 
 @pytest.mark.parametrize("text", ["20", "s", "-5s", "1 m", "20s!", "1d"])
-def test_another_time_out_is_refused_by_its_name(text: str) -> None:
+def test_an_invalid_timeout_is_refused_and_its_variable_is_named(text: str) -> None:
     with pytest.raises(SettingError, match=r"KUBEBUILDER_CONTROLPLANE_STOP_TIMEOUT=.*90s"):
         Settings.from_environment({"HOME": "/", "KUBEBUILDER_CONTROLPLANE_STOP_TIMEOUT": text})
 

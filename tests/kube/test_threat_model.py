@@ -406,7 +406,9 @@ def test_node_reports_only_on_its_objects(tenant: Tenant, manager: Endpoints) ->
     assert "numberOfSamples" not in tenant.admin.resource(API_VERSION, "Dataset").get(other.key).get("status", {})
 
 
-def test_node_reports_only_in_its_turn(tenant: Tenant, new_tenant: NewTenant, manager: Endpoints) -> None:
+def test_node_cannot_report_the_stage_of_another_node(
+    tenant: Tenant, new_tenant: NewTenant, manager: Endpoints
+) -> None:
     def result(name: str) -> Json:
         return {"phase": "train", "status": "completed", "output": {"models": [{"url": f"/output/train/1/{name}"}]}}
 

@@ -43,7 +43,7 @@ def test_compact_makes_old_versions_expire() -> None:
             next(stream)
 
 
-def test_drop_watches_cuts_them() -> None:
+def test_drop_watches_ends_open_watches_with_an_error() -> None:
     with LocalCluster(controllers=False) as cluster:
         maps = cluster.client.resource("v1", "ConfigMap")
         created = maps.create({"metadata": {"name": "a", "namespace": "default"}})
@@ -71,7 +71,7 @@ def test_a_damaged_state_file_is_reported_and_leaves_no_thread(
     assert living_threads() == []
 
 
-def test_pods_run_and_namespaces_empty_with_its_controllers(deployment: Json) -> None:
+def test_the_controllers_run_pods_and_empty_deleted_namespaces(deployment: Json) -> None:
     with LocalCluster(nodes=["n1", "n2"]) as cluster:
         namespaces = cluster.client.resource("v1", "Namespace")
         namespaces.create({"metadata": {"name": "team"}})
@@ -100,6 +100,6 @@ def test_clients_of_a_cluster_that_another_one_replaces_notice_it() -> None:
 
 
 @pytest.mark.parametrize("nodes", [["A B"], [""], ["n1", "n1"], ["n" * 64], "node-1"])
-def test_names_that_no_nodes_can_have_are_refused_before_anything_starts(nodes: Any) -> None:
+def test_invalid_node_names_are_refused_before_anything_starts(nodes: Any) -> None:
     with pytest.raises(ValueError, match=r"node"):
         LocalCluster(nodes=nodes)

@@ -173,7 +173,7 @@ def test_pods_that_change_all_the_time_cause_at_most_ten_synchronizations_per_se
     assert [setup.first.next()[0] for _ in range(4)] == ["sync", "sync", "sync", "close"]
 
 
-def test_a_source_has_five_seconds_to_get_the_pods_before_they_are_missed(setup: Setup) -> None:
+def test_the_first_sync_waits_five_seconds_for_the_pod_source(setup: Setup) -> None:
     start, reads = setup.clock.now(), []
 
     def pods() -> list[Pod]:

@@ -185,7 +185,7 @@ BAD_REQUEST = """{"kind": "Pod", "metadata": {"name": "a", "uid": "1"},
 @pytest.mark.parametrize(
     "content", ["{", "[]", '{"kind": "List", "items": [{"kind": "Node"}]}', json.dumps(DEPLOYMENT), BAD_REQUEST]
 )
-def test_a_file_without_pods_is_one_line(tmp_path: Path, content: str) -> None:
+def test_a_file_that_is_not_a_pod_list_gives_an_error_naming_the_expected_input(tmp_path: Path, content: str) -> None:
     file = tmp_path / "pods.json"
     file.write_text(content)
     result = CliRunner().invoke(cli, ["qrm", "explain", "--pods", str(file)])

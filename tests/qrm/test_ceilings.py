@@ -64,7 +64,7 @@ def pod(namespace: str, annotations: dict[str, str], priority_class: str = "", c
         ("kube-system", {ENHANCEMENT_KEY: "{"}, CLUSTER, LAST, f"{ENHANCEMENT_KEY}: invalid JSON"),
     ],
 )
-def test_the_priority_of_a_pod_in_a_namespace(
+def test_the_priority_of_a_pod_is_capped_by_the_ceiling_of_its_namespace(
     namespace: str, annotations: dict[str, str], priority_class: str, priority: int, problem: str
 ) -> None:
     found = pod(namespace, annotations, priority_class)

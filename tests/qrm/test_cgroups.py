@@ -140,7 +140,7 @@ HYBRID = f"{V1}cgroup2 /sys/fs/cgroup/unified cgroup2 rw 0 0\n"
         (V2.replace("/sys", "/the\\040host/sys"), ("/the host/sys/fs/cgroup", "/the host/sys/fs/cgroup")),
     ],
 )
-def test_hierarchies_of_cgroup_v1_and_v2(mounts: str, expected: tuple[str, str]) -> None:
+def test_cgroup_v1_and_v2_hierarchies_are_found_in_the_mounts(mounts: str, expected: tuple[str, str]) -> None:
     assert hierarchies(f"proc /proc proc rw 0 0\n{mounts}") == expected
 
 

@@ -112,7 +112,7 @@ def test_kills_are_counted_as_long_as_the_pod_is_on_the_node(reports: Reports) -
     assert reports.kills == {}
 
 
-def test_a_killed_process_outside_of_all_pods_is_no_event(reports: Reports, events: list[Event]) -> None:
+def test_a_kill_outside_all_pods_creates_no_event(reports: Reports, events: list[Event]) -> None:
     reports.update([pod("web")])
     reports.on_kills([Kill(99, "sshd")], [container("web", 50, 7)])
     assert events == []

@@ -47,7 +47,7 @@ CHANGES: dict[str, dict[str, dict[str, Any]]] = {
 
 
 @pytest.mark.parametrize("case", CHANGES)
-def test_a_trimmed_pod_is_small_and_means_the_same(case: str) -> None:
+def test_a_trimmed_pod_is_small_and_keeps_the_fields_that_the_agent_reads(case: str) -> None:
     plain: dict[str, dict[str, Any]] = {
         "metadata": {"namespace": "shop", "name": "web", "uid": "1"},
         "spec": {"containers": [MAIN]},

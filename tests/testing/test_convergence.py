@@ -185,7 +185,7 @@ def test_a_timedelta_moves_the_clock_and_fires_the_timers() -> None:
     assert_converges(operator(expires), steps, skip=only("crash"))
 
 
-def test_polling_is_rest_unless_it_writes() -> None:
+def test_polling_converges_unless_it_writes() -> None:
     def stamps(app: Json, context: Context) -> Result:
         app.setdefault("status", {})["checked"] = time.time()
         return Result(requeue_after=300)
@@ -197,7 +197,7 @@ def test_polling_is_rest_unless_it_writes() -> None:
     assert_converges(operator(stamps), [create], quiet=60)
 
 
-def test_endless_retries_are_rest_only_if_they_are_intended() -> None:
+def test_endless_retries_converge_only_with_a_temporary_error() -> None:
     def waits(app: Json, context: Context) -> None:
         raise TemporaryError("not yet")
 

@@ -108,7 +108,7 @@ def test_options_are_also_set_together() -> None:
     assert "both are set" in report(operator(fails_on_both), "edit")
 
 
-def test_the_code_behind_a_ready_workload_runs() -> None:
+def test_code_that_needs_a_ready_workload_is_reached() -> None:
     def fails_when_ready(app: App, context: Context) -> None:
         if context.apply_children([workload(DEPLOYMENT)]).ready:
             raise RuntimeError("behind the gate")
@@ -162,7 +162,7 @@ def test_pods_must_restart_when_their_configuration_changes(restarts: bool) -> N
     check(setup, "edit", skip=("edit:spec.zone", "edit:spec.disk", *["stale-config"] * (not restarts)))
 
 
-def test_a_deletion_counts_although_the_child_comes_back() -> None:
+def test_an_unintended_deletion_is_reported_although_the_child_is_recreated() -> None:
     def setup(manager: Manager) -> None:
         started = set()
 
@@ -240,7 +240,7 @@ class Cloud:
 
 
 @pytest.mark.parametrize("looks_first", [False, True])
-def test_calls_to_an_outside_system_fail_and_its_ids_may_count_up(looks_first: bool) -> None:
+def test_faults_are_injected_into_external_services_and_their_ids_may_differ(looks_first: bool) -> None:
     cloud = Cloud()
 
     def reconcile(app: App, context: Context) -> None:
@@ -257,7 +257,7 @@ def test_calls_to_an_outside_system_fail_and_its_ids_may_count_up(looks_first: b
     assert "create" not in vars(cloud)
 
 
-def test_an_error_of_programming_that_a_retry_hides_causes_a_warning() -> None:
+def test_a_programming_error_that_a_retry_hides_causes_a_warning() -> None:
     def reconcile(app: App, context: Context) -> None:
         assert context.apply_children([workload(DEPLOYMENT)])[DEPLOYMENT]["status"]["readyReplicas"]
 

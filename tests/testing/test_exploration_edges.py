@@ -70,7 +70,7 @@ def test_the_current_revision_of_a_stateful_set_may_depend_on_the_history() -> N
     assert assert_converges(setup, EXAMPLE, skip=only(), rbac=False).fields == ["spec.image"]
 
 
-def test_deleting_a_duplicate_with_a_generated_name_is_no_damage() -> None:
+def test_deleting_a_duplicate_with_a_generated_name_is_not_reported() -> None:
     def reconcile(key: ObjectKey, context: Context) -> None:
         pods, app = context.client.resource(POD), context.get(APP, key)
         alive = [pod for pod in pods.iterate(namespace="default") if not pod.deletion_timestamp]
@@ -145,7 +145,7 @@ def test_an_example_of_an_unknown_kind_is_refused() -> None:
         assert_converges(operator(lambda app, _: None), EXAMPLE | {"kind": "Shop"})
 
 
-def test_a_child_that_is_held_back_after_a_fight_is_no_key_error() -> None:
+def test_a_child_that_is_rate_limited_after_a_fight_raises_no_key_error() -> None:
     def reconcile(app: Json, context: Context) -> None:
         context.apply_children([{"apiVersion": "v1", "kind": "Secret"}])["v1", "Secret"]
 

@@ -110,7 +110,7 @@ def test_an_initial_object_may_be_incomplete_and_still_be_changed():
         pods.patch("ns/p", {"metadata": {"labels": {"a": "b c"}}})
 
 
-def test_of_a_custom_resource_the_metadata_alone_is_validated():
+def test_only_the_metadata_of_a_custom_resource_is_validated():
     foos = FakeClient(FOO).resource("x.io/v1", "Foo")
     assert foos.create({"metadata": {"name": "g", "namespace": "ns"}, "spec": {"size": "any"}})["spec"]["size"] == "any"
     with pytest.raises(InvalidError, match=r'Foo.x.io "Bad_Name" is invalid: metadata.name: Invalid value: "Bad_Name"'):
@@ -173,7 +173,7 @@ def test_requests_are_recorded():
     assert not client.actions
 
 
-def test_status_and_the_rest_are_written_apart():
+def test_spec_and_status_are_written_through_separate_endpoints():
     foos = FakeClient(FOO).resource("x.io/v1", "Foo")
     current = foos.get("ns/f")
     spec = foos.replace({**current, "spec": {"a": 1}, "status": {"ready": False}})
@@ -196,14 +196,14 @@ def test_pods_are_bound_once():
         pods.create(binding, subresource="binding")
 
 
-def test_pods_with_a_node_are_given_time():
+def test_a_scheduled_pod_is_deleted_gracefully():
     pods = FakeClient(POD).resource("v1", "Pod")
     assert pods.delete("ns/p").deletion_timestamp
     pods.delete("ns/p", grace_period=0)
     assert not pods.list()
 
 
-def test_failures_on_demand():
+def test_fail_next_fails_the_matching_requests():
     client = FakeClient(POD)
     pods = client.resource("v1", "Pod")
     client.fail_next("get", "Pod", ForbiddenError("no"), times=2)
@@ -220,7 +220,7 @@ def test_failures_on_demand():
         client.fail_next("steal", "Pod", ForbiddenError("no"))
 
 
-def test_a_lost_answer_leaves_the_write_done():
+def test_a_write_can_be_applied_although_its_response_is_lost():
     client = FakeClient()
     pods = client.resource("v1", "Pod")
     client.fail_next("create", "Pod", RequestTimeout("lost", maybe_applied=True), applied=True)
@@ -230,7 +230,7 @@ def test_a_lost_answer_leaves_the_write_done():
     assert client.stored("v1", "Pod", "ns/other") == ()
 
 
-def test_runs_are_alike():
+def test_uids_and_generated_names_are_deterministic():
     def run():
         client = FakeClient(POD, now=lambda: 0.0)
         pods = client.resource("v1", "Pod")
@@ -256,7 +256,7 @@ def test_a_compacted_history_expires_watches_and_tokens():
     assert [obj.name for obj in pods.list(continue_=caught.value.continue_token)] == ["p1", "p2"]
 
 
-def test_a_version_that_contradicts_itself_is_refused():
+def test_resource_version_match_without_a_version_is_refused():
     with pytest.raises(InvalidError):
         FakeClient(POD).resource("v1", "Pod").list(resource_version_match="Exact")
 
@@ -302,7 +302,7 @@ def test_the_fake_client_feeds_informers():
         informer.wait_for_deletion(created.key, created.uid, 10)
 
 
-def test_threads_may_share_it():
+def test_the_fake_client_is_thread_safe():
     client = FakeClient()
     pods = client.resource("v1", "Pod")
 

@@ -33,7 +33,7 @@ def check(operator: mistakes.Operator) -> None:
     )
 
 
-def test_the_page_has_the_right_figure() -> None:
+def test_the_docs_state_the_right_number_of_found_bugs() -> None:
     assert re.findall(r"finds \*\*(\d+) of (\d+)\*\*", PAGE) == [(str(len(FOUND)), str(len(BUGS)))]
 
 

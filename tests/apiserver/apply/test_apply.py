@@ -162,7 +162,7 @@ def test_the_first_apply_records_earlier_writers() -> None:
     assert shared.owners == {"before-first-apply": {"size"}, "b": {"replicas"}}
 
 
-def test_an_applier_that_changes_nothing_has_no_time() -> None:
+def test_a_manager_whose_apply_changes_nothing_gets_no_timestamp() -> None:
     shared = Shared().apply("a", size="1").apply("b", size="1")
     first, second = managers.encode(shared.managers)
     assert ("time" in first, "time" in second) == (False, True)

@@ -67,7 +67,7 @@ def test_a_dependent_with_dependents_is_deleted_in_the_foreground_when_its_owner
     assert judge(obj("rs", "a"), {"a": WAITING}, [obj("pod", "rs")]) == Delete("Foreground")
 
 
-def test_a_cycle_of_waiting_owners_is_opened() -> None:
+def test_a_foreground_deletion_cycle_is_broken_by_unblocking_the_owner() -> None:
     waiting = obj("a", "x", finalizers=(FOREGROUND,), deleting=True)
     assert judge(obj("x", "a"), {"a": WAITING}, [waiting]) == (Unblock(("a",)), Delete("Foreground"))
 
@@ -92,6 +92,6 @@ def test_an_owner_that_orphans_releases_its_dependents_first() -> None:
     assert owner_step(owner, []) == OwnerStep(done=ORPHAN)
 
 
-def test_an_owner_with_other_finalizers_is_not_the_collectors_business() -> None:
+def test_an_owner_is_left_alone_unless_it_is_terminating_with_a_gc_finalizer() -> None:
     assert owner_step(obj("o", finalizers=("example.com/x",), deleting=True), [obj("c", "o")]) == OwnerStep()
     assert owner_step(obj("o", finalizers=(FOREGROUND,)), [obj("c", "o")]) == OwnerStep()

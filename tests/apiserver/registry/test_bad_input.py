@@ -111,7 +111,7 @@ def attempt(write: Any) -> None:
 @pytest.mark.parametrize("plural", OBJECTS)
 @settings(max_examples=30)
 @given(data=st.data())
-def test_built_in_objects(plural: str, data: st.DataObject) -> None:
+def test_malformed_built_in_objects_do_not_crash_the_registry(plural: str, data: st.DataObject) -> None:
     backend = Registry(state=None, committed=lambda event: None)
     writes = Writes(backend, Caller(backend.store).call)
     kind = next(kind for kind in backend.kinds if kind.resource.plural == plural)
@@ -131,7 +131,7 @@ def test_built_in_objects(plural: str, data: st.DataObject) -> None:
 
 @settings(max_examples=50)
 @given(data=st.data())
-def test_definitions_and_their_objects(
+def test_malformed_crds_and_custom_resources_do_not_crash_the_registry(
     data: st.DataObject,
 ) -> None:
     backend = Registry(state=None, committed=lambda event: None)

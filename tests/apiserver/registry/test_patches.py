@@ -124,7 +124,7 @@ AB = {"containers": [container("a", image="1", env=[{"name": "X", "value": "1"}]
         pytest.param({"a": 1}, {"a": None, "b": {"c": None}}, {"b": {}}, id="null removes"),
     ],
 )
-def test_strategic_merge(target: Any, patch: Any, result: Any) -> None:
+def test_a_strategic_merge_patch_gives_the_expected_object(target: Any, patch: Any, result: Any) -> None:
     assert strategic_merge(target, patch, schema()) == result
 
 
@@ -135,7 +135,7 @@ def test_a_missing_merge_key_or_an_unknown_patch_directive_is_refused() -> None:
         strategic_merge({}, {"$patch": "jump"}, schema())
 
 
-def test_the_target_is_left_alone() -> None:
+def test_a_strategic_merge_does_not_modify_its_target() -> None:
     before = {"containers": [container("a", image="1")]}
     strategic_merge(before, {"containers": [container("a", image="2")]}, schema())
     assert before == {"containers": [container("a", image="1")]}

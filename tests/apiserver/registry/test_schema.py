@@ -171,7 +171,7 @@ def test_all_schema_violations_are_reported_at_once(schema: Json) -> None:
         ({"type": "integer", "format": "int32"}, 1 << 31, "must be of type int32"),
     ],
 )
-def test_every_rule_of_a_schema_is_held(rule: Json, value: object, text: str) -> None:
+def test_each_schema_keyword_is_enforced(rule: Json, value: object, text: str) -> None:
     [problem] = StructuralSchema({"type": "object", "properties": {"x": rule}}).problems({"x": value})
     assert text in problem.message
 

@@ -112,7 +112,7 @@ def test_a_pod_with_one_container_done_and_one_running_is_running() -> None:
         ),
     ],
 )
-def test_rows_of_built_in_kinds(kind: str, obj: dict[str, Any], cells: list[Any]) -> None:
+def test_table_rows_of_built_in_kinds_have_the_expected_cells(kind: str, obj: dict[str, Any], cells: list[Any]) -> None:
     obj = {"metadata": {"name": "x", "creationTimestamp": STAMP}, **obj}
     assert tables.cells(built_in(kind), obj, now=NOW) == cells
     assert len(tables.headings(built_in(kind))) == len(cells)

@@ -133,14 +133,16 @@ def test_creating_twice_is_already_exists(store: Store) -> None:
         ({"name": "a", "resourceVersion": "5"}, ApiError, "resourceVersion should not be set on objects to be created"),
     ],
 )
-def test_create_refuses(store: Store, metadata: Json, error: type[ApiError], message: str) -> None:
+def test_an_invalid_create_is_refused_and_stores_nothing(
+    store: Store, metadata: Json, error: type[ApiError], message: str
+) -> None:
     with pytest.raises(error) as failure:
         store.create(CONFIG_MAPS, {"metadata": metadata}, namespace="ns")
     assert failure.value.message.startswith(message)
     assert store.version == 1
 
 
-def test_hooks_default_and_refuse_before_anything_is_stored(store: Store) -> None:
+def test_hooks_apply_defaults_and_validate_before_anything_is_stored(store: Store) -> None:
     def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
         if obj.get("bad"):
             raise invalid("", "ConfigMap", obj["metadata"]["name"], [FieldError.required("data.x")])
@@ -188,7 +190,7 @@ def test_an_update_without_a_version_overwrites_unless_the_type_forbids(store: S
         store.update(WIDGETS, KEY, {"metadata": {"name": "a"}})
 
 
-def test_an_update_of_another_incarnation_is_a_conflict(store: Store) -> None:
+def test_an_update_with_another_uid_is_a_conflict(store: Store) -> None:
     add(store, "a")
     with pytest.raises(ConflictError, match="UID in precondition: other, UID in object meta: uid-1"):
         store.update(CONFIG_MAPS, KEY, {"metadata": {"name": "a", "uid": "other"}})
@@ -410,7 +412,7 @@ def test_remaining_items_are_unknown_with_a_selector(store: Store) -> None:
     assert (page.remaining, bool(page.continue_)) == (None, True)
 
 
-def test_an_expired_continue_token_comes_with_one_for_the_inconsistent_rest(store: Store) -> None:
+def test_an_expired_continue_token_comes_with_a_new_token_that_lists_the_rest(store: Store) -> None:
     for name in "abc":
         add(store, name)
     page = store.list(CONFIG_MAPS, limit=1)
@@ -467,7 +469,9 @@ def test_a_version_from_the_future_is_a_timeout_with_its_cause(store: Store, rea
         ({"resource_version_match": "Foo", "resource_version": "1"}, InvalidError, "ListOptions.meta.k8s.io"),
     ],
 )
-def test_lists_refuse(store: Store, options: dict[str, Any], error: type[ApiError], message: str) -> None:
+def test_invalid_list_options_are_refused(
+    store: Store, options: dict[str, Any], error: type[ApiError], message: str
+) -> None:
     with pytest.raises(error) as failure:
         store.list(CONFIG_MAPS, **options)
     assert failure.value.message.startswith(message)

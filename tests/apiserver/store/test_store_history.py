@@ -155,7 +155,7 @@ def test_the_journal_is_written_first_and_can_refuse_a_write() -> None:
     assert (store.version, [stored.key.name for stored in store.list(CONFIG_MAPS).items]) == (2, ["a"])
 
 
-def test_restored_objects_are_as_they_were_and_the_past_is_expired() -> None:
+def test_a_restored_store_has_the_same_objects_and_earlier_versions_are_expired() -> None:
     first = new_store()
     obj = add(first, "a")
     second = new_store(version=first.version)

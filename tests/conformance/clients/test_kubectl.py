@@ -34,7 +34,7 @@ def create(cluster: Cluster, namespace: str) -> Callable[[Json], Any]:
     return make
 
 
-def test_create_makes_objects_of_its_own(kubectl: Kubectl, namespace: str) -> None:
+def test_create_subcommands_create_built_in_objects(kubectl: Kubectl, namespace: str) -> None:
     kubectl("create", "configmap", "c", "--from-literal=a=b")
     kubectl("create", "secret", "generic", "s", "--from-literal=a=b")
     kubectl("create", "serviceaccount", "sa")
@@ -104,7 +104,7 @@ def test_describe_shows_an_object_with_its_events(
     assert "pod/a" in kubectl("get", "events")
 
 
-def test_apply_creates_leaves_alone_and_configures(kubectl: Kubectl, deployment: Json) -> None:
+def test_apply_reports_created_unchanged_and_configured(kubectl: Kubectl, deployment: Json) -> None:
     assert kubectl("apply", "-f", "-", stdin=deployment) == "deployment.apps/d created\n"
     assert kubectl("apply", "-f", "-", stdin=deployment) == "deployment.apps/d unchanged\n"
     containers = deployment["spec"]["template"]["spec"]["containers"]
@@ -159,14 +159,18 @@ def test_edit_saves_the_edited_object(
         ("json", '[{"op":"replace","path":"/spec/template/spec/containers/0/image","value":"new"}]'),
     ],
 )
-def test_patch(create: Callable[[Json], Any], kubectl: Kubectl, deployment: Json, kind: str, patch: str) -> None:
+def test_patch_works_with_each_patch_type(
+    create: Callable[[Json], Any], kubectl: Kubectl, deployment: Json, kind: str, patch: str
+) -> None:
     create(deployment)
     assert kubectl("patch", "deployment", "d", "--type", kind, "-p", patch) == "deployment.apps/d patched\n"
     path = "jsonpath={.spec.template.spec.containers[*].image}"
     assert kubectl("get", "deployment", "d", "-o", path) == "new"
 
 
-def test_label_annotate_set_image_and_scale(create: Callable[[Json], Any], kubectl: Kubectl, deployment: Json) -> None:
+def test_label_annotate_set_image_and_scale_update_a_deployment(
+    create: Callable[[Json], Any], kubectl: Kubectl, deployment: Json
+) -> None:
     create(deployment)
     kubectl("label", "deployment", "d", "a=b")
     kubectl("annotate", "deployment", "d", "c=d")
@@ -181,7 +185,7 @@ def test_label_annotate_set_image_and_scale(create: Callable[[Json], Any], kubec
     assert found["spec"]["replicas"] == 6
 
 
-def test_delete_waits_for_the_end(create: Callable[[Json], Any], kubectl: Kubectl) -> None:
+def test_delete_removes_pods_unless_a_finalizer_holds_them(create: Callable[[Json], Any], kubectl: Kubectl) -> None:
     for name in "abc":
         create(unscheduled_pod(name))
     assert kubectl("delete", "pod", "a").startswith('pod "a" deleted')  # newer ones add the namespace
@@ -193,7 +197,7 @@ def test_delete_waits_for_the_end(create: Callable[[Json], Any], kubectl: Kubect
     assert kubectl("get", "pods", "-o", "name") == ""
 
 
-def test_wait_for_conditions_values_and_the_end(
+def test_wait_returns_on_a_condition_a_jsonpath_value_and_a_deletion(
     create: Callable[[Json], Any], kubectl: Kubectl, namespace: str
 ) -> None:
     create(unscheduled_pod("a"))
@@ -244,7 +248,7 @@ def test_explain_shows_the_fields_of_a_kind(kubectl: Kubectl) -> None:
     assert "<IntOrString>" in kubectl("explain", "service.spec.ports.targetPort")
 
 
-def test_definitions_and_their_objects(
+def test_custom_resources_can_be_applied_listed_scaled_and_deleted(
     kubectl: Kubectl, group: str, definition: Json, widget: Callable[..., Json]
 ) -> None:
     kubectl("create", "-f", "-", stdin=definition)

@@ -18,7 +18,9 @@ if TYPE_CHECKING:
 
 
 @pytest.mark.slow
-def test_typed_calls_and_their_errors(official: client.ApiClient, namespace: str, deployment: Json) -> None:
+def test_typed_calls_return_models_and_raise_api_exceptions(
+    official: client.ApiClient, namespace: str, deployment: Json
+) -> None:
     apps, core = client.AppsV1Api(official), client.CoreV1Api(official)
     created = apps.create_namespaced_deployment(namespace, deployment)
     assert (created.metadata.generation, created.spec.template.spec.restart_policy) == (1, "Always")

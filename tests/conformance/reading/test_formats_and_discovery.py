@@ -41,7 +41,7 @@ def test_items_of_custom_lists_name_their_kind(api: Api, group: str, widgets: st
     assert [(item["kind"], item["apiVersion"]) for item in listing["items"]] == [("Widget", f"{group}/v1")]
 
 
-def test_metadata_alone(api: Api, maps: str) -> None:
+def test_get_list_and_watch_can_return_partial_object_metadata(api: Api, maps: str) -> None:
     api.post(maps, {"metadata": {"name": "a", "labels": {"app": "x"}}, "data": {"x": "y"}})
     whole = api.get(f"{maps}/a").json
     one = api.get(f"{maps}/a", accept=METADATA).json
@@ -100,7 +100,9 @@ def test_a_table_has_the_columns_that_kubectl_shows(api: Api, namespace: str, po
         ),
     ],
 )
-def test_the_columns_of_a_kind(api: Api, path: str, expected: str, server_version: tuple[int, int]) -> None:
+def test_the_table_of_a_built_in_kind_has_the_expected_columns(
+    api: Api, path: str, expected: str, server_version: tuple[int, int]
+) -> None:
     table = api.get(path, accept=TABLE).json
     found = [column["name"] + "*" * bool(column["priority"]) for column in table["columnDefinitions"]]
     older = {"serviceaccounts": "Name, Secrets, Age", "customresourcedefinitions": "Name, Created At"}
@@ -108,7 +110,9 @@ def test_the_columns_of_a_kind(api: Api, path: str, expected: str, server_versio
     assert ", ".join(found) in allowed
 
 
-def test_the_columns_of_a_definition(api: Api, widgets: str, widget: Callable[..., Json]) -> None:
+def test_the_table_of_a_custom_resource_has_the_printer_columns_of_its_crd(
+    api: Api, widgets: str, widget: Callable[..., Json]
+) -> None:
     api.post(widgets, widget("a", size=3))
     table = api.get(widgets, accept=TABLE).json
     assert (columns(table), columns(table, wide=True)) == (["Name", "Size"], ["Name", "Size", "Mode"])
@@ -131,7 +135,7 @@ def test_tables_are_paged_and_watched(api: Api, maps: str) -> None:
     assert not second["object"]["columnDefinitions"], "they are told once"
 
 
-def test_a_form_that_is_not_served_is_406(api: Api, maps: str) -> None:
+def test_an_unsupported_accept_header_is_406(api: Api, maps: str) -> None:
     for accept in ("text/html", "application/json;as=Foo;v=v1;g=meta.k8s.io"):
         assert api.get(maps, accept=accept).refused(406, "NotAcceptable")
     assert api.get(maps, accept="text/html,application/json").json["kind"] == "ConfigMapList"
@@ -201,7 +205,7 @@ def test_discovery_lists_subresources(api: Api, group: str) -> None:
     assert set(own) == {"widgets", "widgets/status", "widgets/scale"}
 
 
-def test_version_health_and_openapi(api: Api, group: str) -> None:
+def test_version_health_and_openapi_endpoints_are_served(api: Api, group: str) -> None:
     assert api.get("/version").json["major"] == "1"
     for path in ("/healthz", "/livez", "/readyz"):
         assert (api.get(path, accept="*/*").status, api.get(path, accept="*/*").text) == (200, "ok")

@@ -93,7 +93,7 @@ def test_a_broken_continue_token_is_400(api: Api, maps: str) -> None:
 # Versions
 
 
-def test_a_list_shows_the_newest_whether_or_not_it_names_a_version(api: Api, maps: str) -> None:
+def test_a_list_is_at_least_as_new_as_the_requested_version(api: Api, maps: str) -> None:
     old = api.get(maps).version
     fill(api, maps, "a")
     newest = api.get(f"{maps}/a").version
@@ -110,7 +110,7 @@ def test_a_list_shows_the_newest_whether_or_not_it_names_a_version(api: Api, map
     assert int(api.get(maps, resourceVersion=old).version) >= int(old)
 
 
-def test_any_version_is_enough_for_0(api: Api, maps: str) -> None:
+def test_get_and_list_accept_resource_version_0(api: Api, maps: str) -> None:
     fill(api, maps, "a")
     eventually(lambda: api.get(maps, resourceVersion="0").names == ["a"])
     assert api.get(f"{maps}/a", resourceVersion="0").metadata["name"] == "a"
@@ -177,7 +177,7 @@ def test_options_that_contradict_each_other_are_422(api: Api, maps: str, query: 
     assert answer.causes == [cause]
 
 
-def test_a_version_is_a_number(api: Api, maps: str) -> None:
+def test_an_invalid_resource_version_is_400(api: Api, maps: str) -> None:
     for text in ("abc", "-1"):
         message = api.get(maps, resourceVersion=text).refused(400, "BadRequest")["message"]
         assert message.startswith(f'invalid resource version: resourceVersion: Invalid value: "{text}": ')
@@ -210,7 +210,7 @@ def test_a_version_beside_a_continue_token_is_refused(api: Api, maps: str) -> No
         ("", ["a", "b", "c"]),
     ],
 )
-def test_label_selectors(api: Api, maps: str, selector: str, expected: list[str]) -> None:
+def test_a_label_selector_filters_a_list(api: Api, maps: str, selector: str, expected: list[str]) -> None:
     fill(api, maps, "a", app="x", size="3")
     fill(api, maps, "b", app="y", tier="1", size="7")
     fill(api, maps, "c")
@@ -233,7 +233,7 @@ def test_label_selectors(api: Api, maps: str, selector: str, expected: list[str]
         ("spec.serviceAccountName=", ["a", "b"]),
     ],
 )
-def test_field_selectors_of_pods(api: Api, pods: str, selector: str, expected: list[str]) -> None:
+def test_a_field_selector_filters_a_list_of_pods(api: Api, pods: str, selector: str, expected: list[str]) -> None:
     assert api.post(pods, unscheduled_pod("a")).status == 201
     assert api.post(pods, unscheduled_pod("b", nodeName="n1")).status == 201
     assert api.get(pods, fieldSelector=selector).names == expected
@@ -249,7 +249,7 @@ def test_field_selectors_of_pods(api: Api, pods: str, selector: str, expected: l
         ("configmaps", "metadata.namespace=x"),
     ],
 )
-def test_field_selectors_of_other_kinds(api: Api, namespace: str, resource: str, selector: str) -> None:
+def test_field_selectors_of_other_kinds_are_accepted(api: Api, namespace: str, resource: str, selector: str) -> None:
     assert api.get(f"/api/v1/namespaces/{namespace}/{resource}", fieldSelector=selector).names == []
 
 
@@ -327,7 +327,7 @@ def test_a_list_in_a_missing_namespace_is_empty(api: Api) -> None:
     ("method", "path"),
     [("PUT", ""), ("PATCH", ""), ("POST", "/x"), ("POST", "/x/status"), ("DELETE", "/x/status"), ("PUT", "/x/binding")],
 )
-def test_a_verb_that_a_path_has_not_is_405(api: Api, pods: str, method: str, path: str) -> None:
+def test_an_unsupported_method_is_405(api: Api, pods: str, method: str, path: str) -> None:
     answer = api(method, pods + path, {"metadata": {"name": "x"}})
     message = answer.refused(405, "MethodNotAllowed")["message"]
     assert message == "the server does not allow this method on the requested resource"

@@ -100,7 +100,7 @@ def test_deleting_an_object_with_a_finalizer_sends_modified_and_then_deleted(api
     assert int(gone["object"]["metadata"]["resourceVersion"]) > int(marked["object"]["metadata"]["resourceVersion"])
 
 
-def test_a_pod_is_marked_before_it_is_deleted_even_without_a_wait(api: Api, pods: str) -> None:
+def test_deleting_a_pod_without_a_grace_period_sends_modified_and_then_deleted(api: Api, pods: str) -> None:
     for spec, query in [({}, {}), ({"nodeName": "n1"}, {"gracePeriodSeconds": "0"})]:
         stream = api.watch(pods, resourceVersion=api.post(pods, unscheduled_pod("a", **spec)).version)
         answer = api.delete(f"{pods}/a", **query)
@@ -215,7 +215,7 @@ def test_existing_objects_are_also_sent_if_another_kind_was_written_last(api: Ap
 
 @pytest.mark.parametrize("query", [LIST_FIRST, {"resourceVersion": ""}, {"resourceVersion": "0"}])
 @pytest.mark.watch_list
-def test_the_present_ends_with_an_annotated_bookmark_where_bookmarks_are_allowed(
+def test_initial_events_end_with_an_annotated_bookmark_if_bookmarks_are_allowed(
     api: Api, maps: str, query: Json
 ) -> None:
     add(api, maps, "a")
@@ -248,7 +248,7 @@ def test_a_watch_list_has_no_final_bookmark_unless_bookmarks_are_allowed(api: Ap
     assert stream.seen(1) == [("ADDED", "b")]
 
 
-def test_the_present_may_be_left_out(api: Api, maps: str) -> None:
+def test_send_initial_events_false_skips_the_existing_objects(api: Api, maps: str) -> None:
     add(api, maps, "a")
     stream = api.watch(maps, sendInitialEvents="false", resourceVersionMatch="NotOlderThan")
     add(api, maps, "b")
@@ -297,7 +297,7 @@ def test_a_watch_ends_cleanly_after_its_timeout(api: Api, maps: str) -> None:
     eventually(lambda: [event["type"] for event in api.watch(maps, timeoutSeconds="1")] == ["ADDED"])
 
 
-def test_anything_but_no_means_to_watch(api: Api, maps: str) -> None:
+def test_the_watch_parameter_is_true_unless_it_is_0_or_false(api: Api, maps: str) -> None:
     begin = start(api, maps)
     add(api, maps, "a")
     for word in ("1", "True", "yes"):
@@ -319,7 +319,7 @@ def test_an_expired_version_is_an_error_event_in_a_200(api: Api, cluster: Cluste
 
 
 @pytest.mark.watch_list
-def test_a_present_from_the_future_is_an_error_event(api: Api, maps: str) -> None:
+def test_initial_events_for_a_future_version_give_an_error_event(api: Api, maps: str) -> None:
     future = int(start(api, maps)) + 1_000_000
     [event] = api.watch(maps, resourceVersion=future, timeoutSeconds="10", **LIST_FIRST)
     status = event["object"]

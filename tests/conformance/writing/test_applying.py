@@ -132,7 +132,7 @@ def test_the_status_has_its_own_owners(api: Api, core: str) -> None:
     assert owners(applied)["kubeletstatus"] == {"f:status": {"f:conditions": {'k:{"type":"Ready"}': fields}}}
 
 
-def test_an_empty_list_forgets_the_managers_until_the_next_apply(api: Api, maps: str) -> None:
+def test_empty_managed_fields_reset_ownership_until_the_next_apply(api: Api, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1"))
     patched = api.merge(f"{maps}/a", {"metadata": {"managedFields": []}})
     assert owners(patched) == {}
@@ -174,7 +174,7 @@ def test_a_scale_takes_the_replicas_from_their_owner(api: Api, apps: str) -> Non
         ({"fieldManager": "m" * 129}, {}, 422, "fieldManager: Too long"),
     ],
 )
-def test_a_configuration_is_refused(
+def test_an_invalid_apply_request_is_refused(
     api: Api, maps: str, query: dict[str, str], change: Json, code: int, message: str
 ) -> None:
     api.apply(f"{maps}/a", config(x="1"))
@@ -197,7 +197,7 @@ def test_only_an_apply_can_be_forced(api: Api, maps: str) -> None:
 
 
 @pytest.mark.parametrize("custom", [False, True])
-def test_version_1_only_creates_and_a_uid_only_updates(
+def test_an_apply_with_resource_version_1_only_creates_and_with_a_uid_only_updates(
     api: Api, maps: str, define: Callable[..., str], widget: Make, custom: bool
 ) -> None:
     path, body = (define(), widget()) if custom else (maps, config())

@@ -171,7 +171,7 @@ def test_dry_run_answers_as_if_it_were_done_and_does_nothing(api: Api, core: str
     assert api.get(f"{maps}/a") == made
 
 
-def test_another_dry_run_than_all_is_refused(api: Api, core: str) -> None:
+def test_a_dry_run_value_other_than_all_is_refused(api: Api, core: str) -> None:
     said = api.create(f"{core}/configmaps", {"metadata": {"name": "a"}}, dryRun="Some")
     assert (said["code"], said["reason"]) == (422, "Invalid")
     cause = {

@@ -119,7 +119,7 @@ def test_marking_an_object_moves_its_generation(api: Api, apps: str) -> None:
     assert api.merge(f"{apps}/replicasets/d", {"metadata": {"finalizers": None}})["metadata"]["generation"] == 2
 
 
-def test_a_pod_on_a_node_is_given_time(api: Api, core: str) -> None:
+def test_a_scheduled_pod_gets_a_grace_period_that_can_only_be_shortened(api: Api, core: str) -> None:
     path = f"{core}/pods/p"
     api.create(f"{core}/pods", bound_pod(terminationGracePeriodSeconds=300))
     marked = api.delete(path)

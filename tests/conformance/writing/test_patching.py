@@ -179,7 +179,7 @@ def test_a_strategic_patch_honors_delete_and_replace_directives(api: Api, deploy
     assert patched["metadata"]["labels"] == {"only": "this"}
 
 
-def test_retained_keys_clear_the_others(api: Api, deployment: str) -> None:
+def test_retain_keys_clears_the_fields_that_it_does_not_list(api: Api, deployment: str) -> None:
     patch = {"spec": {"strategy": {"$retainKeys": ["type"], "type": "Recreate"}}}
     assert api.strategic(deployment, patch)["spec"]["strategy"] == {"type": "Recreate"}
     volumes = _template(volumes=[{"name": "v", "emptyDir": {}}])

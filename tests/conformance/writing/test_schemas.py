@@ -220,7 +220,7 @@ def test_numbers_that_are_no_integers_of_the_format_are_refused(
         assert (said["code"], said["reason"]) == (422, "Invalid")
 
 
-def test_alternatives_must_be_met(api: Api, define: Define, widget: Make) -> None:
+def test_one_of_requires_exactly_one_matching_schema(api: Api, define: Define, widget: Make) -> None:
     spec = _object(a=INTEGER, b=INTEGER)
     spec["oneOf"] = [{"required": ["a"]}, {"required": ["b"]}]
     widgets = define(spec)

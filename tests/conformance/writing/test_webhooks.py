@@ -361,7 +361,7 @@ def test_a_webhook_is_asked_about_the_scale_of_an_object(api: Api, apps: str, we
     assert api.merge(f"{apps}/replicasets/d/scale", {"spec": {"replicas": 1}})["spec"] == {"replicas": 1}
 
 
-def test_each_object_of_a_collection_can_be_kept_by_a_webhook(api: Api, core: str, webhooks: Webhooks) -> None:
+def test_a_webhook_can_deny_single_objects_of_a_delete_collection(api: Api, core: str, webhooks: Webhooks) -> None:
     def keep(request: Request) -> Response:
         assert request.name == ""
         return deny("it is needed") if request.old_object["metadata"]["name"] == "b" else allow()

@@ -74,7 +74,7 @@ def test_only_the_fields_of_former_writers_are_inherited(obj: Json, unnamed: boo
     assert managers(fields.inherit(obj, MANIFEST, "us", unnamed=unnamed)) == expected
 
 
-def test_releasing_the_replicas_leaves_no_claim_to_the_whole_spec() -> None:
+def test_releasing_the_replicas_leaves_no_ownership_of_the_whole_spec() -> None:
     assert fields.release_replicas([entry("us", "replicas")], "us") == [entry("us") | {"fieldsV1": {}}]
     assert managers(fields.release_replicas([entry("us", "a", "replicas")], "us")) == {"us": "a"}
     assert fields.release_replicas([entry("us", "a"), entry("hpa", "replicas")], "us") is None
@@ -83,13 +83,15 @@ def test_releasing_the_replicas_leaves_no_claim_to_the_whole_spec() -> None:
 @pytest.mark.parametrize(
     ("refused", "expected"), [("spec.b", {"us": "a b", "other": ""}), ("spec.a", None), ("spec.c[0]", None)]
 )
-def test_only_a_refused_field_that_we_do_not_name_is_claimed(refused: str, expected: Json | None) -> None:
+def test_a_refused_field_is_claimed_only_if_the_manifest_does_not_set_it(refused: str, expected: Json | None) -> None:
     obj = stored(entry("us", "a"), entry("other", "b"))
     assert managers(fields.claim_obstacles(obj, MANIFEST, "us", [refused])) == expected
 
 
 @pytest.mark.parametrize(("applied", "expected"), [("2026-01-02T00:00:00Z", True), ("2026-01-01T00:00:00Z", False)])
-def test_an_apply_from_before_a_restore_has_not_created_the_object(applied: str, expected: bool) -> None:
+def test_an_apply_older_than_the_creation_timestamp_does_not_count_as_the_creation(
+    applied: str, expected: bool
+) -> None:
     obj = stored(entry("us", "a", time=applied))
     obj["metadata"]["creationTimestamp"] = "2026-01-02T00:00:00Z"
     assert fields.was_created_by(obj, "us") is expected

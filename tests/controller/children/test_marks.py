@@ -45,7 +45,7 @@ def stored(annotations: dict[str, str], *, owner: str = "", controller: bool = T
         pytest.param(stored({OWNER: "a/b/c"}), FOREIGN, FREE, id="malformed owner"),
     ],
 )
-def test_the_relation_follows_from_marks_and_references(
+def test_a_child_is_classified_by_its_labels_annotations_and_owner_references(
     child: Object, by_default: Relation, with_adopt: Relation
 ) -> None:
     assert [marks.relation(child, Owner(APP, "shop", adopt)) for adopt in (False, True)] == [by_default, with_adopt]
@@ -61,7 +61,7 @@ def test_the_relation_follows_from_marks_and_references(
         ("app", "there/one", None),
     ],
 )
-def test_an_owner_moves_only_with_a_child_of_its_own_namespace(
+def test_the_owner_key_follows_a_restored_child_only_if_both_shared_a_namespace(
     owner: str, written_for: str, expected: ObjectKey | None
 ) -> None:
     assert marks.owner_key(stored({OWNER: owner, WRITTEN_FOR: f"ConfigMap {written_for}"})) == expected
@@ -79,7 +79,7 @@ def test_a_conflict_names_the_other_owner(child: Object, explanation: str) -> No
     assert explanation in marks.explain_foreign_child(child, Owner(APP, "shop"))
 
 
-def test_only_marks_are_removed_from_metadata() -> None:
+def test_without_marks_removes_only_ownership_labels_and_annotations() -> None:
     keep = {"pysedna.io/keep": "true"}
     metadata = {"name": "a", "labels": {CONTROLLER: "x"}, "annotations": OURS | keep | {f"{marks.COMPLETED}x": ""}}
     assert marks.without_marks(metadata) == {"name": "a", "labels": {}, "annotations": keep}

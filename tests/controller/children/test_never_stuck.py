@@ -230,7 +230,7 @@ def finish(app: App, outcome: str) -> None:
     app.edit(JOB, {"status": status | ({"completionTime": now} if outcome == "Complete" else {})}, subresource="status")
 
 
-def test_a_stage_waits_for_a_job_that_runs_once_and_a_bad_one_can_be_taken_back(app: App) -> None:
+def test_a_stage_waits_for_a_job_that_runs_once_and_a_failed_release_can_be_rolled_back(app: App) -> None:
     def release(version: str, *more: Json) -> Any:
         stages = [job(version, ttlSecondsAfterFinished=60)], [child(MAP, data={"version": version}), *more]
         app.apply(*stages, replace=True)
@@ -294,7 +294,7 @@ def test_an_owner_with_finalize_can_be_deleted(app: App, propagation: Any) -> No
         eventually(lambda: app.get(MAP) is None)
 
 
-def test_a_spec_whose_children_were_never_named_is_not_ready(app: App) -> None:
+def test_a_new_spec_is_not_ready_until_its_children_have_been_applied(app: App) -> None:
     app.apply([child(MAP)])
     app.reconcile(lambda *_: None, MAP)
     assert condition(app.get())["status"] == "True"

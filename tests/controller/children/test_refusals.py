@@ -80,7 +80,7 @@ def test_the_error_changes_only_when_its_message_changes(second: str, kept: bool
     assert (seen[1].error is seen[0].error, seen[0].persistent, seen[1].persistent) == (kept, False, True)
 
 
-def test_after_a_timeout_the_other_writes_wait_and_then_come_first() -> None:
+def test_after_a_timeout_the_remaining_writes_are_postponed_and_then_sent_first() -> None:
     clock = FakeClock()
     retries, sent = Retries(clock), []
 

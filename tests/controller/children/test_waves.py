@@ -116,7 +116,7 @@ def test_each_write_of_a_wave_checks_the_lease(app: App) -> None:
 
 
 @pytest.mark.parametrize("error", [NotLeading("lost"), Cancelled("stopped")])
-def test_a_task_that_may_no_longer_act_ends_the_wave_when_the_others_have_returned(error: Exception) -> None:
+def test_a_lost_lease_or_a_cancellation_is_raised_after_the_other_writes_of_the_wave_return(error: Exception) -> None:
     barrier, failed, ended = threading.Barrier(3, timeout=TIMEOUT), threading.Event(), []
 
     def fail() -> None:
@@ -211,7 +211,7 @@ def test_assert_converges_finds_a_reconcile_that_relies_on_the_order_within_a_wa
 @pytest.mark.parametrize(
     ("round_trip", "busy", "threads"), [(0.001, True, 0), (0.001, False, 1), (0.01, True, 1)], ids=str
 )
-def test_the_pool_is_left_alone_while_several_reconciles_keep_a_near_server_busy(
+def test_concurrent_reconciles_use_no_pool_threads_if_the_server_has_low_latency(
     living_threads: Callable[[], list[str]], round_trip: float, busy: bool, threads: int
 ) -> None:
     clock = FakeClock()

@@ -47,7 +47,7 @@ def test_a_new_event_names_its_object_and_counts_one() -> None:
     assert write.body["source"] == {"component": "kubelet"}
 
 
-def test_the_same_event_raises_the_count_of_the_one_written() -> None:
+def test_a_repeated_event_increments_the_count_of_the_existing_one() -> None:
     record = Recorded()
     first = record(occurrence())
     second = record(occurrence(), now=7)
@@ -96,7 +96,7 @@ def test_ten_different_messages_are_combined_into_one() -> None:
     assert later.patch == {"count": 3, "lastTimestamp": "t0", "message": COMBINED + "try 11"}
 
 
-def test_a_message_repeated_is_not_a_different_one() -> None:
+def test_repeated_messages_do_not_count_toward_aggregation() -> None:
     record = Recorded()
     for n in range(20):
         write = record(occurrence(f"try {n % 9}"))
@@ -131,7 +131,7 @@ def test_normal_events_do_not_use_up_the_budget_of_warnings() -> None:
         assert sum(record(replace(occurrence(), type=type)) is not None for _ in range(30)) == 25
 
 
-def test_another_source_or_object_is_not_held_back() -> None:
+def test_events_are_rate_limited_per_source_and_object() -> None:
     record = Recorded()
     for _ in range(30):
         record(occurrence())
@@ -157,7 +157,7 @@ def test_an_event_about_a_cluster_scoped_object_lives_in_default() -> None:
     ("name", "stem"),
     [("web-0", "web-0"), ("a" * 253, "a" * 250), ("system:node", None), ("a" * 249 + "-b", "a" * 249)],
 )
-def test_the_name_of_an_event_is_one_that_an_event_may_have(name: str, stem: str | None) -> None:
+def test_event_names_are_valid_for_long_and_unusual_object_names(name: str, stem: str | None) -> None:
     full = event_name(name, "1f")
     assert len(full) <= 253
     assert full.endswith(".1f")
@@ -172,6 +172,6 @@ def test_a_long_message_is_truncated_to_the_servers_limit() -> None:
 
 
 @pytest.mark.parametrize("obj", [{"kind": "Pod", "metadata": {}}, {"metadata": {"name": "x"}}])
-def test_an_object_that_cannot_be_named_is_refused(obj: dict) -> None:
+def test_an_object_without_a_kind_or_name_is_refused(obj: dict) -> None:
     with pytest.raises(ValueError, match=r"kind and a metadata\.name"):
         involved_object(obj)

@@ -144,7 +144,7 @@ def test_the_lease_is_renewed_while_a_worker_finishes(
     assert others.led.wait(WAIT)
 
 
-def test_a_manager_that_has_not_been_elected_is_not_elected_while_it_stops(
+def test_a_standby_that_is_stopped_does_not_become_leader(
     make: Callable[..., tuple[Manager, Signs]], run: RunManager
 ) -> None:
     first, signs = make("first")

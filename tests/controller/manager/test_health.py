@@ -29,7 +29,7 @@ def groups(**readyz: Check) -> dict[str, dict[str, Check]]:
     return {"healthz": {"ping": ok}, "readyz": dict(readyz)}
 
 
-def test_all_well_is_200_ok() -> None:
+def test_healthz_returns_200_when_all_checks_pass() -> None:
     reply = answer("/healthz", groups())
     assert reply is not None
     assert (reply.status, reply.body) == (200, b"ok")
@@ -88,7 +88,7 @@ def test_unknown_paths_are_not_answered(target: str) -> None:
     ("text", "pair"),
     [("127.0.0.1:0", ("127.0.0.1", 0)), ("[::1]:8080", ("::1", 8080)), (":9", ("", 9))],
 )
-def test_addresses_are_read(text: str, pair: tuple[str, int]) -> None:
+def test_an_address_is_parsed_into_host_and_port(text: str, pair: tuple[str, int]) -> None:
     assert parse_address(text) == pair
 
 

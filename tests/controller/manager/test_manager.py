@@ -295,7 +295,7 @@ def test_nothing_is_left_running(
     assert living_threads() == []
 
 
-def test_a_manager_runs_once(make: Callable[..., Manager], run: RunManager) -> None:
+def test_a_stopped_manager_cannot_be_run_or_extended(make: Callable[..., Manager], run: RunManager) -> None:
     manager = make()
     running = run(manager)
     running.stop()

@@ -33,7 +33,7 @@ def test_the_last_events_are_kept_even_if_they_are_not_written() -> None:
     assert events[0][0] <= events[-1][0] <= time.time()
 
 
-def test_without_election_a_manager_is_its_own_leader() -> None:
+def test_without_election_a_manager_reports_itself_as_the_leader() -> None:
     manager = Manager(FakeClient(), name="m", http=None)
     assert manager.leader() == (manager.identity, None) == ("m", None)
 

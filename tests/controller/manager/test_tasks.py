@@ -267,7 +267,7 @@ def test_a_stop_ends_the_writes_of_a_task_and_logs_its_failure(
     assert "cannot flush" in caplog.text
 
 
-def test_a_context_that_sends_requests_for_long_keeps_only_the_values_of_secrets() -> None:
+def test_a_long_running_context_retains_secret_values_but_not_whole_objects() -> None:
     kind, padding = ("v1", "Secret"), "x" * 1000
     context = TaskContext(FakeClient())
     for number in range(40):

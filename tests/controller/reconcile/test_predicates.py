@@ -99,7 +99,7 @@ def test_a_field_selector_tests_the_current_state_of_the_object() -> None:
     ]
 
 
-def test_children_of_a_kind_pass_and_so_do_those_that_have_left_it() -> None:
+def test_owned_by_passes_current_and_former_children_of_the_kind() -> None:
     owner = {"apiVersion": "apps/v1beta1", "kind": "Deployment", "name": "web", "uid": "u", "controller": True}
     child, free = make_object(metadata={"ownerReferences": [owner]}), make_object()
     predicate = owned_by(("apps/v1", "Deployment"))

@@ -282,7 +282,7 @@ def test_check_raises_when_the_manager_stops_but_requests_may_finish(
     assert metric(manager, "controller_runtime_reconcile_errors_total") == 0
 
 
-def test_a_run_that_was_given_up_cannot_write_any_more(
+def test_a_reconcile_that_outlives_the_manager_cannot_write(
     run: RunManager, cluster: Cluster, namespace: str, is_async: bool
 ) -> None:
     begun, go_on, outcome = threading.Event(), threading.Event(), list[Any]()

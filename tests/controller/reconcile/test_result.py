@@ -53,12 +53,14 @@ MATRIX = [
 
 
 @pytest.mark.parametrize(("rule", "outcome", "decision"), MATRIX, ids=[row[0] for row in MATRIX])
-def test_requeue_matrix(rule: str, outcome: Result | Exception | None, decision: Decision) -> None:
+def test_each_reconcile_outcome_gives_its_requeue_decision(
+    rule: str, outcome: Result | Exception | None, decision: Decision
+) -> None:
     assert decide(outcome) == decision
 
 
 @pytest.mark.parametrize("seconds", [-1.0, float("nan"), float("inf")])
-def test_a_time_that_is_none_is_refused_where_it_is_written(seconds: float) -> None:
+def test_a_negative_or_non_finite_requeue_after_is_refused(seconds: float) -> None:
     with pytest.raises(ValueError, match="requeue_after"):
         Result(requeue_after=seconds)
 

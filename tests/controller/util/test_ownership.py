@@ -64,7 +64,7 @@ def test_a_cluster_scoped_owner_has_no_namespace() -> None:
     assert list(owners(("v1", "Node"), cluster_scoped=True)(child)) == [ObjectKey("", "n1")]
 
 
-def test_an_exception_of_mutate_arrives_alone() -> None:
+def test_an_exception_from_mutate_is_not_chained_to_the_not_found_error() -> None:
     secrets = FakeClient().resource("v1", "Secret")
 
     def mutate(secret: dict[str, Any]) -> None:

@@ -68,7 +68,9 @@ def pod(
         ),
     ],
 )
-def test_the_number_of_pods(pods: list[Json], spec: Json, create: int, delete: list[str]) -> None:
+def test_the_plan_creates_and_deletes_pods_to_match_parallelism_and_completions(
+    pods: list[Json], spec: Json, create: int, delete: list[str]
+) -> None:
     found = made(pods, **spec)
     assert (len(found.create), [pod["metadata"]["name"] for pod in found.delete]) == (create, delete)
 

@@ -55,7 +55,7 @@ def test_a_pod_that_names_its_node_runs_there(kit: Kit) -> None:
     assert kit.wait("Pod", "p", phase("Running"))["spec"]["nodeName"] == "n2"
 
 
-def test_a_node_selector_is_kept_to(kit: Kit) -> None:
+def test_a_pod_is_scheduled_to_the_node_that_matches_its_node_selector(kit: Kit) -> None:
     for number in range(3):
         kit.pod(f"p{number}", nodeSelector={"kubernetes.io/hostname": "n2"})
         assert kit.wait("Pod", f"p{number}", phase("Running"))["spec"]["nodeName"] == "n2"
@@ -135,7 +135,7 @@ def test_a_deleted_pod_is_stopped_and_then_gone(kit: Kit) -> None:
     kit.gone("Pod", "p")
 
 
-def test_a_new_pod_under_the_name_of_a_stopping_one_is_another(kit: Kit) -> None:
+def test_a_pod_recreated_under_the_same_name_runs_with_a_new_uid(kit: Kit) -> None:
     first = kit.pod("p")
     kit.wait("Pod", "p", phase("Running"))
     kit.delete("Pod", "p")

@@ -47,7 +47,9 @@ DELETING = {"deletionTimestamp": "2027-01-15T08:00:00Z"}
     ],
     ids=["none", "one missing", "enough", "surplus", "scaled to 0", "one is going", "one failed", "one ended"],
 )
-def test_as_many_pods_as_wanted(wanted: int, pods: list[Json], create: int, delete: int) -> None:
+def test_the_plan_creates_and_deletes_pods_to_match_the_replicas(
+    wanted: int, pods: list[Json], create: int, delete: int
+) -> None:
     found = plan(replica_set(wanted), pods, NOW)
     assert (found.create, len(found.delete)) == (create, delete)
 
@@ -58,7 +60,7 @@ def test_a_terminating_replica_set_creates_and_deletes_nothing() -> None:
     assert plan(replica_set(2, metadata=DELETING), [], NOW).create == 0
 
 
-def test_the_status_counts() -> None:
+def test_the_status_counts_labeled_ready_and_available_replicas() -> None:
     pods = [pod("a"), pod("b", ready=None), pod("c", metadata={"labels": {}}), pod("d", metadata=DELETING)]
     status = plan(replica_set(3), pods, NOW).status
     assert status == {

@@ -107,7 +107,9 @@ STEPS: list[tuple[str, Json, list[Json], dict[str, int]]] = [
 
 
 @pytest.mark.parametrize(("rule", "subject", "sets", "expected"), STEPS, ids=[step[0] for step in STEPS])
-def test_a_rolling_update_step(rule: str, subject: Json, sets: list[Json], expected: dict[str, int]) -> None:
+def test_a_rolling_update_step_scales_the_expected_replica_sets(
+    rule: str, subject: Json, sets: list[Json], expected: dict[str, int]
+) -> None:
     found = plan(subject, sets, [])
     assert scaled(found) == expected
     assert found.create is None

@@ -8,7 +8,7 @@ from pysedna.testing import FakeClient, FakeRecorder
 from tests.support.waiting import TIMEOUT
 
 
-def test_a_binding_that_fails_costs_its_node_no_turn() -> None:
+def test_a_failed_binding_does_not_skip_its_node_in_the_round_robin() -> None:
     pod = {"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [{"name": "main", "image": "any"}]}}
     client = FakeClient(*(pod | {"metadata": {"name": name, "namespace": "default"}} for name in "ab"))
     with SharedInformerFactory(client) as factory:

@@ -94,7 +94,7 @@ def test_scaling_changes_the_number_and_nothing_else(kit: Kit, replicas: int) ->
     assert len(after & before) == min(replicas, 3)
 
 
-def test_a_new_template_rolls_without_falling_below_or_above(kit: Kit, client: Client) -> None:
+def test_a_rolling_update_respects_max_surge_and_max_unavailable(kit: Kit, client: Client) -> None:
     deployment(kit, 4, strategy={"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}})
     wait_rolled_out(kit)
     replica_sets = client.resource(APPS, "ReplicaSet")
@@ -255,7 +255,7 @@ def test_deleting_a_deployment_deletes_all_its_dependents(kit: Kit, propagation:
     eventually(lambda: not kit.list("Pod") and not kit.list("ReplicaSet", api_version=APPS))
 
 
-def test_a_replica_set_alone_keeps_its_number(kit: Kit) -> None:
+def test_a_standalone_replica_set_replaces_deleted_pods(kit: Kit) -> None:
     spec = {"replicas": 2, "selector": {"matchLabels": LABELS}, "template": template()}
     kit.create("ReplicaSet", "rs", api_version=APPS, spec=spec)
     found = kit.wait(

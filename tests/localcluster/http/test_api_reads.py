@@ -71,7 +71,7 @@ def test_a_version_from_the_future_is_504_with_its_cause(api: LocalApi) -> None:
         ("fieldSelector=metadata.name%3Da", ["a"]),
     ],
 )
-def test_selectors(api: LocalApi, query: str, expected: list[str]) -> None:
+def test_label_and_field_selectors_filter_a_list(api: LocalApi, query: str, expected: list[str]) -> None:
     for name, app, node in [("a", "x", ""), ("b", "y", "n1")]:
         body = pod(name, **({"nodeName": node} if node else {}))
         body["metadata"]["labels"] = {"app": app}
@@ -96,7 +96,7 @@ def test_selectors(api: LocalApi, query: str, expected: list[str]) -> None:
         (f"{PODS}/x/attach", 501, "pods/attach: not supported by the embedded cluster, use a real API server"),
     ],
 )
-def test_a_read_is_refused(api: LocalApi, path: str, status: int, message: str) -> None:
+def test_an_invalid_read_is_refused_with_a_status(api: LocalApi, path: str, status: int, message: str) -> None:
     answer = api.get(path)
     assert (answer.status, answer.json["kind"], answer.json["code"]) == (status, "Status", status)
     assert answer.json["message"].startswith(message)
@@ -112,7 +112,7 @@ def test_a_read_is_refused(api: LocalApi, path: str, status: int, message: str) 
         ("DELETE", "/api/v1/namespaces"),
     ],
 )
-def test_a_verb_that_a_path_has_not_is_405(api: LocalApi, method: str, path: str) -> None:
+def test_an_unsupported_method_is_405(api: LocalApi, method: str, path: str) -> None:
     assert api(method, path, {"metadata": {"name": "x"}}).json["reason"] == "MethodNotAllowed"
 
 
@@ -126,7 +126,7 @@ def test_other_media_types_are_refused(api: LocalApi) -> None:
 # Forms
 
 
-def test_metadata_alone(api: LocalApi) -> None:
+def test_get_and_list_can_return_partial_object_metadata(api: LocalApi) -> None:
     fill(api, "a", app="x")
     one = api.get(f"{MAPS}/a", accept=METADATA).json
     assert (one["kind"], one["apiVersion"], one["metadata"]["labels"]) == (
@@ -138,7 +138,7 @@ def test_metadata_alone(api: LocalApi) -> None:
     assert (many["kind"], many["items"]) == ("PartialObjectMetadataList", [one])
 
 
-def test_a_table_of_pods(api: LocalApi) -> None:
+def test_a_table_of_pods_shows_readiness_status_restarts_and_node(api: LocalApi) -> None:
     api("POST", PODS, pod("a", nodeName="n1"))
     terminated = {"lastState": {"terminated": {"finishedAt": "2020-01-01T00:00:00Z"}}}
     waiting = {"state": {"waiting": {"reason": "CrashLoopBackOff"}}}
@@ -186,7 +186,7 @@ def test_discovery_lists_the_served_resources(api: LocalApi) -> None:
     assert api.get("/apis/apps").json["preferredVersion"] == {"groupVersion": "apps/v1", "version": "v1"}
 
 
-def test_version_health_and_openapi(api: LocalApi) -> None:
+def test_version_health_and_openapi_endpoints_are_served(api: LocalApi) -> None:
     assert api.get("/version").json["major"] == "1"
     assert [api.get(path).text for path in ("/healthz", "/livez", "/readyz")] == ["ok"] * 3
     paths = api.get("/openapi/v3").json["paths"]

@@ -54,7 +54,7 @@ def test_generated_names_have_five_characters(api: Api) -> None:
         (PODS + "?fieldValidation=Some", {"metadata": {"name": "x"}}, 422, "CreateOptions.meta.k8s.io"),
     ],
 )
-def test_a_create_is_refused(api: Api, path: str, body: object, status: int, message: str) -> None:
+def test_an_invalid_create_is_refused(api: Api, path: str, body: object, status: int, message: str) -> None:
     answer = api("POST", path, body)
     assert (answer.status, answer.json["code"]) == (status, status)
     assert answer.json["message"].startswith(message)
@@ -154,7 +154,7 @@ def test_replacing_a_missing_object_is_not_found(api: Api) -> None:
     assert (answer.status, answer.json["details"]) == (404, {"name": "c", "kind": "configmaps"})
 
 
-def test_three_kinds_of_patches(api: Api, deployment: Json) -> None:
+def test_json_merge_and_strategic_patches_are_applied(api: Api, deployment: Json) -> None:
     api("POST", DEPLOYMENTS, deployment)
     path = f"{DEPLOYMENTS}/d"
     operations = [{"op": "test", "path": "/spec/replicas", "value": 2}, {"op": "remove", "path": "/spec/replicas"}]
@@ -183,7 +183,7 @@ def test_three_kinds_of_patches(api: Api, deployment: Json) -> None:
         ("text/plain", {}, 415, "UnsupportedMediaType"),
     ],
 )
-def test_a_patch_is_refused(api: Api, content: str, patch: object, status: int, reason: str) -> None:
+def test_an_invalid_patch_is_refused(api: Api, content: str, patch: object, status: int, reason: str) -> None:
     api("POST", MAPS, {"metadata": {"name": "c"}})
     answer = api("PATCH", f"{MAPS}/c", patch, content=content)
     assert (answer.status, answer.json["reason"]) == (status, reason)
@@ -257,7 +257,7 @@ def test_deletes_answer_with_a_status_or_with_the_object(api: Api) -> None:
     ]
 
 
-def test_delete_preconditions(api: Api) -> None:
+def test_a_delete_with_a_failed_precondition_is_a_conflict(api: Api) -> None:
     api("POST", MAPS, {"metadata": {"name": "c"}})
     answer = api("DELETE", f"{MAPS}/c", {"preconditions": {"uid": "x"}})
     assert answer.status == 409

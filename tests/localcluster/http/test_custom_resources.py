@@ -79,7 +79,7 @@ def test_strict_validation_refuses_unknown_fields_and_ignore_is_silent(served: A
         ({"metadata": {"name": "W"}}, 422, 'Widget.ex.io "W" is invalid: metadata.name: Invalid value: "W"'),
     ],
 )
-def test_an_object_is_refused(served: Api, change: Json, status: int, message: str) -> None:
+def test_an_invalid_custom_resource_is_refused(served: Api, change: Json, status: int, message: str) -> None:
     answer = served("POST", WIDGETS, widget("w") | change)
     assert (answer.status, answer.json["message"][: len(message)]) == (status, message)
 
@@ -106,7 +106,7 @@ def test_tables_have_the_definitions_columns(served: Api) -> None:
     assert served.get(WIDGETS, accept=TABLE).json["rows"][0]["cells"][2] == "True"
 
 
-def test_scale_and_selectable_fields(served: Api) -> None:
+def test_custom_resources_support_scale_and_selectable_fields(served: Api) -> None:
     served("POST", WIDGETS, widget("w", size=4))
     served("POST", WIDGETS, widget("v", mode="b"))
     assert served.get(f"{WIDGETS}/w/scale").json["spec"] == {"replicas": 4}
@@ -193,6 +193,6 @@ def test_a_definition_is_refused(api: Api, widgets: Json, change: Callable[[Json
     assert (answer.status, answer.json["details"]["causes"][0]["field"]) == (422, field)
 
 
-def test_group_scope_and_names_stay(served: Api) -> None:
+def test_the_scope_and_kind_of_a_crd_are_immutable(served: Api) -> None:
     answer = served.patch(f"{DEFINITIONS}/widgets.ex.io", {"spec": {"scope": "Cluster", "names": {"kind": "Gadget"}}})
     assert [cause["field"] for cause in answer.json["details"]["causes"]] == ["spec.scope", "spec.names.kind"]

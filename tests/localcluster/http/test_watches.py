@@ -39,7 +39,7 @@ def test_events_come_in_order_and_a_watch_resumes_anywhere(api: LocalApi) -> Non
     assert int(event["object"]["metadata"]["resourceVersion"]) > int(version)
 
 
-def test_selectors_turn_changes_into_arrivals_and_departures(api: LocalApi) -> None:
+def test_entering_a_selector_is_added_and_leaving_it_is_deleted(api: LocalApi) -> None:
     stream = api.watch(MAPS, labelSelector="on=yes", resourceVersion=1)
     add(api, "a", on="no")
     for value in ("yes", "no"):
@@ -119,7 +119,7 @@ def test_dropped_watches_are_cut(api: LocalApi) -> None:
             list(stream)
 
 
-def test_a_reader_that_leaves_is_forgotten_at_once(api: LocalApi) -> None:
+def test_a_watch_is_removed_when_its_client_disconnects(api: LocalApi) -> None:
     stream = api.watch(MAPS, resourceVersion=1)
     assert api.server.watchers == 1
     stream.close()

@@ -66,7 +66,7 @@ class Life:
         return {condition["type"]: condition["status"] for condition in self.status["conditions"]}
 
 
-def test_first_a_pod_is_pending_with_its_address_and_containers_being_created() -> None:
+def test_a_new_pod_is_pending_with_an_ip_and_container_creating() -> None:
     life = Life(pod()).at(0)
     assert (life.phase, life.wake) == ("Pending", 1.0)
     assert life.container()["state"] == {"waiting": {"reason": "ContainerCreating"}}
@@ -76,7 +76,7 @@ def test_first_a_pod_is_pending_with_its_address_and_containers_being_created() 
     assert life.conditions["PodScheduled"] == life.conditions["Initialized"] == "True"
 
 
-def test_then_it_runs_and_is_ready_for_ever() -> None:
+def test_a_started_pod_is_running_and_ready() -> None:
     life = Life(pod()).at(0).at(1)
     assert (life.phase, life.wake) == ("Running", None)
     assert life.container()["state"] == {"running": {"startedAt": "2027-01-15T08:00:01Z"}}
@@ -84,7 +84,7 @@ def test_then_it_runs_and_is_ready_for_ever() -> None:
     assert life.conditions["Ready"] == life.conditions["ContainersReady"] == "True"
 
 
-def test_looking_again_changes_nothing() -> None:
+def test_the_status_does_not_change_between_steps() -> None:
     life = Life(pod()).at(0)
     first = life.status
     assert life.at(0.4).status == first
@@ -162,7 +162,7 @@ def test_a_container_that_exits_immediately_is_checked_again_soon() -> None:
     assert life.wake == pytest.approx(0.05)
 
 
-def test_a_container_that_ran_long_is_forgiven_its_crashes() -> None:
+def test_a_container_that_ran_long_restarts_without_backoff() -> None:
     options = NodeOptions(start_seconds=0, run_seconds=700, exit_code=1, backoff_base=10, backoff_max=300)
     life = Life(pod(), options).at(0)
     for restarts in range(1, 5):
@@ -171,14 +171,14 @@ def test_a_container_that_ran_long_is_forgiven_its_crashes() -> None:
         assert "running" in life.container()["state"]
 
 
-def test_the_present_start_time_counts_when_the_node_was_restarted() -> None:
+def test_a_restarted_node_takes_the_start_time_from_the_pod_status() -> None:
     options = NodeOptions(start_seconds=0, run_seconds=5, exit_code=0)
     life = Life(pod(restartPolicy="Never"), options).at(0)
     life.timestamps = {}
     assert life.at(2).wake == 5
 
 
-def test_exact_times_count_within_a_second() -> None:
+def test_steps_are_timed_with_subsecond_precision() -> None:
     options = NodeOptions(start_seconds=0.05, run_seconds=0.2)
     life = Life(pod(restartPolicy="Never"), options).at(0.9)
     assert life.wake == pytest.approx(0.95)
@@ -212,7 +212,7 @@ def test_an_init_container_that_fails_ends_a_pod_that_is_never_restarted() -> No
 
 
 @pytest.mark.parametrize("policy", ["Always", "OnFailure"])
-def test_an_init_container_that_fails_is_tried_again_else(policy: str) -> None:
+def test_a_failed_init_container_is_restarted_if_the_policy_allows_it(policy: str) -> None:
     options = NodeOptions(start_seconds=0, init_seconds=1, init_exit_code=1)
     life = Life(pod(initContainers=[{"name": "a"}], restartPolicy=policy), options).at(0).at(1)
     assert life.phase == "Pending"

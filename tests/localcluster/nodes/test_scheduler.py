@@ -35,7 +35,7 @@ def test_a_pod_deleted_with_its_namespace_is_not_a_failure() -> None:
     bind(ForbiddenError("unable to create new content", details={"causes": [cause]}))
 
 
-def test_any_other_refusal_is_one() -> None:
+def test_a_forbidden_binding_raises() -> None:
     with pytest.raises(ForbiddenError):
         bind(ForbiddenError("no"))
 

@@ -91,7 +91,7 @@ def test_a_cluster_that_would_not_be_safe_or_would_not_run_pods_is_refused(optio
         )
 
 
-def test_root_has_to_allow_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_running_pods_as_root_is_refused_by_default(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "getuid", lambda: 0)
     with pytest.raises(ValueError, match="pods would run as root"):
         LocalCluster(processes=True)

@@ -84,7 +84,7 @@ def test_only_known_variables_in_parentheses_are_expanded(text: str, expected: s
         ("spec.serviceAccountName", ""),
     ],
 )
-def test_a_field_is_a_text(path: str, expected: str) -> None:
+def test_a_field_ref_resolves_to_a_string(path: str, expected: str) -> None:
     assert field_of(POD, path) == expected
 
 

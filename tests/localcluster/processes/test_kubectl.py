@@ -38,7 +38,7 @@ def test_the_log_of_the_previous_run_is_kept(own_pods: Pods, kubectl: Kubectl) -
     assert kubectl("logs", "p", "--previous") == "first\n"
 
 
-def test_the_container_of_a_log_must_be_clear(own_pods: Pods, kubectl: Kubectl) -> None:
+def test_logs_of_a_pod_with_several_containers_need_a_valid_container_name(own_pods: Pods, kubectl: Kubectl) -> None:
     containers = [{"name": name, "image": "none", "command": ["echo", name]} for name in ("a", "b")]
     own_pods.create("p", "", containers=containers)
     own_pods.phase("p", "Succeeded")

@@ -42,7 +42,7 @@ def test_short_names_are_those_of_the_own_namespace() -> None:
     assert "b" not in names
 
 
-def test_a_pod_knows_itself_its_aliases_and_the_services() -> None:
+def test_the_hosts_file_lists_the_pod_its_host_aliases_and_the_services() -> None:
     aliases = [{"ip": "10.0.0.1", "hostnames": ["db", "db.example.com"]}]
     found = {**pod("127.244.0.2").to_dict(), "spec": {"hostname": "me", "hostAliases": aliases}}
     lines = hosts_file(found, [service("a", clusterIP="127.96.0.1")]).splitlines()

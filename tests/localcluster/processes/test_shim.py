@@ -84,7 +84,7 @@ def test_the_shim_kills_all_processes_when_the_node_dies(tmp_path: Path) -> None
     assert not Path(f"/proc/{pid.read_text().strip()}").exists()
 
 
-def test_a_command_beside_a_container_ends_with_its_shim_even_before_it_runs(tmp_path: Path) -> None:
+def test_an_exec_command_is_killed_with_its_shim_even_before_it_runs(tmp_path: Path) -> None:
     launch = {"env": {}, "cwd": "/", "address": address_of(tmp_path), "ports": str(tmp_path), "mounts": None}
     (tmp_path / "launch").write_text(json.dumps({**launch, "shim": os.getpid()}))
     with subprocess.Popen([*SHIM, "exec", str(tmp_path / "launch"), "-", "sleep", "1000"]) as shim:
@@ -132,7 +132,7 @@ def test_nothing_is_left_of_a_container_that_cannot_start(tmp_path: Path, monkey
 
 
 @pytest.mark.parametrize("size", [10 << 20, (10 << 20) + 1])
-def test_the_last_line_is_in_the_log_also_when_that_is_full(tmp_path: Path, size: int) -> None:
+def test_the_last_line_is_logged_when_the_log_is_at_its_size_limit(tmp_path: Path, size: int) -> None:
     (tmp_path / "log").write_bytes(b"\n".rjust(size))
     _, log = run(tmp_path, "echo", "last")
     assert log.endswith("last\n")
@@ -164,7 +164,7 @@ asyncio.run(main())
     assert log in (f"{address} ::1\n", f"{address}\n")  # without and with IPv6 disabled
 
 
-def test_invalid_addresses_fail_as_usual(tmp_path: Path) -> None:
+def test_bind_and_connect_with_a_null_address_fail_with_efault(tmp_path: Path) -> None:
     script = """
 import ctypes, errno, socket
 libc = ctypes.CDLL(None, use_errno=True)

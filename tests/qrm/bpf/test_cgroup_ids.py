@@ -59,7 +59,7 @@ def test_without_file_handles_the_id_is_the_inode(root: Path, monkeypatch: pytes
     assert CgroupIds(str(root)).find([FIRST]) == {FIRST: inode}
 
 
-def test_known_containers_are_found_without_looking(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_known_containers_are_found_without_walking_the_cgroups(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     make(root, f"kubepods/pod{UID}/{FIRST}")
     ids = CgroupIds(str(root))
     before = dict(ids.find([FIRST]))
@@ -83,7 +83,7 @@ def test_a_container_in_a_cgroup_named_after_its_pod_belongs_to_it(root: Path) -
 
 
 @pytest.mark.parametrize("uid", ["", "s", "a"])
-def test_a_part_of_a_name_is_not_a_pod(root: Path, uid: str) -> None:
+def test_a_partial_uid_matches_no_pod(root: Path, uid: str) -> None:
     make(root, f"kubepods/pod{UID}/{FIRST}", f"kubepods.slice/kubepods-pod{UID.replace('-', '_')}.slice/{SECOND}")
     assert CgroupIds(str(root)).of_pod(uid).of_pod == frozenset()
 

@@ -43,5 +43,5 @@ def test_an_agent_that_evicts_names_its_victim() -> None:
     assert "the agent evicts nothing: no pod can be" in explain_evictions([WEB], evict_below=MIB)
 
 
-def test_a_node_with_only_critical_pods() -> None:
+def test_a_node_with_only_critical_pods_has_nothing_to_evict() -> None:
     assert explain_evictions([DNS]) == "The kubelet can evict none of these pods."

@@ -43,7 +43,7 @@ CHOICES: dict[str, tuple[list[PodInfo], str | Hold]] = {
 
 
 @pytest.mark.parametrize("case", CHOICES)
-def test_the_choice_of_the_victim(case: str) -> None:
+def test_the_policy_chooses_the_expected_victim_or_holds(case: str) -> None:
     pods, expected = CHOICES[case]
     choice = EvictionPolicy().choose(pods, 0)
     assert (choice if isinstance(choice, Hold) else choice.pod.name) == expected

@@ -37,7 +37,7 @@ def test_pods_are_ranked_as_the_kubelet_ranks_them(case: str) -> None:
     assert kubelet_order(reversed(ORDERS[case])) == list(ORDERS[case])
 
 
-def test_the_excess_counts_and_not_the_size() -> None:
+def test_pods_are_ranked_by_usage_above_their_request_and_not_by_size() -> None:
     small, large = info("small", 0, 50, 10), info("large", 0, 500, 490)
     full, idle = info("full", 0, 100, 100, class_value=-1), info("idle", 0, 200, 900, class_value=-1)
     assert kubelet_order([idle, full, large, small]) == [small, large, full, idle]
@@ -85,7 +85,7 @@ def asks(mib: int, **fields: str) -> dict[str, Any]:
         ({"containers": [{}], "overhead": {"memory": "3Mi"}}, 0),
     ],
 )
-def test_the_request_of_a_pod(spec: dict[str, Any], mib: int) -> None:
+def test_the_memory_request_of_a_pod_includes_init_containers_and_sidecars(spec: dict[str, Any], mib: int) -> None:
     assert memory_request({"metadata": {}, "spec": spec}) == mib * MIB
 
 

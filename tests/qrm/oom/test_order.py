@@ -42,7 +42,9 @@ def victim(*containers: Container, priorities: bool = True) -> str:
         ("Burstable", NODE, False, 3),
     ],
 )
-def test_the_value_that_the_kubelet_sets(qos_class: str, request_: int, node_critical: bool, expected: int) -> None:
+def test_the_kubelet_oom_score_adj_follows_from_qos_class_and_request(
+    qos_class: str, request_: int, node_critical: bool, expected: int
+) -> None:
     assert kubelet_score_adj(qos_class, request=request_, capacity=NODE, node_critical=node_critical) == expected
 
 
@@ -55,7 +57,7 @@ def test_the_value_that_the_kubelet_sets(qos_class: str, request_: int, node_cri
         (100 << 20, 500, 100 << 20, 25_600 + 500 * 25),
     ],
 )
-def test_the_points_that_the_kernel_gives(used: int, score_adj: int, total: int, expected: int) -> None:
+def test_oom_points_follow_the_formula_of_the_kernel(used: int, score_adj: int, total: int, expected: int) -> None:
     assert points(used, score_adj, total) == expected
 
 
@@ -88,7 +90,7 @@ def test_pods_with_equal_priorities_keep_the_kernels_order() -> None:
     assert adjustments([first, second, *others]) == {first: 1000, second: 800, others[0]: 0, others[1]: -997}
 
 
-def test_pods_with_300_are_killed_last_but_not_never() -> None:
+def test_pods_with_priority_300_are_killed_last() -> None:
     last, other = Container("last", LAST, 500, used=8 * GIB), Container("other", 299, 500, used=GIB)
     assert victim(last, other) == "other"
     assert adjustments([last, Container("last too", LAST, 900)]) == {}
@@ -172,7 +174,7 @@ def test_one_victim_has_all_its_processes_above_all_other_pods_for_any_tenant_va
 
 @settings(max_examples=40)
 @given(nodes(), st.sampled_from([GUARANTEED, 0]))
-def test_the_victims_and_the_containers_of_each_pod_keep_their_distances(node: list[Container], floor: int) -> None:
+def test_score_differences_are_kept_among_the_victims_and_within_each_pod(node: list[Container], floor: int) -> None:
     values, victims = adjustments(node, floor=floor), next_victims(node)
     for group in (victims, *([each for each in node if each.uid == one.uid] for one in node)):
         assert len({values[each] - each.native for each in group}) == 1
@@ -196,7 +198,7 @@ def test_the_processes_of_a_protected_pod_keep_their_distances_up_to_997(node: l
         pytest.param([900], 0, [1000, 0], id="without CAP_SYS_RESOURCE"),
     ],
 )
-def test_the_other_pods_make_room_for_the_values_that_a_victim_has_chosen(
+def test_protected_pods_are_adjusted_to_stay_below_the_scores_of_a_victim(
     protected: list[int], floor: int, expected: list[int]
 ) -> None:
     node = [Container("low", 0, 50, raised=frozenset([950])), *(Container("high", 50, each) for each in protected)]
@@ -213,6 +215,8 @@ def test_the_other_pods_make_room_for_the_values_that_a_victim_has_chosen(
         pytest.param([0, 1, 2, 3, 4], 1000, [997, 997, 998, 999, 1000], id="many values"),
     ],
 )
-def test_processes_keep_their_distance_from_the_lowest(natives: list[int], value: int, expected: list[int]) -> None:
+def test_processes_keep_their_score_offset_from_the_lowest_one(
+    natives: list[int], value: int, expected: list[int]
+) -> None:
     values = process_adjustments(natives, value)
     assert [values[native] for native in natives] == expected

@@ -468,7 +468,7 @@ def test_a_protected_process_cannot_claim_a_lower_native_value_than_it_was_grant
 
 
 @pytest.mark.parametrize(("kind", "expected"), [("node", [999, 1000, 1000, 0]), ("privileged", [100, 1000, 100, -900])])
-def test_a_decoy_does_not_keep_its_container_or_an_equal_one_from_being_next(
+def test_a_process_with_a_high_score_does_not_shield_its_container_or_an_equal_one(
     request: pytest.FixtureRequest, kind: str, expected: list[int]
 ) -> None:
     node = request.getfixturevalue(kind)
@@ -480,7 +480,7 @@ def test_a_decoy_does_not_keep_its_container_or_an_equal_one_from_being_next(
     assert node.values(*pods) == [100, 1000, 100, 100]
 
 
-def test_a_victim_that_has_raised_itself_is_written_to_once_so_that_it_cannot_go_back(privileged: Node) -> None:
+def test_the_score_of_a_victim_that_raised_it_is_written_once_so_that_it_cannot_be_lowered(privileged: Node) -> None:
     node = privileged
     pods = [node.pod("low", -50, 1000), node.pod("high", 150, 0)]
     adjuster = ScoreAdjuster(node.root)
@@ -490,7 +490,7 @@ def test_a_victim_that_has_raised_itself_is_written_to_once_so_that_it_cannot_go
     assert node.written == {}
 
 
-def test_a_protected_container_is_not_flattened_without_cap_sys_resource(node: Node) -> None:
+def test_processes_of_a_protected_container_keep_their_differences_without_cap_sys_resource(node: Node) -> None:
     low, high = node.pod("low", -50, 0), node.pod("high", 150, 700, 900)
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, high])

@@ -50,7 +50,7 @@ def test_a_pod_that_reaches_its_own_limit_is_killed_whatever_its_priority(limit:
     assert verdict.text == "the kernel killed shop/web (priority 150): it reached its own memory limit"
 
 
-def test_a_limit_that_pods_share_is_not_their_own() -> None:
+def test_a_kill_at_a_limit_shared_by_several_pods_can_be_out_of_order() -> None:
     first = Container("first", 50, 0, uid="u1", cgroup="/shared/first", processes={1: 0})
     second = Container("second", 0, 0, uid="u2", cgroup="/shared/second", processes={2: 0})
     assert judge(kill(1, limit="/shared"), [first, second]).spared == second

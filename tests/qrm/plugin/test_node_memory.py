@@ -101,13 +101,13 @@ def test_an_exclusive_container_is_offered_unused_nodes_of_one_socket_first() ->
     assert preferred(memory.allocate(request("b"), [0]), wanted) == [(2, 3)]
 
 
-def test_a_container_with_several_nodes_is_offered_the_same_again() -> None:
+def test_a_container_on_several_numa_nodes_is_offered_the_same_nodes_again() -> None:
     wanted = request("a", 12 * GIB, exclusive=True)
     memory = node().allocate(wanted, [2, 3])
     assert preferred(memory, wanted) == [(2, 3)]
 
 
-def test_the_hints_of_a_machine_with_many_nodes_stay_within_reason() -> None:
+def test_the_number_of_hints_is_bounded_on_a_machine_with_many_numa_nodes() -> None:
     memory = node(sockets=8, per_socket=4)
     assert 32 <= len(memory.hints(request("a", exclusive=True))) <= 2**13
 

@@ -346,7 +346,7 @@ def test_the_manager_may_name_the_resource_differently(plugin: Any) -> None:
     assert result["reclaimed_memory"].allocation_result == "0-3"
 
 
-def test_the_other_calls_answer(plugin: Any) -> None:
+def test_the_allocatable_resources_and_pre_start_calls_succeed(plugin: Any) -> None:
     answer = plugin.get_topology_aware_allocatable_resources(
         pb.GetTopologyAwareAllocatableResourcesRequest(), timeout=WAIT
     )

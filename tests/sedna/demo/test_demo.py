@@ -26,7 +26,7 @@ def demo(*words: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.slow
-def test_every_step_of_the_story_holds() -> None:
+def test_every_step_of_the_demo_passes() -> None:
     result = demo()
     assert result.returncode == 0, result.stdout + result.stderr
     table = result.stdout[result.stdout.index("step  ") :]

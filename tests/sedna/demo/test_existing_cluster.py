@@ -96,7 +96,7 @@ def test_a_cluster_without_nodes_gives_an_error_with_advice() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_a_demo_that_is_stopped_clears_up(with_nodes: LocalCluster, number: signal.Signals) -> None:
+def test_an_interrupted_demo_cleans_up(with_nodes: LocalCluster, number: signal.Signals) -> None:
     with start("--kubeconfig", with_nodes.kubeconfig) as demo:
         assert demo.stdout is not None
         assert any("1. Apply" in line for line in demo.stdout)
@@ -132,7 +132,7 @@ def test_definitions_that_were_there_before_stay(with_nodes: LocalCluster) -> No
 
 
 @pytest.mark.slow
-def test_in_a_terminal_it_draws(with_nodes: LocalCluster) -> None:
+def test_the_demo_redraws_its_picture_in_a_terminal(with_nodes: LocalCluster) -> None:
     ours, theirs = pty.openpty()
     words = [sys.executable, "-m", "pysedna", "demo", "--kubeconfig", with_nodes.kubeconfig]
     environment = {**os.environ, "TERM": "xterm-256color", "COLUMNS": "120"}

@@ -45,7 +45,7 @@ def test_an_object_is_live_from_its_addition_until_its_deletion() -> None:
     assert seen.get("Pod", "a") is None
 
 
-def test_two_pods_in_one_worker_place_are_noticed_even_if_one_goes_at_once() -> None:
+def test_a_duplicate_worker_is_noticed_even_if_it_is_deleted_at_once() -> None:
     seen = History()
     seen.observe("ADDED", pod("a", "1"), 0.0)
     seen.observe("ADDED", pod("a-again", "2"), 0.5)
@@ -55,7 +55,7 @@ def test_two_pods_in_one_worker_place_are_noticed_even_if_one_goes_at_once() -> 
     assert "0.50 s" in seen.duplicates[0]
 
 
-def test_a_bare_worker_holds_its_place_until_it_is_gone() -> None:
+def test_a_replacement_for_a_terminating_bare_pod_is_a_duplicate() -> None:
     seen = History()
     seen.observe("ADDED", pod("a", "1"), 0.0)
     seen.observe("MODIFIED", pod("a", "1", version=2, **LEAVING), 0.1)
@@ -63,7 +63,7 @@ def test_a_bare_worker_holds_its_place_until_it_is_gone() -> None:
     assert len(seen.duplicates) == 1
 
 
-def test_a_deployments_pod_gives_up_its_place_when_it_is_asked_to_stop() -> None:
+def test_a_replacement_for_a_terminating_pod_of_a_deployment_is_not_a_duplicate() -> None:
     seen = History()
     owned = of_replica_set("rs-1")
     seen.observe("ADDED", pod("a", "1", **owned), 0.0)
@@ -81,14 +81,14 @@ def test_the_pods_of_an_old_and_a_new_replica_set_may_overlap() -> None:
     assert seen.duplicates == []
 
 
-def test_workers_of_two_jobs_never_crowd_each_other() -> None:
+def test_workers_of_different_jobs_are_not_duplicates() -> None:
     seen = History()
     seen.observe("ADDED", pod("a", "1"), 0.0)
     seen.observe("ADDED", pod("b", "2", job="another"), 0.1)
     assert seen.duplicates == []
 
 
-def test_a_pod_that_is_no_worker_has_no_place() -> None:
+def test_a_pod_that_is_not_a_worker_has_no_worker_place() -> None:
     plain = Object.from_dict({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "x", "namespace": "demo"}})
     assert worker_place(plain) is None
 
@@ -102,7 +102,7 @@ def test_a_new_uid_under_an_old_name_counts_as_deleted_and_created() -> None:
     assert seen.duplicates == []
 
 
-def test_a_list_becomes_the_events_that_lead_to_it() -> None:
+def test_a_relist_is_recorded_as_added_modified_and_deleted_events() -> None:
     seen = History()
     seen.observe("ADDED", pod("gone", "1"), 0.0)
     seen.observe("ADDED", pod("same", "2", worker="w2"), 0.0)

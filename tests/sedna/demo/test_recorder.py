@@ -95,7 +95,7 @@ def test_a_gap_in_the_history_is_counted_and_bridged_by_a_list(cluster: LocalClu
     assert [pod.name for pod in recorder.query(lambda seen: seen.live("Pod"))] == ["a", "b"]
 
 
-def test_waits_end_when_they_are_given_up(recorder: Recorder) -> None:
+def test_give_up_interrupts_current_and_later_waits(recorder: Recorder) -> None:
     waiting = threading.Event()
 
     def question(seen: History) -> bool:

@@ -34,7 +34,7 @@ def job(number: int, version: int) -> Object:
 @pytest.mark.slow
 @pytest.mark.own_process
 @pytest.mark.timeout(600)
-def test_200_nodes_have_1000_jobs_right_soon_after_a_minute_of_changes_and_cuts(start_edge: StartEdge) -> None:
+def test_200_nodes_with_1000_jobs_converge_after_a_minute_of_changes_and_disconnects(start_edge: StartEdge) -> None:
     edge, dice = start_edge(), random.Random(0)
     nodes = [LocalController(edge.url, f"edge-{number}") for number in range(NODES)]
     wanted: dict[int, tuple[str, int]] = {}

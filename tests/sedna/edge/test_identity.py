@@ -109,7 +109,7 @@ def test_a_revoked_certificate_loses_its_connection_and_gets_no_other(tmp_path: 
     authority.identity.check(authority.connect(authority.issue("edge-0")))
 
 
-def test_a_token_counts_while_it_is_in_the_file(tmp_path: Path) -> None:
+def test_a_token_is_valid_only_while_it_is_in_the_file(tmp_path: Path) -> None:
     file, credentials = tmp_path / "tokens", Credentials("edge-0", "a")
     file.write_text("edge-0 a\n")
     identity = TokenFile(file)
@@ -122,7 +122,7 @@ def test_a_token_counts_while_it_is_in_the_file(tmp_path: Path) -> None:
         identity.check(credentials)
 
 
-def test_a_review_that_the_api_server_could_not_finish_is_no_refusal() -> None:
+def test_a_token_review_that_times_out_does_not_count_as_a_refusal() -> None:
     reviewer: Any = Reviewer(None, "[invalid bearer token, context deadline exceeded]")
     with pytest.raises(CannotCheck):
         ServiceAccountTokens(reviewer, "sedna:lc").check(Credentials.of("edge-0 TOKEN", None))

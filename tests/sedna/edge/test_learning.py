@@ -55,7 +55,7 @@ def test_the_local_controller_compares_the_first_value_of_a_metric() -> None:
     assert trigger["condition"]["metric"] == "precision_delta[0]"
 
 
-def test_before_an_evaluation_it_may_have_to_collect_the_samples_of_the_round_again() -> None:
+def test_a_job_that_waits_for_evaluation_has_a_frame_that_collects_its_samples_again() -> None:
     waiting = edge_learning_job(job("Train/Completed", "Eval/Waiting"))
     assert waiting.needs is Memory.REHEARSED
     assert waiting.rehearsal is not None
@@ -65,7 +65,7 @@ def test_before_an_evaluation_it_may_have_to_collect_the_samples_of_the_round_ag
 
 
 @pytest.mark.parametrize(("state", "stage"), [("Eval/Running", "Eval"), ("Eval/Waiting", "Deploy")])
-def test_on_another_node_it_starts_no_stage(state: str, stage: str) -> None:
+def test_a_node_that_does_not_decide_never_sees_a_waiting_stage(state: str, stage: str) -> None:
     (*_, last) = shown(job(state), decides=False)["status"]["conditions"]
     assert (last["stage"], last["type"] == "Waiting") == (stage, False)
 

@@ -26,7 +26,7 @@ from workqueue.testing import FakeClock
 API = "sedna.io/v1alpha1"
 
 
-def test_a_costly_action_is_paid_for_by_waiting() -> None:
+def test_spending_beyond_the_burst_delays_only_that_key() -> None:
     rate = rates.Rate(2.0, 3)
     assert [rate.spend("a", 0.0) for _ in range(4)] == [0.0, 0.0, 0.0, 0.5]
     assert rate.spend("b", 0.0, 12) == 0.0

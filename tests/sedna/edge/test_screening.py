@@ -65,7 +65,7 @@ def report(state: str, node: str | None, given: Any, kind: str = INCREMENTAL, ou
         ("Deploy/Running", ["inference", None]),
     ],
 )
-def test_only_the_node_whose_turn_it_is_ends_a_state(kind: str, state: str, senders: Any) -> None:
+def test_only_the_responsible_node_can_end_a_state(kind: str, state: str, senders: Any) -> None:
     nodes = ["data", "train", "eval", "inference", None]
     assert [node for node in nodes if report(state, node, TRAINING, kind)] == senders
 
@@ -141,5 +141,5 @@ def test_reports_cannot_fill_a_status() -> None:
         ("q", 0.9, None),
     ],
 )
-def test_a_trigger_judges_the_mean_unless_it_names_an_index(trigger: str, value: Any, expected: Any) -> None:
+def test_a_trigger_uses_the_mean_unless_it_names_an_index(trigger: str, value: Any, expected: Any) -> None:
     assert score({"metrics": {"p": value}}, trigger) == expected

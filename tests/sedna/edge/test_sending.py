@@ -125,7 +125,7 @@ def test_an_object_with_another_identity_replaces_the_old_one_after_a_second() -
     assert player.sent[-1][0] - player.sent[-2][0] >= 1.0
 
 
-def test_an_object_is_made_harmless_before_another_one_replaces_it() -> None:
+def test_an_idle_state_is_sent_before_an_object_is_deleted_to_be_replaced() -> None:
     player = Player()
     player.claim("job/j", named("job/j", "old", identity="1"))
     player.until(5.0)
@@ -135,7 +135,7 @@ def test_an_object_is_made_harmless_before_another_one_replaces_it() -> None:
     assert [record[named("job/j").key] for record in player.saved] == ["1", "2"]
 
 
-def test_an_object_is_rehearsed_if_the_node_may_have_lost_its_state() -> None:
+def test_the_earlier_state_is_replayed_if_the_node_may_have_lost_it() -> None:
     player = Player()
     evaluated = named("job/j", "evaluate", needs=Memory.REHEARSED, rehearsal=b"train")
     player.claim("job/j", named("job/j", "train", needs=Memory.COMPLETE))
@@ -151,7 +151,7 @@ def test_an_object_is_rehearsed_if_the_node_may_have_lost_its_state() -> None:
     assert shown - rehearsed >= 25.0
 
 
-def test_an_object_is_rehearsed_if_the_node_has_not_known_it_from_the_start() -> None:
+def test_the_earlier_state_is_replayed_if_the_node_has_never_received_it() -> None:
     player = Player()
     player.claim("job/j", named("job/j", "running"))
     player.until(5.0)
@@ -160,7 +160,7 @@ def test_an_object_is_rehearsed_if_the_node_has_not_known_it_from_the_start() ->
     assert [send.content for _, send in player.sent] == [b"running", b"{}", b"train", b"evaluate"]
 
 
-def test_a_job_waits_until_its_dataset_is_back() -> None:
+def test_a_job_is_sent_after_its_dataset_was_deleted_and_inserted_again() -> None:
     player = Player()
     player.claim("dataset/d", named("dataset/d", needs=Memory.COMPLETE))
     player.until(5.0)
@@ -312,7 +312,9 @@ def test_new_keys_wait_for_a_check_that_began_after_they_changed() -> None:
     assert player.until(10.0) == ["insert dataset/d"], "the same keys need no check"
 
 
-def test_a_namespace_beyond_its_share_waits_until_it_makes_room(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_objects_beyond_the_ledger_share_of_a_namespace_are_withheld_until_there_is_room(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr("pysedna.sedna.edge.shares.CAPACITY", 400)  # two objects per namespace
     player, other = Player(), Key("dataset", "other", "z")
     player.claim("dataset/a", named("dataset/a"))

@@ -67,7 +67,7 @@ def post(url: str, content: bytes, content_type: str = "application/json") -> in
             return error.code
 
 
-def test_a_server_for_every_client_takes_reports_of_workers(start_edge: StartEdge) -> None:
+def test_a_server_without_authentication_accepts_worker_reports(start_edge: StartEdge) -> None:
     edge = start_edge()
     assert [post(edge.url, body()), post(edge.url, b"{"), post(edge.url, body(), "text/plain")] == [200, 400, 415]
     assert edge.reports(1) == [Report(Key("jointinferenceservice", "ns", "helmets"), COUNTERS)]
@@ -75,5 +75,5 @@ def test_a_server_for_every_client_takes_reports_of_workers(start_edge: StartEdg
     assert post(edge.url, body()) == 503
 
 
-def test_a_server_that_checks_its_clients_takes_none(start_edge: StartEdge) -> None:
+def test_a_server_with_authentication_refuses_worker_reports(start_edge: StartEdge) -> None:
     assert post(start_edge(identity=NodeTokens({"edge-1": "secret"})).url, body()) == 403

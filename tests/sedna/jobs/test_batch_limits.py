@@ -126,7 +126,7 @@ def test_a_job_that_runs_too_long_has_failed_and_its_workers_are_stopped(scene: 
     assert (scene.status["phase"], scene.status["reason"], scene.pods()) == ("Failed", "DeadlineExceeded", {})
 
 
-def test_a_finished_job_is_deleted_when_its_time_is_over(scene: Scene) -> None:
+def test_a_finished_job_is_deleted_after_its_ttl(scene: Scene) -> None:
     scene.job(ttlSecondsAfterFinished=3600)
     scene.end("reid-reid-0", "Succeeded")
     conditions = [{**condition, "lastTransitionTime": LONG_AGO} for condition in scene.status["conditions"]]

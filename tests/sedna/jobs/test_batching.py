@@ -89,13 +89,13 @@ URGENT: dict[str, Callable[[world.Cluster], None]] = {
 
 
 @pytest.mark.parametrize("change", URGENT)
-def test_only_progress_waits_while_workers_start(starting: FederatedScene, change: str) -> None:
+def test_urgent_changes_are_not_batched_while_workers_start(starting: FederatedScene, change: str) -> None:
     URGENT[change](starting.cluster)
     starting.manager.pull_all()
     assert starting.manager.run_due()
 
 
-def test_the_node_that_a_pod_is_bound_to_does_not_wait(scene: FederatedScene) -> None:
+def test_the_binding_of_a_trainer_is_reconciled_without_batching(scene: FederatedScene) -> None:
     manifest = make.federated_manifest()
     manifest["spec"]["trainingWorkers"][0]["template"] = make.template()
     scene.cluster.create({**manifest, "metadata": {"name": "defects", "namespace": "ns"}})

@@ -67,7 +67,9 @@ def test_the_status_is_the_same_in_both_states_of_a_crash_loop(running: Any) -> 
         ("Never", "main", 1, True),
     ],
 )
-def test_an_exit_is_trouble_unless_the_container_is_done(policy: str, name: str, code: int, has_problem: bool) -> None:
+def test_an_exit_is_a_problem_unless_the_container_has_completed(
+    policy: str, name: str, code: int, has_problem: bool
+) -> None:
     field = "initContainerStatuses" if name == "init" else "containerStatuses"
     status = {"phase": "Running", field: [{"name": name, "state": {"terminated": {"exitCode": code}}}]}
     spec = {"restartPolicy": policy, "initContainers": [{"name": "init"}]}

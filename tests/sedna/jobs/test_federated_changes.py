@@ -46,7 +46,7 @@ def test_a_terminating_pod_is_waited_for() -> None:
     assert named(*stored(**LEAVING)) == dict.fromkeys(NAMES, "kept")
 
 
-def test_an_edit_drops_all_pods_of_the_old_spec_and_names_none_beside_them() -> None:
+def test_an_edit_creates_no_new_pod_until_all_old_pods_are_gone() -> None:
     manifest = make.federated_manifest(generation=2)
     manifest["spec"]["trainingWorkers"][0]["template"]["spec"]["containers"][0]["env"][0]["value"] = "16"
     job = make.federated_job(manifest)
@@ -59,7 +59,7 @@ def test_fewer_workers_replace_the_whole_job() -> None:
     assert named(*stored(make.federated_job(make.federated_manifest(trainers=3)))) == {}
 
 
-def test_a_name_that_another_object_has_is_reported_and_not_named() -> None:
+def test_a_name_that_another_object_has_is_reported_and_gets_no_child() -> None:
     foreign = stored()[1]
     observed = make.observed(taken={(POD, foreign.name): foreign})
     assert foreign.name not in naming.children(wanted(), observed)[POD]
@@ -68,5 +68,5 @@ def test_a_name_that_another_object_has_is_reported_and_not_named() -> None:
     assert "Pod defects-train-0 already exists" in problem.message
 
 
-def test_a_generation_that_is_no_number_replaces_no_pod() -> None:
+def test_a_non_numeric_generation_replaces_no_pod() -> None:
     assert named(*stored(annotations={"sedna.io/job-generation": "soon"})) == dict.fromkeys(NAMES, "kept")

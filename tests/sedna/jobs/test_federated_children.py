@@ -220,7 +220,7 @@ def test_the_same_job_gives_the_same_pods_each_time() -> None:
     assert wanted() == wanted()
 
 
-def test_an_edit_of_a_model_or_dataset_reaches_new_pods_but_rolls_none() -> None:
+def test_an_edit_of_a_model_or_dataset_affects_only_new_pods() -> None:
     before, moved = wanted(), wanted(found=references_moved())
     label = PREFIX + "spec-hash"
     hashes = [children[POD]["defects-train-0"]["metadata"]["labels"][label] for children in (before, moved)]
@@ -245,7 +245,7 @@ def references_moved() -> Any:
         lambda spec: spec.update(transmitter={"s3": {"aggDataPath": "s3://x/y"}}),
     ],
 )
-def test_every_part_of_the_spec_rolls_the_job(edit: Any) -> None:
+def test_any_spec_change_changes_the_hash_of_the_job(edit: Any) -> None:
     manifest = make.federated_manifest()
     edit(manifest["spec"])
     assert job_hash(manifest) != job_hash()
@@ -279,7 +279,7 @@ def test_a_missing_model_or_dataset_is_a_problem_and_no_worker_without_its_url()
     assert "data-0" not in said.message
 
 
-def test_a_missing_secret_is_a_problem_only_where_keys_are_of_use() -> None:
+def test_a_missing_secret_is_a_problem_only_if_a_url_needs_credentials() -> None:
     datasets = [make.dataset("data-0"), make.dataset("data-1", credentialName="unused")]
     said = problem(found=make.found(make.model("model", url="s3://b/m", credentialName="keys"), *datasets))
     assert (said.reason, 'Secret "keys"' in said.message) == ("SecretNotFound", True)

@@ -62,7 +62,7 @@ def test_a_foreign_pod_with_a_workers_name_stays_and_the_job_continues_when_it_i
     assert scene.condition("Pending")["status"] == "False"
 
 
-def test_a_pod_with_a_jobs_labels_but_another_owner_is_nobodys_worker(running: FederatedScene) -> None:
+def test_a_pod_with_the_labels_of_a_job_but_no_owner_reference_is_left_alone(running: FederatedScene) -> None:
     copy = running.pods()["defects-train-0"]
     metadata = {"name": "lookalike", "namespace": "ns", "labels": copy["metadata"]["labels"]}
     running.cluster.create({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": copy["spec"]})
@@ -204,7 +204,7 @@ def test_a_job_that_becomes_invalid_keeps_the_workers_it_has(running: FederatedS
     assert running.condition("Pending")["reason"] == "NoTrainingWorkers"
 
 
-def test_a_running_job_whose_model_is_deleted_waits_for_nothing(running: FederatedScene) -> None:
+def test_a_running_job_does_not_become_pending_when_its_model_is_deleted(running: FederatedScene) -> None:
     running.cluster.delete(world.MODEL, "model")
     running.settle()
     assert running.condition("Pending") == {}

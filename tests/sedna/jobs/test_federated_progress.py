@@ -127,11 +127,11 @@ def test_a_failed_worker_fails_the_job_with_its_name_and_reason() -> None:
 
 
 @pytest.mark.parametrize("phase", ["Failed", "Succeeded"])
-def test_a_terminating_pod_decides_nothing_regardless_of_its_phase(phase: str) -> None:
+def test_terminating_pods_do_not_finish_a_job_regardless_of_their_phase(phase: str) -> None:
     assert not finishes(make.federated_job(), pods(phase, phase, phase, **GONE))
 
 
-def test_pods_of_an_older_spec_decide_nothing() -> None:
+def test_pods_of_an_older_spec_do_not_finish_a_job() -> None:
     manifest = make.federated_manifest(generation=2)
     manifest["spec"]["trainingWorkers"][0]["dataset"]["name"] = "data-1"
     assert not finishes(make.federated_job(manifest), pods("Failed", "Succeeded", "Succeeded"))

@@ -206,7 +206,7 @@ def test_a_job_whose_predecessor_left_its_pods_behind_says_which_to_delete(runni
     assert running.status()["phase"] == "Running"
 
 
-def test_a_worker_that_a_late_cache_does_not_show_yet_is_waited_for_too(running: FederatedScene) -> None:
+def test_an_old_worker_that_is_missing_from_a_stale_cache_is_waited_for(running: FederatedScene) -> None:
     late = world.HandManager(running.cluster, [federated_learning.setup], recorder=FakeRecorder())
     running.edit("16")
     running.settle()
@@ -266,14 +266,14 @@ def test_conditions_that_others_add_meanwhile_are_never_lost(running: FederatedS
     assert running.manager.errors == []
 
 
-def test_a_settled_job_is_left_in_peace(running: FederatedScene) -> None:
+def test_a_manager_restart_causes_no_writes_for_a_settled_job(running: FederatedScene) -> None:
     writes = len(running.manager.client.writes)
     running.manager.restart()
     running.settle()
     assert len(running.manager.client.writes) == writes
 
 
-def test_the_nodes_of_the_trainers_have_the_job_until_it_is_gone(running: FederatedScene) -> None:
+def test_a_job_stays_claimed_for_the_nodes_of_its_trainers_until_it_is_gone(running: FederatedScene) -> None:
     assert list(running.sink.claims[JOB]) == ["edge-0", "edge-1"]
     found = running.cluster.find(world.FL, "defects")
     assert found is not None
@@ -330,7 +330,7 @@ def test_a_manager_that_still_sees_the_old_job_leaves_the_new_pods_alone(running
     assert "defects-train-0" not in running.pods(), "nothing of the old spec comes back"
 
 
-def test_a_reconcile_of_this_harness_stops_before_each_of_its_api_calls(scene: FederatedScene) -> None:
+def test_the_harness_pauses_a_reconcile_before_each_api_call(scene: FederatedScene) -> None:
     scene.job()
     scene.manager.pull_all()
     calls = 0

@@ -132,7 +132,7 @@ def test_two_edge_workers_never_run_at_once_nor_do_two_on_the_host_network() -> 
         (lambda s: s["cloudWorker"].update(hpa={"maxReplicas": 3}), set()),
     ],
 )
-def test_a_worker_rolls_for_its_own_part_of_the_spec_only(edit: Any, rolls: set[str]) -> None:
+def test_a_spec_change_rolls_out_only_the_affected_worker(edit: Any, rolls: set[str]) -> None:
     manifest = make.inference_manifest()
     edit(manifest["spec"])
     before, after = hashes(), hashes(manifest)
@@ -301,7 +301,7 @@ def crashing_pod(children: Children, kind: str, **more: Any) -> Any:
     return make.live(pod, status=status, **more)
 
 
-def test_a_crash_looping_edge_worker_shows_and_is_forgotten_when_it_is_well() -> None:
+def test_a_crash_looping_edge_worker_is_reported_until_it_recovers() -> None:
     children = wanted()
     cloud, edge, _ = everything(children, status=AVAILABLE)
     stuck = edge.to_dict()

@@ -405,7 +405,7 @@ def test_a_change_is_sent_to_the_edge_as_an_insert(running: Scene) -> None:
     assert running.sink.claims == {}
 
 
-def test_a_settled_service_is_left_in_peace(running: Scene) -> None:
+def test_a_manager_restart_causes_no_writes_for_a_settled_service(running: Scene) -> None:
     writes = len(running.manager.client.writes)
     running.manager.restart()
     running.settle()

@@ -364,7 +364,7 @@ def test_a_job_reports_that_the_ledger_withholds_it(learning_scene: NewScene, mo
     scene.until(lambda: scene.reason() != "NotSentToNode")
 
 
-def test_trouble_of_a_pod_and_of_the_node_do_not_replace_each_other_for_ever(learning_scene: NewScene) -> None:
+def test_the_reason_does_not_flap_between_a_pod_problem_and_a_node_problem(learning_scene: NewScene) -> None:
     scene = learning_scene()
     scene.cluster.create(make.secret("keys", **{"s3-endpoint": "store"}))
     running(scene, credentialName="keys")
@@ -406,7 +406,9 @@ def test_results_that_a_local_controller_cannot_compare_fail(learning_scene: New
 
 
 @pytest.mark.parametrize("change", ["samples", "template"])
-def test_unfit_results_end_the_retries_until_something_changes(learning_scene: NewScene, change: str) -> None:
+def test_unusable_results_stop_the_retries_until_samples_or_template_change(
+    learning_scene: NewScene, change: str
+) -> None:
     scene = running(learning_scene())
     scene.metrics = {"recall": 0.9}
     scene.until(lambda: "waiting for new samples" in str(scene.conditions()))
@@ -483,7 +485,7 @@ def test_the_samples_of_sedna_are_accepted(tmp_path: Path) -> None:
     assert result.exit_code == 0, result.output
 
 
-def test_trainings_that_a_node_starts_while_it_is_cut_off_become_one(learning_scene: NewScene) -> None:
+def test_two_trainings_that_a_disconnected_node_requests_run_as_one(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.rounds() == 1)
     scene.pass_time(5)

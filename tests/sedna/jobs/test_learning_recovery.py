@@ -54,7 +54,9 @@ def next_base_model(scene: LearningScene) -> Any:
         (LIFELONG, [{"format": "pkl"}]),
     ],
 )
-def test_an_unfit_result_does_not_replace_the_last_good_one(learning_scene: NewScene, kind: str, models: Any) -> None:
+def test_an_unusable_result_does_not_replace_the_last_good_one(
+    learning_scene: NewScene, kind: str, models: Any
+) -> None:
     scene = start_second_round(learning_scene(kind))
     scene.cluster.patch(world.MODEL, "little", {"spec": {"device_soc_versions": ["Ascend310"]}})
     reach(scene, "Train/Running")
@@ -122,7 +124,7 @@ def test_a_result_counts_however_long_its_node_was_away(learning_scene: NewScene
 
 
 @pytest.mark.parametrize("outage", ["manager restarts", "manager is suspended", "node reconnects", "API error"])
-def test_the_minute_for_a_result_starts_again_after_an_outage(learning_scene: NewScene, outage: str) -> None:
+def test_the_timeout_for_a_result_restarts_after_an_outage(learning_scene: NewScene, outage: str) -> None:
     scene = start(learning_scene())
     scene.workers_report = False
     scene.until(lambda: scene.reason() == "WaitingForResult")

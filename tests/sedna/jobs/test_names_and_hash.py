@@ -39,7 +39,7 @@ def test_a_name_that_is_invalid_for_a_service_is_refused(name: str) -> None:
     assert check(name).reason == "InvalidName"
 
 
-def test_a_label_that_is_longer_than_the_service_decides() -> None:
+def test_the_longest_label_value_can_set_the_limit_for_a_name() -> None:
     name = "a" * 54
     problem = names.check_names(name, services=[name + "-cloud"], labels=[names.app_label(name, "cloud")])
     assert problem is not None

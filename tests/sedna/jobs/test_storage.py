@@ -29,7 +29,7 @@ def environment(result: Storage) -> dict[str, object]:
 KEYS = Credential("keys", "https://store:9000")
 
 
-def test_a_file_of_the_node_is_seen_through_its_directory() -> None:
+def test_a_host_file_is_mounted_through_its_parent_directory() -> None:
     result = made(Source("MODEL_URL", "/models/big/frozen.pb"))
     (volume,) = result.volumes
     assert volume["hostPath"] == {"path": "/models/big", "type": "Directory"}
@@ -167,7 +167,7 @@ def test_two_stores_in_one_worker_are_a_problem_since_there_is_one_set_of_variab
     assert "other" in problem.message
 
 
-def test_two_secrets_for_one_store_are_taken_for_the_same_keys() -> None:
+def test_the_first_of_two_secrets_for_one_store_is_used() -> None:
     again = Credential("again", KEYS.endpoint)
     result = made(Source("A", "s3://a/x", credential=KEYS), Source("B", "s3://b/x", credential=again))
     assert environment(result)["ACCESS_KEY_ID"] == {"secretKeyRef": {"name": "keys", "key": "ACCESS_KEY_ID"}}

@@ -153,7 +153,7 @@ def test_workers_of_an_earlier_spec_are_replaced(switch: Switch) -> None:
 
 
 @pytest.mark.parametrize("kind", [FEDERATED])
-def test_no_new_worker_starts_beside_inherited_ones_that_only_belong_to_an_outdated_one(switch: Switch) -> None:
+def test_no_new_worker_starts_until_all_adopted_workers_of_an_outdated_job_are_gone(switch: Switch) -> None:
     spec = switch.upstream.spec
     spec["trainingWorkers"][0] = make.spec_of(FEDERATED, workers=2, value="64")["trainingWorkers"][0]
     switch.cluster.patch((SEDNA, FEDERATED), "a", {"spec": spec})

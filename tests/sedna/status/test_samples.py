@@ -34,7 +34,7 @@ def test_the_load_of_a_controller_is_that_of_the_last_minutes() -> None:
     assert load.history == (0, *[3] * (KEPT - 1))
 
 
-def test_a_fact_is_dated_when_it_was_first_noticed() -> None:
+def test_since_returns_the_time_when_a_value_was_first_seen() -> None:
     samples = Samples()
     assert [samples.since("leader", name, at) for name, at in (("a", 1), ("a", 2), ("b", 3), ("b", 4))] == [
         rfc3339(at) for at in (1, 1, 3, 3)
@@ -52,7 +52,7 @@ def test_a_failure_that_recurs_is_dated_when_it_came_back() -> None:
     assert [failure.since for failure in server.unreadable] == [rfc3339(298)]
 
 
-def test_the_connection_of_an_edge_node_is_dated_and_forgotten_with_the_node() -> None:
+def test_the_link_status_of_an_edge_node_has_a_start_time_and_is_dropped_with_the_node() -> None:
     samples = Samples()
     samples.links({"e": NodeStatus(True, 0)}, 1.0)
     cut = samples.links({"e": NodeStatus(False, 2)}, 5.0)

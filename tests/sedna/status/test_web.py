@@ -37,7 +37,7 @@ def test_the_state_is_sent_again_only_if_it_has_changed(monkeypatch: pytest.Monk
     assert json.loads(changed.body)["problems"][0]["title"] == "The API server does not respond"
 
 
-def test_many_readers_cost_one_snapshot_and_none_costs_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_snapshot_is_built_on_demand_and_shared_between_readers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(web, "MAX_AGE", 3600.0)
     made = []
     page = StatusPage(lambda: made.append(1) or snapshots.plant(10))  # type: ignore[func-returns-value]
