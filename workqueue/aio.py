@@ -154,7 +154,7 @@ class AsyncWorkQueue(QueueShell[T]):
             if not me.is_collected():
                 with self._lock:
                     self._leave(me)
-                    self._pass_on()
+                    self._wake_next_getter()
 
     def _enter(self, me: _Sleeper) -> None:
         me.event.clear()

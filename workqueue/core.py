@@ -411,7 +411,7 @@ class QueueState(Generic[T]):
         """Return the number of ready items, as of the last call with a `now` argument."""
         return len(self._ready)
 
-    def knows(self, item: T) -> bool:
+    def contains(self, item: T) -> bool:
         """Return True if the item is queued or in process."""
         return item in self._ready or item in self._processing or item in self._waiting
 

@@ -119,7 +119,7 @@ class WorkQueue(QueueShell[T]):
                 if entry is not None:
                     return entry
         finally:
-            self._pass_on(self._woken)
+            self._wake_next_getter(self._woken)
 
     def _sleep(self, now: float, until: float) -> None:
         due = self._core.next_due()

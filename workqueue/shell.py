@@ -178,12 +178,12 @@ class QueueShell(ABC, Generic[T]):
         self._core.shut_down(self._now())
         self._wake_getters()
 
-    def _pass_on(self, coming: int = 0) -> None:
+    def _wake_next_getter(self, woken: int = 0) -> None:
         """Called when a `get` returns: wake another one if more items are ready, or to wake up for the next due time.
 
-        `coming` calls have been woken already, each for one item.
+        `woken` calls have been woken already, each for one item.
         """
-        if self._getters and (self._core.ready_count() > coming or self._core.next_due() < self._timer_at):
+        if self._getters and (self._core.ready_count() > woken or self._core.next_due() < self._timer_at):
             self._wake_getter()
 
     def _wake_drainers_if_idle(self) -> None:
@@ -242,7 +242,7 @@ class QueueShell(ABC, Generic[T]):
 
     def _in_use(self, item: object) -> bool:
         with self._lock:
-            return self._core.knows(item)  # type: ignore[arg-type]  # any hashable is allowed here
+            return self._core.contains(item)  # type: ignore[arg-type]  # any hashable is allowed here
 
 
 def deadline(now: float, timeout: float | None) -> float:

@@ -142,7 +142,7 @@ class ReflectorCore:
         self._received = 0
         self._opened_version = ""
         self._short_watches = 0
-        self._last_sign = 0.0
+        self._last_activity = 0.0
         self._current_at: float | None = None  # of the watch before the current list
         self._last_initial = 0.0
         self._longest_gap = 0.0
@@ -151,7 +151,7 @@ class ReflectorCore:
     @property
     def current_at(self) -> float | None:
         """When the source last confirmed that the sink is up to date; None before the first list."""
-        return self._last_sign if self.phase is Phase.WATCHING else self._current_at
+        return self._last_activity if self.phase is Phase.WATCHING else self._current_at
 
     # ---- requests
 
@@ -226,7 +226,7 @@ class ReflectorCore:
         self.version = self._listed_version = version
         self.snapshots += 1
         self.failure = None
-        self._snapshot_at = self._last_sign = now
+        self._snapshot_at = self._last_activity = now
         self._continue = None
         self._unavailable = self._unpaged = self._list_once = self._missing = False
 
@@ -275,7 +275,7 @@ class ReflectorCore:
         if not self._collecting and self.failure is not None and self.failure.kind is not FailureKind.SILENT:
             self.failure = None
         self._synthetic = requested.resource_version in _SYNTHETIC_FROM and not requested.send_initial_events
-        self.opened_at = self._last_sign = self._last_initial = now
+        self.opened_at = self._last_activity = self._last_initial = now
         self._opened_version = self.version
         self._received = 0
         self._longest_gap = 0.0
@@ -283,8 +283,8 @@ class ReflectorCore:
 
     def on_event(self, now: float, type_: str, version: str, *, initial_events_end: bool = False) -> Verdict:
         """Report an event of the current watch. ERROR events are reported with `on_error` instead."""
-        self._longest_gap = max(self._longest_gap, now - self._last_sign)
-        self._last_sign = now
+        self._longest_gap = max(self._longest_gap, now - self._last_activity)
+        self._last_activity = now
         self._received += 1
         if self.failure is not None and not self._collecting:
             self.failure = None
@@ -308,7 +308,7 @@ class ReflectorCore:
 
     def on_changes(self, now: float, count: int, version: str, *, added: bool) -> Verdict:
         """Report several consecutive changes while `is_plain`: the last version, and whether any of them is ADDED."""
-        self._longest_gap, self._last_sign = max(self._longest_gap, now - self._last_sign), now
+        self._longest_gap, self._last_activity = max(self._longest_gap, now - self._last_activity), now
         self._received += count
         if self._collecting:
             self._last_initial = now if added else self._last_initial
@@ -349,7 +349,7 @@ class ReflectorCore:
         if self._collecting:
             return min(self._last_initial + config._initial_silence, opened + config._initial_total)
         if self._bookmarked:
-            return self._last_sign + max(config._min_silence, 3.0 * self._longest_gap)
+            return self._last_activity + max(config._min_silence, 3.0 * self._longest_gap)
         return opened + requested.timeout_seconds + config._watch_grace
 
     def on_silence(self, now: float) -> None:
@@ -360,12 +360,12 @@ class ReflectorCore:
             self.watch_list = False
             self._list_instead(Failure(FailureKind.SILENT, "the streamed list did not complete in time"))
             return
-        quiet = now - self._last_sign
+        quiet = now - self._last_activity
         self.failure = Failure(FailureKind.SILENT, f"nothing received on the watch for {quiet:.0f} s; reconnecting")
 
     def on_close(self, now: float) -> None:
         """Report that the watch ended without an error."""
-        self._last_sign = now
+        self._last_activity = now
         self._end_watch(now, None)
 
     def _end_watch(self, now: float, failure: Failure | None) -> None:
@@ -418,7 +418,7 @@ class ReflectorCore:
     def on_confirmed(self, now: float, version: str) -> None:
         """Report that the sink has the content of a consistent list at `version`. The next watch starts there."""
         self.version = version if is_older(self.version, version) else self.version
-        self._last_sign, self._just_listed = now, True
+        self._last_activity, self._just_listed = now, True
 
     def on_unconfirmed(self) -> None:
         """Report that the sink may be out of date. The next step is a consistent list."""

@@ -516,8 +516,8 @@ class SharedInformer:
         # After a successful list the cache will sync, even if the watch fails.
         failures = [each.failure for name, each in self._reflectors.items() if not each.listed or name in self._behind]
         permanent = [failure for failure in failures if failure is not None and failure.kind.is_permanent]
-        remedied = FailureKind.SCOPE if self._cluster_source is not None else None
-        return "; ".join(failure.message for failure in permanent if failure.kind is not remedied)
+        handled = FailureKind.SCOPE if self._cluster_source is not None else None
+        return "; ".join(failure.message for failure in permanent if failure.kind is not handled)
 
     def _sync_reason(self) -> str:
         if not self._running:

@@ -108,13 +108,13 @@ class ObjectDecoder:
             page = self._shape.page(body)
             items = self._make([item for item in page.items or () if item.metadata.name])
         except BROKEN:
-            return self._uneven_page(body)
+            return self._fallback_page(body)
         unreadable: list[ObjectKey | None] = []
         for _ in range(len(page.items or ()) - len(items)):
             unreadable.append(self._unreadable(None, KeyError("name")))
         return _object_list(page, items, unreadable, len(body))
 
-    def _uneven_page(self, body: bytes) -> ObjectList:
+    def _fallback_page(self, body: bytes) -> ObjectList:
         """Decode a list whose objects have unknown fields or are invalid."""
         try:
             page = _decode_page(body)
@@ -169,7 +169,7 @@ class ObjectDecoder:
         try:
             event = self._shape.event(line)
         except BROKEN:
-            return self._uneven_event(line)
+            return self._fallback_event(line)
         kind = event.type
         if kind == "ERROR":
             raise _event_error(line)
@@ -189,7 +189,7 @@ class ObjectDecoder:
             return None
         return [*map(WatchEvent, types, self._make(items))]
 
-    def _uneven_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
+    def _fallback_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
         """Decode an event whose object has unknown fields or is invalid."""
         try:
             event = _decode_event(line)

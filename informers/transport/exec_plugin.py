@@ -62,7 +62,7 @@ class ExecPlugin:
         self.renew_at: float | None = None
         """When to run the plugin again, on time.monotonic. None: when the credential is rejected."""
         self._credential: ExecCredential | None = None
-        self._asked: tuple[object, ...] = ()
+        self._inputs: tuple[object, ...] = ()
 
     def credential(
         self, plugin: ExecConfig, cluster: Mapping[str, Any], *, directory: Path, failure: InformersError | None
@@ -72,12 +72,12 @@ class ExecPlugin:
         `cluster` (see `cluster_info`) is passed to the plugin if it asks for it. A command with a relative path starts
         at `directory`. `failure` is the error of a request that used the last credential, if it failed.
         """
-        asked = (plugin, cluster if plugin.provide_cluster_info else None, directory)
+        inputs = (plugin, cluster if plugin.provide_cluster_info else None, directory)
         known = self._credential
         due = self.renew_at is not None and time.monotonic() >= self.renew_at
-        if known is None or asked != self._asked or due or _is_refusal(failure, known):
-            known = _run(*asked)
-            self._credential, self._asked, self.renew_at = known, asked, _renewal_time(known.expires)
+        if known is None or inputs != self._inputs or due or _is_refusal(failure, known):
+            known = _run(*inputs)
+            self._credential, self._inputs, self.renew_at = known, inputs, _renewal_time(known.expires)
         return known
 
 

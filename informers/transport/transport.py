@@ -150,7 +150,7 @@ class Transport:
         self._condition = threading.Condition()
         self._in_flight: set[Exchange] = set()
         self._closed = False
-        self._here = threading.local()  # its `cancellation` applies to the requests of this thread
+        self._thread_local = threading.local()  # its `cancellation` applies to the requests of this thread
         after_fork(self, Transport._after_fork)
 
     def _after_fork(self) -> None:
@@ -197,14 +197,14 @@ class Transport:
 
         They are not retried when the server is overloaded: the caller must back off, at least for `retry_after`.
         """
-        self._here.cancellation = cancellation
+        self._thread_local.cancellation = cancellation
         try:
             yield
         finally:
-            self._here.cancellation = None
+            self._thread_local.cancellation = None
 
     def _cancellation(self) -> Cancellation | None:
-        found: Cancellation | None = getattr(self._here, "cancellation", None)
+        found: Cancellation | None = getattr(self._thread_local, "cancellation", None)
         return found
 
     def failure(self, raised: Exception, exchange: Exchange, call: Call) -> InformersError:
@@ -244,7 +244,7 @@ class Transport:
                     raise
                 renewed = True
             except ApiError as error:
-                wait = None if self._cancellation() is not None else _asked_wait(error, attempt, deadline)
+                wait = None if self._cancellation() is not None else _retry_after_delay(error, attempt, deadline)
                 if wait is None:
                     raise
                 _log.info("%s %s: retrying in %g s as requested by the server: %s", call.method, call.path, wait, error)
@@ -419,7 +419,7 @@ def _left(deadline: float | None) -> float | None:
     return None if deadline is None else max(0.0, deadline - time.monotonic())
 
 
-def _asked_wait(error: ApiError, attempt: int, deadline: float | None) -> float | None:
+def _retry_after_delay(error: ApiError, attempt: int, deadline: float | None) -> float | None:
     """Return the seconds to wait before a retry that the server asked for; None if it did not, or if the deadline is
     earlier.
     """

@@ -50,7 +50,7 @@ class StateAdapter(QueueAdapter):
         try:
             return self.core.priority(item)
         except UnknownItem:
-            assert not self.core.knows(item)
+            assert not self.core.contains(item)
             return None
 
     def shut_down(self) -> None:

@@ -38,7 +38,7 @@ def queue_machine(
     capabilities: QueueCapabilities | None = None,
     max_priority_age: float | None = None,
     retry_delay: Callable[[int], float] = exponential,
-    patience: float = 10.0,
+    call_timeout: float = 10.0,
 ) -> type[RuleBasedStateMachine]:
     """Return a state machine that fails with `RuleBroken` if the queue breaks a rule of `WorkQueue`.
 
@@ -56,12 +56,12 @@ def queue_machine(
     :param max_priority_age: the setting of the queue; None if it has no ageing. A few seconds test most
     :param retry_delay: returns the delay of the queue's rate limiter for a number of earlier failures; by default it is
         exponential from 1 s to 1000 s
-    :param patience: real seconds to wait for a call that has to end
+    :param call_timeout: real seconds to wait for a call that has to end
     :raises TypeError: on the first example, if the adapter lacks a method that the capabilities need
     """
     given = QueueCapabilities() if capabilities is None else capabilities
     ages = max_priority_age if given.priorities and given.order else None
-    settings = _Settings(make_adapter, given, ages, retry_delay, patience)
+    settings = _Settings(make_adapter, given, ages, retry_delay, call_timeout)
 
     class QueueMachine(_QueueMachine):
         settings_of_queue = settings
@@ -79,7 +79,7 @@ class _Settings:
     capabilities: QueueCapabilities
     max_priority_age: float | None
     retry_delay: Callable[[int], float]
-    patience: float
+    call_timeout: float
 
     @property
     def timed(self) -> bool:
@@ -155,17 +155,17 @@ class _QueueMachine(RuleBasedStateMachine):
         self.model = QueueModel(max_priority_age=settings.max_priority_age, retry_delay=settings.retry_delay)
         self.gets: list[_Get] = []
         self.drains: list[_Drain] = []
-        self.story: list[str] = []
+        self.step_log: list[str] = []
         self.broken = False
         self.open_for = 0
-        self.look_often = False
+        self.check_each_step = False
         self.queue = settings.make_adapter()
         check_adapter(self.queue, self.can, timed=settings.timed)
 
-    @initialize(open_for=st.sampled_from((80, 40, 20, 0)), look_often=st.booleans())
-    def begin(self, open_for: int, look_often: bool) -> None:
+    @initialize(open_for=st.sampled_from((80, 40, 20, 0)), check_each_step=st.booleans())
+    def begin(self, open_for: int, check_each_step: bool) -> None:
         """Choose the number of steps before the first shutdown, and whether to check the numbers after each step."""
-        self.open_for, self.look_often = open_for, look_often
+        self.open_for, self.check_each_step = open_for, check_each_step
 
     # -- adding ------------------------------------------------------------------------------------------------------
 
@@ -235,7 +235,7 @@ class _QueueMachine(RuleBasedStateMachine):
 
     def take(self, limit: int) -> list[int]:
         items = self.queue.get(limit)
-        self.story[-1] += f" -> {items}"
+        self.step_log[-1] += f" -> {items}"
         if items is None or not items:
             expected: list[int] | None = None if self.model.shutting_down else []
             if self.model.ready():
@@ -273,7 +273,7 @@ class _QueueMachine(RuleBasedStateMachine):
 
     @precondition(lambda self: self.can.misuse and len(self.model.running) < len(ITEMS))
     @rule(item=idle_drawn)
-    def done_of_what_is_not_in_process(self, item: int) -> None:
+    def done_of_item_not_in_process(self, item: int) -> None:
         with self.step(f"done({item})"):
             self.compare(f"done({item}) for an item not in process", self.queue.done(item), False)
 
@@ -320,7 +320,7 @@ class _QueueMachine(RuleBasedStateMachine):
                 self.model.advance(step)
 
     def may_shut_down(self) -> bool:
-        return len(self.story) >= self.open_for
+        return len(self.step_log) >= self.open_for
 
     @precondition(may_shut_down)
     @rule()
@@ -382,7 +382,7 @@ class _QueueMachine(RuleBasedStateMachine):
         results = [call.result() for call in ended]
         items = [item for result in results for item in result or ()]
         if items:
-            self.story[-1] += f"; get -> {items}"
+            self.step_log[-1] += f"; get -> {items}"
         first = self.expected_items(limit * served)
         for item, count in Counter(items).items():
             self.check_hand_out(item, set(first))
@@ -415,7 +415,7 @@ class _QueueMachine(RuleBasedStateMachine):
             if not self.wait_for_calls([drain.call], int(over)):
                 continue
             self.drains.remove(drain)
-            self.story[-1] += f"; drain -> {drain.call.result()}"
+            self.step_log[-1] += f"; drain -> {drain.call.result()}"
             if not over:
                 left = sorted({*self.model.ready(), *self.model.running})
                 self.fail(f"shut_down_with_drain returned {drain.call.result()}, but {left} are ready or in process")
@@ -423,7 +423,7 @@ class _QueueMachine(RuleBasedStateMachine):
 
     def wait_for_calls(self, calls: Sequence[Call[Any]], count: int) -> list[Call[Any]]:
         """Return the calls that have ended; fail if there are fewer than `count`."""
-        ended = wait_until_finished(calls, count, self.settings_of_queue.patience)
+        ended = wait_until_finished(calls, count, self.settings_of_queue.call_timeout)
         if len(ended) < count:
             self.fail(f"{count - len(ended)} waiting calls have not ended, although they should have")
         return ended
@@ -440,12 +440,12 @@ class _QueueMachine(RuleBasedStateMachine):
     @contextmanager
     def step(self, text: str, *, quiet: bool = False) -> Iterator[None]:
         """Record one step, and check the waiting calls after it."""
-        self.story.append(f"t={self.model.now:g}  {text}")
+        self.step_log.append(f"t={self.model.now:g}  {text}")
         try:
             yield
             self.check_gets()
             self.check_drains()
-            if self.look_often and not quiet:
+            if self.check_each_step and not quiet:
                 self.check_numbers()
         except RuleBroken:
             self.broken = True
@@ -455,11 +455,11 @@ class _QueueMachine(RuleBasedStateMachine):
             error.add_note(self.describe_steps())
             raise
         if quiet:
-            self.story.pop()
+            self.step_log.pop()
 
     def describe_steps(self) -> str:
         """Describe the steps so far and the expected state."""
-        lines = [f"{number:4}  {line}" for number, line in enumerate(self.story, 1)]
+        lines = [f"{number:4}  {line}" for number, line in enumerate(self.step_log, 1)]
         return "\n".join(
             ["Steps, of which the last one failed:", *lines, "Expected state:", *self.model.describe_items()]
         )

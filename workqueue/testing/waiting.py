@@ -76,9 +76,9 @@ class ThreadCall(Generic[T]):
         return self._results[0]
 
 
-def wait_until_finished(calls: Sequence[Call[Any]], count: int, patience: float) -> list[Call[Any]]:
-    """Wait up to `patience` real seconds until `count` calls have finished, and return all that have."""
-    deadline = time.monotonic() + patience
+def wait_until_finished(calls: Sequence[Call[Any]], count: int, timeout: float) -> list[Call[Any]]:
+    """Wait up to `timeout` real seconds until `count` calls have finished, and return all that have."""
+    deadline = time.monotonic() + timeout
     while True:
         finished = [call for call in calls if call.finished(0)]
         if len(finished) >= count or time.monotonic() >= deadline:

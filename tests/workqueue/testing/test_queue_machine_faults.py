@@ -211,13 +211,13 @@ FAULTS = [fault for fault in QueueModel.__subclasses__() if fault.__module__ == 
 
 
 def test_the_model_passes_the_state_machine() -> None:
-    find(queue_machine(ModelAdapter, max_priority_age=MAX_AGE, patience=0.0), 40)
+    find(queue_machine(ModelAdapter, max_priority_age=MAX_AGE, call_timeout=0.0), 40)
 
 
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.__name__)
 def test_the_state_machine_finds_a_bug_injected_into_the_model(fault: type[QueueModel]) -> None:
     with pytest.raises(RuleBroken):
-        find(queue_machine(lambda: ModelAdapter(fault), max_priority_age=MAX_AGE, patience=0.0), 1000)
+        find(queue_machine(lambda: ModelAdapter(fault), max_priority_age=MAX_AGE, call_timeout=0.0), 1000)
 
 
 # -- faults of queues that wait
@@ -273,10 +273,10 @@ class UnwokenDrainOfTasks(AsyncWorkQueue[int]):
 @pytest.mark.parametrize("fault", WorkQueue.__subclasses__(), ids=lambda fault: fault.__name__)
 def test_the_state_machine_finds_a_bug_injected_into_the_blocking_queue(fault: type[WorkQueue[int]]) -> None:
     with pytest.raises((RuleBroken, Flaky)):  # Flaky: it was found, but not again when Hypothesis repeated the steps
-        find(queue_machine(lambda: WorkQueueAdapter(fault), max_priority_age=MAX_AGE, patience=0.2), 300)
+        find(queue_machine(lambda: WorkQueueAdapter(fault), max_priority_age=MAX_AGE, call_timeout=0.2), 300)
 
 
 @pytest.mark.parametrize("fault", AsyncWorkQueue.__subclasses__(), ids=lambda fault: fault.__name__)
 def test_the_state_machine_finds_a_bug_injected_into_the_asyncio_queue(fault: type[AsyncWorkQueue[int]]) -> None:
     with pytest.raises(RuleBroken):
-        find(queue_machine(lambda: AsyncWorkQueueAdapter(fault), max_priority_age=MAX_AGE, patience=0.0), 300)
+        find(queue_machine(lambda: AsyncWorkQueueAdapter(fault), max_priority_age=MAX_AGE, call_timeout=0.0), 300)

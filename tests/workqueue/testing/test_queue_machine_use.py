@@ -49,7 +49,7 @@ def test_an_error_of_the_queue_itself_is_reported_with_the_steps_that_led_to_it(
             raise OSError("out of order")
 
     with pytest.raises(OSError, match="out of order") as failure:
-        find(queue_machine(lambda: ModelAdapter(Failing), patience=0.0), 100)
+        find(queue_machine(lambda: ModelAdapter(Failing), call_timeout=0.0), 100)
     assert "cancel(" in failure.value.__notes__[0]
 
 
@@ -59,7 +59,7 @@ def test_an_unknown_counter_name_is_refused() -> None:
             return {"redy": 0}
 
     with pytest.raises(TypeError, match="redy"):
-        find(queue_machine(Misspelt, patience=0.0), 50)
+        find(queue_machine(Misspelt, call_timeout=0.0), 50)
 
 
 # -- what a queue cannot do
@@ -83,21 +83,21 @@ def without(*methods: str) -> type[ModelAdapter]:
 def test_a_disabled_capability_is_never_called(capability: str) -> None:
     can = replace(QueueCapabilities(), **{capability: False})
     smaller = without(*NEEDS[capability])
-    find(queue_machine(smaller, capabilities=can, max_priority_age=MAX_AGE, patience=0.0), 12)
+    find(queue_machine(smaller, capabilities=can, max_priority_age=MAX_AGE, call_timeout=0.0), 12)
 
 
 @pytest.mark.parametrize("method", [name for names in NEEDS.values() for name in names])
 def test_a_method_that_is_missing_is_named_at_once(method: str) -> None:
     with pytest.raises(TypeError, match=rf"Smaller has no {method}\(\)"):
-        find(queue_machine(without(method), patience=0.0), 1)
+        find(queue_machine(without(method), call_timeout=0.0), 1)
 
 
 def test_a_queue_without_time_needs_no_advance() -> None:
     timeless = without("advance", "add_after", "add_rate_limited", "forget", "num_requeues")
     can = QueueCapabilities(delays=False, rate_limits=False)
-    find(queue_machine(lambda: timeless(max_priority_age=None), capabilities=can, patience=0.0), 10)
+    find(queue_machine(lambda: timeless(max_priority_age=None), capabilities=can, call_timeout=0.0), 10)
     with pytest.raises(TypeError, match="no advance"):
-        find(queue_machine(timeless, capabilities=can, max_priority_age=MAX_AGE, patience=0.0), 1)
+        find(queue_machine(timeless, capabilities=can, max_priority_age=MAX_AGE, call_timeout=0.0), 1)
 
 
 class OneByOne(ModelAdapter):
@@ -126,9 +126,9 @@ def test_a_smaller_queue_passes_only_with_its_capability_off(
     make: Callable[[], QueueAdapter], off: dict[str, bool], max_age: float | None
 ) -> None:
     can = replace(QueueCapabilities(), **off)
-    find(queue_machine(make, capabilities=can, max_priority_age=max_age, patience=0.0), 15)
+    find(queue_machine(make, capabilities=can, max_priority_age=max_age, call_timeout=0.0), 15)
     with pytest.raises(AssertionError):
-        find(queue_machine(make, max_priority_age=max_age, patience=0.0), 300)
+        find(queue_machine(make, max_priority_age=max_age, call_timeout=0.0), 300)
 
 
 def test_without_hypothesis_only_the_machine_is_missing() -> None:
