@@ -73,13 +73,13 @@ def judge(
     references = obj.owner_references
     if not references or is_deleted_in_foreground(obj) or obj.deletion_timestamp is not None:
         return Leave()
-    standing = {reference.uid: owners.get(reference.uid, Owner.SOLID) for reference in references}
-    gone = tuple(uid for uid, owner in standing.items() if owner is not Owner.SOLID)
+    states = {reference.uid: owners.get(reference.uid, Owner.SOLID) for reference in references}
+    gone = tuple(uid for uid, owner in states.items() if owner is not Owner.SOLID)
     if not gone:
         return Leave()
-    if len(gone) < len(standing):
+    if len(gone) < len(states):
         return Release(gone)
-    waiting = tuple(uid for uid in gone if standing[uid] is Owner.WAITING)
+    waiting = tuple(uid for uid in gone if states[uid] is Owner.WAITING)
     if waiting and dependents:
         delete = Delete("Foreground")
         # A dependent that is itself deleted in the foreground may wait for this object: a cycle.

@@ -93,7 +93,7 @@ def after_refusal(owner: Owner, wanted: Wanted, stored: Object, error: InvalidEr
     return _manage(stored, entries, "fields that it does not name are in the way of its manifest") if entries else None
 
 
-def twin(owner: Owner, wanted: Wanted, stored: Object) -> Json:
+def dry_run_body(owner: Owner, wanted: Wanted, stored: Object) -> Json:
     """Return the body for a dry run of creating `wanted` while `stored` exists.
 
     The server allocates the addresses and node ports of a Service before it validates it, so those of `stored` are
@@ -111,7 +111,7 @@ def twin(owner: Owner, wanted: Wanted, stored: Object) -> Json:
 
 
 def may_be_name_or_quota_clash(error: ApiError) -> bool:
-    """Whether a `twin` may have been refused only because the stored child has its name, or uses a quota."""
+    """Whether a `dry_run_body` may have been refused only because the stored child has its name, or uses a quota."""
     if isinstance(error, ForbiddenError) and (quota := _QUOTA.search(error.message)):
         requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())
         return all(exact_quantity(requested[name]) <= exact_quantity(limited[name]) for name in requested)

@@ -53,7 +53,7 @@ class Pruner:
         unwritten = [
             Unwritten(each.id, each.stored, each.error) for each in named.values() if each.error or each.waiting
         ]
-        doomed = [
+        to_delete = [
             child
             for child in obsolete
             if retention.blocks_wanted_child(child, unwritten)
@@ -61,7 +61,7 @@ class Pruner:
         ]
         self.left = sorted(child.id for child in left)
         self._release(left)
-        self._delete(doomed, stored, _UNNAMED)
+        self._delete(to_delete, stored, _UNNAMED)
 
     def finalize(self, applied: Collection[Outcome] = ()) -> bool:
         """Delete the children that the garbage collector does not know, or would delete in the wrong order.
@@ -73,9 +73,9 @@ class Pruner:
         stored |= {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
         children = [*stored.values()]
         self._release(children)
-        doomed = retention.to_finalize(owner, children)
-        self._delete(doomed or (), children, _OWNER_DELETED)
-        return doomed is not None
+        to_delete = retention.to_finalize(owner, children)
+        self._delete(to_delete or (), children, _OWNER_DELETED)
+        return to_delete is not None
 
     def delete_late_children(self) -> None:
         """Delete the children that were created after their owner was finalized, by a write that had timed out."""
@@ -96,8 +96,8 @@ class Pruner:
             if child.retention is Retention.KEEP and retention.is_deletable(child.obj, owner):
                 self._writer.remove(child.obj, partial(plan.release, owner))
 
-    def _delete(self, doomed: Sequence[Stored], children: Sequence[Stored], cause: str) -> None:
-        definitions = [child.obj for child in children if doomed and child.id[:2] == CRD]
+    def _delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> None:
+        definitions = [child.obj for child in children if to_delete and child.id[:2] == CRD]
         defined = {kind for crd in definitions if (kind := defined_kind(crd))}
         errors: list[ApiError] = []
 
@@ -113,7 +113,7 @@ class Pruner:
                 self.waits_for = min(child.id, self.waits_for or child.id)
                 self._writer.expect_deletion(left)
 
-        order = retention.deletion_order(doomed, defined)
+        order = retention.deletion_order(to_delete, defined)
         for number, wave in enumerate(order, start=1):
             if self._writer.check:
                 self._attempt.run_all([partial(delete, child) for child in wave])

@@ -141,12 +141,12 @@ def to_finalize(owner: Owner, children: Sequence[Stored]) -> list[Stored] | None
     """
     ours = [child for child in children if is_deletable(child.obj, owner)]
     kept = [child for child in ours if child.retention is Retention.KEEP]
-    doomed = [child for child in ours if child not in kept and not _contains(child.id, kept)]
-    near = [child for child in doomed if owner.can_be_referenced(child.obj.namespace)]
+    to_delete = [child for child in ours if child not in kept and not _contains(child.id, kept)]
+    near = [child for child in to_delete if owner.can_be_referenced(child.obj.namespace)]
     referenced = [child for child in near if owner.is_referenced_by(child.obj)]
     if near and not referenced:
         return None
-    far = [child for child in doomed if not owner.can_be_referenced(child.obj.namespace)]
+    far = [child for child in to_delete if not owner.can_be_referenced(child.obj.namespace)]
     if not far and not any(child.id[:2] == CRD for child in ours):
         return []
     defined = {defined_kind(child.obj) for child in ours if child.id[:2] == CRD}

@@ -207,7 +207,7 @@ class ChildWriter:
     def _check_valid(self, wanted: Wanted, stored: Object) -> None:
         """Raise unless the server would create the manifest if `stored` were gone. No other change can help then."""
         try:
-            self.resource(wanted.kind).create(plan.twin(self.owner, wanted, stored), dry_run=True)
+            self.resource(wanted.kind).create(plan.dry_run_body(self.owner, wanted, stored), dry_run=True)
         except ApiError as error:
             if not plan.may_be_name_or_quota_clash(error):
                 raise

@@ -104,8 +104,8 @@ def _exit(status: Json, plan: Plan, at: float, timestamps: dict[str, float]) -> 
     name = status["name"]
     ran = at - timestamps[name]
     # As in a kubelet, a run of twice the longest back-off resets the number of crashes.
-    forgiven = ran >= 2 * plan.backoff_max
-    timestamps[f"{name}/crashes"] = 0 if forgiven else _crashes(status, timestamps) + 1
+    resets_backoff = ran >= 2 * plan.backoff_max
+    timestamps[f"{name}/crashes"] = 0 if resets_backoff else _crashes(status, timestamps) + 1
     timestamps[name] = at
     ended = terminated_state(status, plan.exit_code, status["state"]["running"]["startedAt"], at)
     return {**status, "state": {"terminated": ended}, "ready": False, "started": False}

@@ -32,10 +32,10 @@ def setup_stranded_pods(manager: Manager, simulated: frozenset[str]) -> None:
 
 def _concerns(event: Event) -> bool:
     """Whether the pod was bound or deleted. Changes of its status do not matter."""
-    return event.new is not None and (event.old is None or _situation(event.old) != _situation(event.new))
+    return event.new is not None and (event.old is None or _relevant_fields(event.old) != _relevant_fields(event.new))
 
 
-def _situation(pod: Object) -> tuple[Any, ...]:
+def _relevant_fields(pod: Object) -> tuple[Any, ...]:
     return pod.uid, pod["spec"].get("nodeName"), pod.deletion_timestamp
 
 

@@ -38,7 +38,7 @@ class PodLayout:
         return self.directory / "ports"
 
     def launch(self, container: str) -> Path:
-        """How the container was started, for further commands in the same surroundings. It may contain secrets."""
+        """How the container was started, for further commands in the same environment. It may contain secrets."""
         return self.directory / "launches" / f"{container}.json"
 
 

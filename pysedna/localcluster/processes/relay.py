@@ -60,10 +60,10 @@ class Services:
 class Relay:
     """Listens on the addresses of Services. Without a ready pod, a Service refuses connections."""
 
-    def __init__(self, services: Lister, pods: Lister, about: Services, recorder: EventRecorder) -> None:
+    def __init__(self, services: Lister, pods: Lister, service_info: Services, recorder: EventRecorder) -> None:
         self._services = services
         self._pods = pods
-        self._about = about
+        self._service_info = service_info
         self._recorder = recorder
         self._targets: dict[ObjectKey, dict[Address, list[Address]]] = {}
         self._servers: dict[Address, asyncio.Task[None]] = {}
@@ -81,7 +81,7 @@ class Relay:
             wanted = {}
         else:
             wanted = self._targets[key] = targets(service, self._pods.list(namespace=key.namespace))
-        self._about.update_hosts_files()
+        self._service_info.update_hosts_files()
         for address in before.keys() - wanted.keys():
             if server := self._servers.pop(address, None):
                 server.cancel()
@@ -120,10 +120,10 @@ def setup_relay(manager: Manager) -> Services:
     """Add the relay to a manager."""
     services = manager.informers.informer(SERVICE).lister
     pods = manager.informers.informer(POD).lister
-    about = Services(services)
-    relay = Relay(services, pods, about, manager.recorder("service-relay"))
+    service_info = Services(services)
+    relay = Relay(services, pods, service_info, manager.recorder("service-relay"))
     manager.controller("service-relay", SERVICE, relay, watches=[Watch(POD, relay.services_of)])
-    return about
+    return service_info
 
 
 async def _relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, choices: Iterable[Address]) -> None:

@@ -21,13 +21,13 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-    from pysedna.localcluster.processes.shim import surroundings
+    from pysedna.localcluster.processes.shim import spawn
     from pysedna.localcluster.processes.shim.addresses import Addresses
     from pysedna.localcluster.processes.shim.descendants import adopt, kill_all, memory_used
     from pysedna.localcluster.processes.shim.log import Log
     from pysedna.localcluster.processes.shim.pidfd import pidfd_open, pidfd_send_signal
 else:  # This directory is on the path. Importing the package would import the whole cluster.
-    import surroundings
+    import spawn
     from addresses import Addresses
     from descendants import adopt, kill_all, memory_used
     from log import Log
@@ -40,21 +40,21 @@ def main() -> None:
     """Run a container until its first process exits."""
     launch = json.loads(_read_line())
     adopt()
-    container = surroundings.start(launch)
+    container = spawn.start(launch)
     try:
         _report(error=container.error) if container.error else _report(started=time.time())
         log = Log(launch["log"])
         addresses = Addresses(container.questions, launch["address"], launch["ports"])
-        exit_code, greedy = _supervise(container, log, addresses, launch["memory"])
+        exit_code, out_of_memory = _supervise(container, log, addresses, launch["memory"])
     finally:
         kill_all()
     log.drain(container.output)
-    _report(exit_code=exit_code, out_of_memory=greedy)
+    _report(exit_code=exit_code, out_of_memory=out_of_memory)
 
 
-def _supervise(container: surroundings.Started, log: Log, addresses: Addresses, limit: int | None) -> tuple[int, bool]:
+def _supervise(container: spawn.Started, log: Log, addresses: Addresses, limit: int | None) -> tuple[int, bool]:
     """Copy the output and obey the node. Returns the exit code, and whether the container used too much memory."""
-    deadline, greedy, next_check = None, False, time.monotonic()
+    deadline, out_of_memory, next_check = None, False, time.monotonic()
     exited = pidfd_open(container.pid)
     poll = select.poll()
     for descriptor in (0, container.output, exited, container.questions):
@@ -68,11 +68,11 @@ def _supervise(container: surroundings.Started, log: Log, addresses: Addresses, 
         if container.output in ready and not log.copy(container.output):
             poll.unregister(container.output)
         if exited in ready:
-            return os.waitstatus_to_exitcode(os.waitpid(container.pid, 0)[1]), greedy
+            return os.waitstatus_to_exitcode(os.waitpid(container.pid, 0)[1]), out_of_memory
         if limit and time.monotonic() >= next_check:
             next_check = time.monotonic() + _MEMORY_CHECK_SECONDS
             if memory_used() > limit:
-                greedy, deadline = True, 0.0
+                out_of_memory, deadline = True, 0.0
         if 0 in ready:
             words = _read_line().split()
             if words:
@@ -100,7 +100,7 @@ def _report(**message: Any) -> None:
 
 
 def execute(file: str, terminal: str, *command: str) -> int:
-    """Run a command in the surroundings of a container, until it exits or the container ends."""
+    """Run a command in the environment of a container, until it exits or the container ends."""
     with open(file) as stream:
         launch = json.load(stream)
     try:
@@ -110,7 +110,7 @@ def execute(file: str, terminal: str, *command: str) -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     adopt()
     try:
-        pid, questions = surroundings.exec_in_container(launch, command, terminal=terminal == "tty")
+        pid, questions = spawn.exec_in_container(launch, command, terminal=terminal == "tty")
         addresses = Addresses(questions, launch["address"], launch["ports"])
         exited = pidfd_open(pid)
         waiting = [exited, container, *([] if questions is None else [questions])]

@@ -52,7 +52,7 @@ def start(launch: dict[str, Any]) -> Started:
 
 
 def exec_in_container(launch: dict[str, Any], command: Sequence[str], *, terminal: bool) -> tuple[int, int | None]:
-    """Run another command in the same surroundings, on the standard streams of this process.
+    """Run another command in the same environment, on the standard streams of this process.
 
     Returns its process ID and where the kernel asks its questions.
     """
