@@ -13,7 +13,7 @@ from pysedna.sedna.demo.objects import environment
 JOB_KINDS = ("federatedlearningjob", "jointinferenceservice")
 
 
-class Sighting(NamedTuple):
+class ObservedEvent(NamedTuple):
     """A watch event: seconds since the start; ADDED, MODIFIED or DELETED; and the object at that time."""
 
     seconds: float
@@ -25,7 +25,7 @@ class History:
     """All events so far and the objects that exist now. Not thread-safe: the recorder calls it with its lock held."""
 
     def __init__(self) -> None:
-        self.sightings: list[Sighting] = []
+        self.events: list[ObservedEvent] = []
         self.duplicates: list[str] = []  # messages about workers that existed twice
         self.gaps = 0  # how often a watch could not be resumed, so that changes may have been missed
         self._live: dict[tuple[str, ObjectKey], Object] = {}
@@ -35,9 +35,9 @@ class History:
         place = (obj.kind, obj.key)
         before = self._live.get(place)
         if before is not None and before.uid != obj.uid:
-            self.sightings.append(Sighting(seconds, "DELETED", before))
+            self.events.append(ObservedEvent(seconds, "DELETED", before))
             del self._live[place]
-        self.sightings.append(Sighting(seconds, type, obj))
+        self.events.append(ObservedEvent(seconds, type, obj))
         if type == "DELETED":
             self._live.pop(place, None)
             return
@@ -81,7 +81,7 @@ class History:
         """Return True if all changes up to this list, with resource version `version`, have been observed."""
         newest = max((int(obj.resource_version) for obj in listed), default=0)
         seen = max(
-            (int(sighting.object.resource_version) for sighting in self.sightings if sighting.object.kind == kind),
+            (int(event.object.resource_version) for event in self.events if event.object.kind == kind),
             default=0,
         )
         present = {obj.uid for obj in listed}
@@ -92,13 +92,13 @@ class History:
 
     def mark(self) -> int:
         """Return the current position, for `since`."""
-        return len(self.sightings)
+        return len(self.events)
 
     def since(self, mark: int, type: str, kind: str, labels: Mapping[str, str] | None = None) -> list[Object]:
         """Return the objects of the events of that type and kind after `mark`."""
         return [
             seen.object
-            for seen in self.sightings[mark:]
+            for seen in self.events[mark:]
             if seen.type == type and seen.object.kind == kind and _carries(seen.object, labels)
         ]
 

@@ -1,7 +1,7 @@
 """What local controllers are sent about jobs that learn in rounds. Pure.
 
 A local controller reads the last condition and the results of earlier stages. It keeps track of new samples in memory
-only, so it gets the number of the round and of the samples used so far, and sometimes a rehearsal (see `EdgeObject`).
+only, so it gets the number of the round and of the samples used so far, and sometimes a replay (see `EdgeObject`).
 
 From its second training on, it looks up a trained model in the format of the initial Model, and panics if there is
 none. It counts trainings itself, also while the manager is away. So it is always shown one, if only the initial model.
@@ -58,9 +58,9 @@ _FIELDS = ("type", "status", "stage", "reason", "message", "data")
 _TIMES = ("lastHeartbeatTime", "lastTransitionTime")
 _NEEDS = {
     (TRAIN, WAITING): Memory.COMPLETE,
-    (EVAL, WAITING): Memory.REHEARSED,
-    (DEPLOY, WAITING): Memory.REHEARSED,
-    (DEPLOY, RUNNING): Memory.REHEARSED,  # a hot update
+    (EVAL, WAITING): Memory.REPLAYED,
+    (DEPLOY, WAITING): Memory.REPLAYED,
+    (DEPLOY, RUNNING): Memory.REPLAYED,  # a hot update
 }
 _NEVER = {"condition": {"operator": ">", "threshold": 1e18, "metric": "num_of_samples"}}
 _IDLE = {"type": COMPLETED, "status": "True", "stage": DEPLOY}
@@ -103,11 +103,11 @@ def edge_learning_job(
     # A local controller does one hot update, and the next only after it has handled Train/Waiting, which takes the
     # Dataset. So one that only relays gets the job again for each round (kubeedge/sedna#381).
     epoch = [] if decides else [str(base.get("round", 0))]
-    rehearsal = None
+    replay = None
     if decides and current == (EVAL, WAITING):
         never_triggered = {**spec, "trainSpec": {**spec["trainSpec"], "trigger": _NEVER}}
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
-        rehearsal = content([starting_point, waiting], never_triggered, base.get("samples", 0))
+        replay = content([starting_point, waiting], never_triggered, base.get("samples", 0))
     is_new = current == (TRAIN, WAITING) and not base.get("round") and not base.get("start")
     # Sedna's manager names the directory for hot updates at all times.
     is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")
@@ -117,8 +117,8 @@ def edge_learning_job(
         digest(job.uid, str(base.get("start", 0)), *epoch),
         secret=credential is not None,
         needs=Memory.UNKNOWN if rests else _NEEDS.get(current, Memory.UNKNOWN),
-        rehearsal=rehearsal,
-        parting=content([_IDLE], spec, samples) if is_hot or newest(conditions, DEPLOY, RUNNING) else None,
+        replay=replay,
+        before_delete=content([_IDLE], spec, samples) if is_hot or newest(conditions, DEPLOY, RUNNING) else None,
         keys=digest(to_json(credential)),
         dataset=Key("dataset", job.namespace, spec["dataset"]["name"]) if decides else None,
         may_exist=not is_new,
@@ -135,7 +135,7 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
     own container, and reports success. The report of a hot update is the worker's, and has an output.
     """
     if content.get("phase") == DEPLOY and content.get("output") is None:
-        return Memory.REHEARSED
+        return Memory.REPLAYED
     return Memory.COMPLETE if reported_state(content) == (TRAIN, READY) else Memory.UNKNOWN
 
 

@@ -9,7 +9,7 @@ local controller handles frames concurrently, and crashes if there are many at o
 - REPEAT: after this time, the last frame about an object is sent once more, in case the local controller was restarted
   before it had written the change to its disk. A report about the object makes this unnecessary. A delete is done only
   after it was repeated, because nothing else would repeat it;
-- REHEARSE: the time that a local controller gets to collect samples again (see `EdgeObject`).
+- REPLAY: the time that a local controller gets to collect samples again (see `EdgeObject`).
 
 A new connection may lead to a local controller that has restarted and knows nothing, so everything is sent again.
 
@@ -34,7 +34,7 @@ from pysedna.sedna.edge.shares import Shares
 GAP = 0.02
 SETTLE = 1.0
 REPEAT = 30.0
-REHEARSE = 25.0
+REPLAY = 25.0
 
 Record: TypeAlias = dict[Key, str]
 """The objects that a node may have, with their identities. The ledger keeps it for the next manager."""
@@ -131,7 +131,7 @@ class EdgeNode:
         self._saving = False
         self._failure: _Failure | None = None
         self._shares = Shares()
-        self._companions: dict[Key, frozenset[Key]] = {}
+        self._claimed_with: dict[Key, frozenset[Key]] = {}
         self._served: dict[str, float] = {}  # by namespace: the time of its last frame
         self._keys_since: dict[Key, float] = {}  # when the credentials of a wanted object changed
         self._checked = math.inf
@@ -153,8 +153,8 @@ class EdgeNode:
         self._undecided.discard(key)
         self._open.add(key)
 
-    def want(self, key: Key, obj: EdgeObject | None, now: float, companions: frozenset[Key] = frozenset()) -> None:
-        """Set what the node should have under this key; None for nothing. It is useless without its `companions`."""
+    def want(self, key: Key, obj: EdgeObject | None, now: float, claimed_with: frozenset[Key] = frozenset()) -> None:
+        """Set what the node should have under this key; None for nothing. It needs the objects in `claimed_with`."""
         before = self._wanted.get(key)
         if obj is None or not obj.secret:
             self._keys_since.pop(key, None)
@@ -162,12 +162,12 @@ class EdgeNode:
             self._keys_since[key] = now
         if obj is None:
             self._wanted.pop(key, None)
-            self._companions.pop(key, None)
+            self._claimed_with.pop(key, None)
             if key not in self._deliveries:
                 self._close(key)
                 return
         else:
-            self._wanted[key], self._companions[key] = obj, companions
+            self._wanted[key], self._claimed_with[key] = obj, claimed_with
             self._undecided.discard(key)
             self._shares.request(key)
         self._open.add(key)
@@ -266,12 +266,12 @@ class EdgeNode:
         self._quiet_until = now + GAP
         key, wanted = task.send.key, self._wanted.get(task.send.key)
         inserted = task.send.operation == "insert"
-        rehearses = inserted and wanted is not None and task.send.content == wanted.rehearsal
+        replays = inserted and wanted is not None and task.send.content == wanted.replay
         delivery = self._deliveries[key]
         self._deliveries[key] = replace(
             delivery,
             deleted=not inserted,
-            not_before=now + (REHEARSE if rehearses else SETTLE),
+            not_before=now + (REPLAY if replays else SETTLE),
             since=delivery.since if task.repeats else now,
             repeat=None if task.repeats else now + REPEAT,
         )
@@ -318,9 +318,9 @@ class EdgeNode:
         early = {key.namespace for key in missing if self._failure is None or key in self._saved}
 
         def is_early(key: Key) -> bool:
-            companions = self._companions.get(key, ())
+            claimed_with = self._claimed_with.get(key, ())
             return key.namespace in early or any(
-                each in missing or self._shares.is_waiting(each) for each in companions
+                each in missing or self._shares.is_waiting(each) for each in claimed_with
             )
 
         return [task for task in tasks if task.send.key.kind in _RANKS or task.removes or not is_early(task.send.key)]
@@ -342,7 +342,7 @@ class EdgeNode:
         if change is not None:
             if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:
                 return _Task(math.inf, change)
-            # A parting is no removal for a local controller that may have restarted: it needs the job's Models first.
+            # `before_delete` is not a removal: a local controller that may have restarted needs the Models first.
             parts = delivery is not None and delivery.content is not None and self._is_outdated(key)
             removes = change.operation == "delete" or parts
             return _Task(delivery.not_before if delivery else 0.0, change, removes=removes)
@@ -368,11 +368,11 @@ class EdgeNode:
         if wanted is None:
             return None if delivery is None or delivery.deleted or key in self._undecided else Send("delete", key)
         if delivery is None or delivery.deleted:
-            return Send("insert", key, wanted.rehearsal or wanted.content)
+            return Send("insert", key, wanted.replay or wanted.content)
         if self._is_outdated(key):
-            if wanted.parting is None or wanted.parting == delivery.content:
+            if wanted.before_delete is None or wanted.before_delete == delivery.content:
                 return Send("delete", key)
-            return Send("insert", key, wanted.parting)
+            return Send("insert", key, wanted.before_delete)
         return None if delivery.content == wanted.content else Send("insert", key, wanted.content)
 
     def _is_outdated(self, key: Key) -> bool:

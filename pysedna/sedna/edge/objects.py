@@ -52,7 +52,7 @@ class Memory(IntEnum):
     """
 
     UNKNOWN = 0
-    REHEARSED = 1  # it has seen the object's rehearsal since the connection began
+    REPLAYED = 1  # it has seen the object's replay since the connection began
     COMPLETE = 2  # it has handled the object from the start since the connection began
 
 
@@ -64,11 +64,11 @@ class EdgeObject:
     credentials, and may be sent only to authenticated nodes over TLS.
 
     `needs` is the memory that the local controller needs for its next step. If it may have less, the object is deleted
-    and sent again, preceded by the `rehearsal`, if there is one: an earlier state of the object, which makes the local
+    and sent again, preceded by the `replay`, if there is one: an earlier state of the object, which makes the local
     controller collect the same samples again.
 
-    `parting`: a harmless state of the object, sent before the object is deleted to be replaced. When a local controller
-    deletes an object, it cleans up what the last content names.
+    `before_delete`: a harmless state of the object, sent before the object is deleted to be replaced. When a local
+    controller deletes an object, it cleans up what the last content names.
 
     `keys` identifies credentials that the local controller reads only once. If they change, the object is deleted and
     sent again, but only when it `needs` memory: between the two frames, the results of its workers would be dropped.
@@ -84,8 +84,8 @@ class EdgeObject:
     identity: str = ""
     secret: bool = False
     needs: Memory = Memory.UNKNOWN
-    rehearsal: bytes | None = field(default=None, repr=False)
-    parting: bytes | None = field(default=None, repr=False)
+    replay: bytes | None = field(default=None, repr=False)
+    before_delete: bytes | None = field(default=None, repr=False)
     keys: str = field(default="", repr=False)
     dataset: Key | None = None
     may_exist: bool = False

@@ -31,7 +31,7 @@ _ADVICE = {
     "CredentialClash": "Use one Secret for all inputs of a worker.",
 }
 _SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash")
-_TROUBLE = {
+_WORKER_PROBLEMS = {
     "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
     "ContainerExited": ("has exited", "Read the log of the container to see why it ended."),
     "InvalidImageName": ("has an invalid image name", "Correct the name of the image in the job's template."),
@@ -100,13 +100,13 @@ def _worker(job: Job, worker: Worker, nodes: Mapping[str, Node], now: float) -> 
     elif worker.state == "starting" and worker.node and nodes and node is None:
         yield _missing_node(worker, job)
     elif worker.state == "trouble":
-        yield from _trouble(job, worker)
+        yield from _worker_problems(job, worker)
     elif worker.reason not in ("", TERMINATING) and now - unix_time(worker.since, now) > WARNING_GRACE:
         title = f"{worker_name(worker)} of {job.name} does not start"
         yield from shared_causes(worker.message, job, worker.since) or [worker_finding(job, worker, title, SEE_EVENTS)]
 
 
-def _trouble(job: Job, worker: Worker) -> Iterator[Finding]:
+def _worker_problems(job: Job, worker: Worker) -> Iterator[Finding]:
     if worker.reason in ("ImagePullBackOff", "ErrImagePull") and worker.image:
         title = f"Image {worker.image} cannot be pulled"
         advice = "Check the name of the image, the registry, and that the node may pull from it."
@@ -116,7 +116,7 @@ def _trouble(job: Job, worker: Worker) -> Iterator[Finding]:
     if shared := shared_causes(worker.message, job, worker.since):
         yield from shared
         return
-    verb, advice = _TROUBLE.get(worker.reason, ("does not run", SEE_EVENTS))
+    verb, advice = _WORKER_PROBLEMS.get(worker.reason, ("does not run", SEE_EVENTS))
     if "OOMKilled" in worker.message:
         advice = "The container ran out of memory. Raise its memory limit, or make the batches smaller."
     yield worker_finding(job, worker, f"{worker_name(worker)} of {job.name} {verb}", advice)

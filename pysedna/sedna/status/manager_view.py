@@ -69,7 +69,7 @@ class ManagerView:
         self._samples = Samples()
         self._warnings: Warnings = {}
         self._edits: dict[tuple[str, int], str] = {}  # by uid and generation
-        self._asked = 0.0
+        self._warnings_read_at = 0.0
         self._is_running = False
         self._called = 0.0
 
@@ -151,8 +151,8 @@ class ManagerView:
 
     def _jobs(self, pairs: Pairs, now: float, *, may_ask: bool) -> tuple[Job, ...]:
         jobs = self._rows.update(pairs, self._warnings, now)
-        if may_ask and now - self._asked > WARNINGS_INTERVAL and (self._warnings or is_stuck(jobs, now)):
-            self._warnings, self._asked = read_warnings(self._manager.client, self._namespaces), now
+        if may_ask and now - self._warnings_read_at > WARNINGS_INTERVAL and (self._warnings or is_stuck(jobs, now)):
+            self._warnings, self._warnings_read_at = read_warnings(self._manager.client, self._namespaces), now
             jobs = self._rows.update(pairs, self._warnings, now)
         return jobs
 

@@ -35,7 +35,7 @@ class StatusPage:
         self._snapshot = snapshot
         self._html, self._policy = _page()
         self._lock = threading.Lock()
-        self._made = -MAX_AGE
+        self._built_at = -MAX_AGE
         self._state, self._zipped, self._tag = b"", b"", ""
 
     def page(self, headers: Message) -> Response:
@@ -51,7 +51,7 @@ class StatusPage:
         if not is_local(headers.get("Host", "")):
             return _FOREIGN
         with self._lock:
-            if time.monotonic() - self._made >= MAX_AGE:
+            if time.monotonic() - self._built_at >= MAX_AGE:
                 self._renew()
             plain, zipped, tag = self._state, self._zipped, self._tag
         found = {**_HEADERS, "ETag": tag, "Vary": "Accept-Encoding"}
@@ -67,7 +67,7 @@ class StatusPage:
         if state != self._state:
             self._state, self._zipped = state, gzip.compress(state, 1, mtime=0)
             self._tag = f'"{hashlib.sha256(state).hexdigest()[:24]}"'
-        self._made = time.monotonic()
+        self._built_at = time.monotonic()
 
 
 _FOREIGN = Response(403, b"Open this page by its IP address or as localhost.\n")

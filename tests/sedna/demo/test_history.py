@@ -117,7 +117,7 @@ def test_a_relist_is_recorded_as_added_modified_and_deleted_events() -> None:
         ],
         1.0,
     )
-    events = [(event.type, event.object.name) for event in seen.sightings[mark:]]
+    events = [(event.type, event.object.name) for event in seen.events[mark:]]
     assert events == [("DELETED", "gone"), ("MODIFIED", "changed"), ("ADDED", "new")]
 
 

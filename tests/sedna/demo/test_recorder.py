@@ -65,7 +65,7 @@ def test_a_surplus_worker_is_noticed_although_it_is_deleted_at_once(cluster: Loc
     make(cluster.client, "a")
     make(cluster.client, "surplus")
     cluster.client.resource("v1", "Pod").delete("default/surplus", grace_period=0)
-    recorder.wait_for("the delete", lambda seen: len(seen.sightings) >= 3, PATIENCE)
+    recorder.wait_for("the delete", lambda seen: len(seen.events) >= 3, PATIENCE)
     assert len(recorder.query(lambda seen: seen.duplicates)) == 1
 
 
@@ -75,7 +75,7 @@ def test_no_event_is_lost_or_seen_twice_when_watches_break(cluster: LocalCluster
         if number % 5 == 0:
             cluster.drop_watches()
     recorder.wait_for("all pods", lambda seen: len(seen.live("Pod")) == 20, PATIENCE)
-    assert [event.type for event in recorder.query(lambda seen: list(seen.sightings))] == ["ADDED"] * 20
+    assert [event.type for event in recorder.query(lambda seen: list(seen.events))] == ["ADDED"] * 20
     assert recorder.query(lambda seen: seen.gaps) == 0
 
 

@@ -22,7 +22,7 @@ ANSWER = 0.001
 
 jobs = st.sampled_from(JOBS)
 nodes = st.sampled_from(NODES)
-needs = st.sampled_from([(Memory.UNKNOWN, False), (Memory.COMPLETE, False), (Memory.REHEARSED, True)])
+needs = st.sampled_from([(Memory.UNKNOWN, False), (Memory.COMPLETE, False), (Memory.REPLAYED, True)])
 claims = st.dictionaries(nodes, st.tuples(st.integers(0, 1), st.integers(0, 2), needs, st.booleans(), st.booleans()))
 events = st.one_of(
     st.tuples(st.just("claim"), jobs, claims),
@@ -41,11 +41,11 @@ def contents(identity: int, value: int) -> bytes:
 def objects(
     job: Key, identity: int, value: int, needs: tuple[Memory, bool], with_model: bool, parts: bool
 ) -> list[EdgeObject]:
-    memory, rehearses = needs
-    rehearsal = contents(identity, -1) if rehearses else None
-    parting = contents(identity, -2) if parts else None
+    memory, replays = needs
+    replay = contents(identity, -1) if replays else None
+    before_delete = contents(identity, -2) if parts else None
     found = EdgeObject(
-        job, contents(identity, value), str(identity), needs=memory, rehearsal=rehearsal, parting=parting
+        job, contents(identity, value), str(identity), needs=memory, replay=replay, before_delete=before_delete
     )
     return [found, EdgeObject(MODEL, contents(0, 0))] if with_model else [found]
 

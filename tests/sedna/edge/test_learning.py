@@ -57,11 +57,11 @@ def test_the_local_controller_compares_the_first_value_of_a_metric() -> None:
 
 def test_a_job_that_waits_for_evaluation_has_a_frame_that_collects_its_samples_again() -> None:
     waiting = edge_learning_job(job("Train/Completed", "Eval/Waiting"))
-    assert waiting.needs is Memory.REHEARSED
-    assert waiting.rehearsal is not None
-    rehearsal = json.loads(waiting.rehearsal)
-    assert rehearsal["metadata"]["annotations"]["sedna.io/number-of-samples"] == "30"
-    assert rehearsal["status"]["conditions"][-1]["stage"] == "Train"
+    assert waiting.needs is Memory.REPLAYED
+    assert waiting.replay is not None
+    replay = json.loads(waiting.replay)
+    assert replay["metadata"]["annotations"]["sedna.io/number-of-samples"] == "30"
+    assert replay["status"]["conditions"][-1]["stage"] == "Train"
 
 
 @pytest.mark.parametrize(("state", "stage"), [("Eval/Running", "Eval"), ("Eval/Waiting", "Deploy")])

@@ -129,7 +129,7 @@ def test_an_idle_state_is_sent_before_an_object_is_deleted_to_be_replaced() -> N
     player = Player()
     player.claim("job/j", named("job/j", "old", identity="1"))
     player.until(5.0)
-    player.claim("job/j", named("job/j", "new", identity="2", parting=b"harmless"))
+    player.claim("job/j", named("job/j", "new", identity="2", before_delete=b"harmless"))
     player.until(10.0)
     assert [send.content for _, send in player.sent] == [b"old", b"harmless", b"{}", b"new"]
     assert [record[named("job/j").key] for record in player.saved] == ["1", "2"]
@@ -137,7 +137,7 @@ def test_an_idle_state_is_sent_before_an_object_is_deleted_to_be_replaced() -> N
 
 def test_the_earlier_state_is_replayed_if_the_node_may_have_lost_it() -> None:
     player = Player()
-    evaluated = named("job/j", "evaluate", needs=Memory.REHEARSED, rehearsal=b"train")
+    evaluated = named("job/j", "evaluate", needs=Memory.REPLAYED, replay=b"train")
     player.claim("job/j", named("job/j", "train", needs=Memory.COMPLETE))
     player.until(5.0)
     player.claim("job/j", evaluated)
@@ -146,16 +146,16 @@ def test_the_earlier_state_is_replayed_if_the_node_may_have_lost_it() -> None:
     player.claims.disconnect(NODE)
     player.claims.connect(NODE, player.now)
     assert player.until(39.0) == ["delete job/j", "insert job/j", "insert job/j"]
-    (rehearsed, first), (shown, second) = player.sent[-2:]
+    (replayed, first), (shown, second) = player.sent[-2:]
     assert (first.content, second.content) == (b"train", b"evaluate")
-    assert shown - rehearsed >= 25.0
+    assert shown - replayed >= 25.0
 
 
 def test_the_earlier_state_is_replayed_if_the_node_has_never_received_it() -> None:
     player = Player()
     player.claim("job/j", named("job/j", "running"))
     player.until(5.0)
-    player.claim("job/j", named("job/j", "evaluate", needs=Memory.REHEARSED, rehearsal=b"train"))
+    player.claim("job/j", named("job/j", "evaluate", needs=Memory.REPLAYED, replay=b"train"))
     player.until(39.0)
     assert [send.content for _, send in player.sent] == [b"running", b"{}", b"train", b"evaluate"]
 

@@ -20,7 +20,7 @@ CRASH_LOOP = "CrashLoopBackOff"
 _DELETIONS = ("DeletionByPodGC", "DeletionByTaintManager", "EvictionByEvictionAPI", "PreemptionByScheduler")
 # Values of status.reason of a pod that its kubelet has stopped. Not every kubelet sets the condition too.
 _TERMINATIONS = ("Evicted", "Preempting", "Terminated", "Shutdown", "NodeShutdown", "DeadlineExceeded")
-_WAITING_TROUBLE = frozenset(
+_WAITING_ERRORS = frozenset(
     {
         CRASH_LOOP,
         "ImagePullBackOff",
@@ -82,7 +82,7 @@ def pod_problem(pod: Object) -> Problem | None:
     for container in container_statuses(status):
         waiting = (container.get("state") or {}).get("waiting") or {}
         reason = waiting.get("reason")
-        if reason in _WAITING_TROUBLE:
+        if reason in _WAITING_ERRORS:
             detail = _last_exit(container) or waiting.get("message") or ""
             return Problem(reason, f"pod {pod.name}: container {container.get('name')} is in {reason}{_tail(detail)}")
         if (crash := _crash(pod, container)) is not None:

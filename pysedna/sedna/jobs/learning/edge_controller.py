@@ -41,7 +41,7 @@ from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
 
-ANSWER_SECONDS = 90.0  # a local controller answers within 10 s, after a rehearsal within 35 s
+ANSWER_SECONDS = 90.0  # a local controller answers within 10 s, after a replay within 35 s
 HOT_UPDATE_SECONDS = 600.0  # for an inference worker to load a new model, after it has noticed it
 RESULT_SECONDS = 60.0  # for the result of a worker that has succeeded
 CHECK_SECONDS = 15.0  # between two checks for an answer; a gap of twice as much means that the manager was away
