@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from informers.objects.views import Json
-from pysedna.testing.convergence.scenario import Chapter, Scenario
+from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.world import SimulatedClock, World
 
 _CLAIM = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
@@ -30,7 +30,7 @@ def job(image: str, **spec: object) -> Json:
 
 def empty_world() -> World:
     scenario = Scenario(lambda _: None, (), (), (), (), True, None, None, None, (), (), 1.0)
-    return World(scenario, SimulatedClock(lambda _: None), [Chapter("Start")])
+    return World(scenario, SimulatedClock(lambda _: None), [StepRecord("Start")])
 
 
 def settle(world: World) -> None:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from pysedna.controller.reconcile.runtime import Values
     from pysedna.testing.convergence.search import Reference, Search
 
-_CHECKS = ("edit", "rollback", "slip", "stale-config", "unreached")
+_CHECKS = ("edit", "programming-error", "rollback", "stale-config", "unreached")
 
 
 def assert_converges(
@@ -159,8 +159,8 @@ def _references(
         yield written
         return
     explorer = Explorer(search, scenario, *_example_and_schema(example, manager))
-    for story in explorer.stories():
-        if only in (None, story.scenario.name) and (reference := explorer.check(story)) and story.is_ordinary:
+    for case in explorer.cases():
+        if only in (None, case.scenario.name) and (reference := explorer.check(case)) and case.is_ordinary:
             yield reference
         if search.has_replayed:
             return
@@ -203,14 +203,16 @@ def _unreached(search: Search, manager: Manager, scenario: Scenario) -> Iterator
     from pysedna.testing.convergence.states import is_ignored
 
     runs = [reference.run for reference in search.references]
-    chapters = [chapter for run in runs for chapter in run.chapters]
-    seen = {obj["kind"] for chapter in chapters for obj in chapter.versions}
+    step_records = [step_record for run in runs for step_record in run.step_records]
+    seen = {obj["kind"] for step_record in step_records for obj in step_record.versions}
     owned = [owns for controller in manager.controllers() for owns in getattr(controller.reconciler, "owns", ())]
     kinds = {kind_of(owns.kind)[1] for owns in owned if not owns.optional} - seen
     found = [f"no {kind} was ever created" for kind in sorted(kinds) if not is_ignored(kind, scenario.ignore)]
-    ready = {name for chapter in chapters for name in chapter.ready}
-    ordinary = [chapter for run in runs if not run.scenario.tolerated for chapter in run.chapters]
-    unready = {name: reason for chapter in ordinary for name, reason in chapter.unready.items() if name not in ready}
+    ready = {name for step_record in step_records for name in step_record.ready}
+    ordinary = [step_record for run in runs if not run.scenario.tolerated for step_record in run.step_records]
+    unready = {
+        name: reason for step_record in ordinary for name, reason in step_record.unready.items() if name not in ready
+    }
     found += [f"{name} never became ready ({reason})" for name, reason in unready.items() if scenario.workloads]
     if found:
         advice = 'Add what is missing to the example, to objects or to others, or pass skip=["unreached"].'

@@ -25,15 +25,15 @@ from pysedna.testing.fake_client import FakeClient
 _REFUSALS = (InvalidError, BadRequestError, NotFoundError, KindNotFoundError, ValueError)  # of a value that we made up
 _LONG_NAME = 64  # too long for the value of a label
 _SHOWN = 160  # characters of a value or an error
-_TRAP = (
+_BLOCKED_ROLLBACK = (
     "{} blocks its StatefulSet although the spec that kept it from starting has been taken back. This is a trap of "
     "Kubernetes (https://github.com/kubernetes/kubernetes/issues/67250): by default, an outdated pod is replaced only "
     "when it is ready. Set podManagementPolicy to Parallel, or let the controller delete the pod."
 )
-_TRAP_ADVICE = 'If users are expected to delete the pod by hand, pass skip=["rollback"].'
+_BLOCKED_ROLLBACK_ADVICE = 'If users are expected to delete the pod by hand, pass skip=["rollback"].'
 
 
-class Story(NamedTuple):
+class Case(NamedTuple):
     """A scenario, with the object whose creation should lead to the same state as each step; None for no such check."""
 
     scenario: Scenario
@@ -55,58 +55,58 @@ class Explorer:
         self._created: dict[str, Reference | None] = {}
         self._counts: Counter[str] = Counter()
 
-    def stories(self) -> Iterator[Story]:
+    def cases(self) -> Iterator[Case]:
         """Yield the life of the example, and then edits while half of the budget is left.
 
         Each field is edited in the example, and again when all options are set, since some matter only together.
         """
         example = self._example
         steps = [self._create(example), _named("delete", self._delete), self._create(example)]
-        yield Story(self._with("life", steps), (example, None, example))
+        yield Case(self._with("life", steps), (example, None, example))
         full = example
         for field in edits.fields(example, self._schema):
-            for story in self._edit(example, field):
-                yield story
-                if story.is_ordinary and not field.current:
-                    full = self._with_option(full, field, story.equivalents[1])
+            for case in self._edit(example, field):
+                yield case
+                if case.is_ordinary and not field.current:
+                    full = self._with_option(full, field, case.equivalents[1])
         for field in edits.fields(full, self._schema) if full != example else ():
             yield from self._edit(full, field) if not field.missing else ()
         if self._search.spent < self._search.budget / 2 and not self._search.skips("edit:metadata.name"):
             self._try_long_name()
 
-    def check(self, story: Story) -> Reference | None:
-        """Play and judge a story without faults. Return None if the server refuses one of its edits."""
-        search, run = self._search, self._search.play(story.scenario)
-        if run.has_failed_step and story.scenario.name.startswith("edit:"):  # such as that of an immutable field
+    def check(self, case: Case) -> Reference | None:
+        """Play and judge a case without faults. Return None if the server refuses one of its edits."""
+        search, run = self._search, self._search.play(case.scenario)
+        if run.has_failed_step and case.scenario.name.startswith("edit:"):  # such as that of an immutable field
             error = run.violation and run.violation.__cause__
-            search.coverage.refused.setdefault(story.scenario.name.split(":")[1], str(error)[:_SHOWN])
+            search.coverage.refused.setdefault(case.scenario.name.split(":")[1], str(error)[:_SHOWN])
             return None
         reference = search.accept(run)
-        if story.scenario.name == "life":
+        if case.scenario.name == "life":
             search.calibrate(reference)  # at once, to see whether runs are repeatable at all
-        for step, obj in enumerate(story.equivalents, start=1):
-            chapter = run.chapters[step]
-            if obj is None or chapter.errors or (created := self._create_directly(obj)) is None:
+        for step, obj in enumerate(case.equivalents, start=1):
+            step_record = run.step_records[step]
+            if obj is None or step_record.errors or (created := self._create_directly(obj)) is None:
                 continue
-            for pod, unschedulable in chapter.blocking.items():
+            for pod, unschedulable in step_record.blocking.items():
                 if unschedulable:
-                    raise report(run, Problem(step, _TRAP.format(pod)), _TRAP_ADVICE)
+                    raise report(run, Problem(step, _BLOCKED_ROLLBACK.format(pod)), _BLOCKED_ROLLBACK_ADVICE)
                 # A wrong image would fail nearly every controller that has a StatefulSet.
-                search.warnings.setdefault("rollback", f"{_TRAP.format(pod)} {_TRAP_ADVICE}")
+                search.warnings.setdefault("rollback", f"{_BLOCKED_ROLLBACK.format(pod)} {_BLOCKED_ROLLBACK_ADVICE}")
                 return reference
-            optional = set(chapter.kept)
-            if story.scenario.name != "life" and obj == story.equivalents[-1]:  # what has run need not run again
-                optional |= {name for name in run.chapters[1].kept if name.startswith(("Job/", "Pod/"))}
-            if difference(created.run.chapters[1], chapter, optional):
+            optional = set(step_record.kept)
+            if case.scenario.name != "life" and obj == case.equivalents[-1]:  # what has run need not run again
+                optional |= {name for name in run.step_records[1].kept if name.startswith(("Job/", "Pod/"))}
+            if difference(created.run.step_records[1], step_record, optional):
                 search.calibrate(created)
-                if lines := difference(created.run.chapters[1], chapter, optional):
+                if lines := difference(created.run.step_records[1], step_record, optional):
                     text = "the state depends on the history (- if this spec is created at once, + in this run):"
                     raise report(run, Problem(step, "\n".join([text, *lines])))
-            if stale := stale_pod(chapter, run.chapters[1]):
+            if stale := stale_pod(step_record, run.step_records[1]):
                 raise report(run, Problem(step, stale), 'If it reloads the files, pass skip=["stale-config"].')
         return reference
 
-    def _edit(self, base: Json, field: edits.Field) -> Iterator[Story]:
+    def _edit(self, base: Json, field: edits.Field) -> Iterator[Case]:
         search, coverage, name = self._search, self._search.coverage, field.name
         if search.skips(f"edit:{name}"):
             return
@@ -119,7 +119,7 @@ class Explorer:
             value, edited, created = choice
             if name not in coverage.fields:
                 coverage.fields.append(name)
-            yield self._edit_and_revert(base, field, value, edited, is_good=not created.chapters[1].errors)
+            yield self._edit_and_revert(base, field, value, edited, is_good=not created.step_records[1].errors)
             reaches_pods |= _pods(created) != _pods(self._run_of(base))
         if reaches_pods and not search.skips("rollback"):
             values = [value for way in edits.changes(field, [BROKEN]) for value in way]
@@ -139,29 +139,31 @@ class Explorer:
         for value, edited in candidates:
             if (created := self._create_directly(edited, field.name)) is None:
                 continue
-            if not created.run.chapters[1].errors:
+            if not created.run.step_records[1].errors:
                 return value, edited, created.run
             refused = refused or (value, edited, created.run)
         if refused is not None:
             _, edited, run = refused
-            error = run.chapters[1].errors[0]
-            is_made_up = edits.texts_in(edited) - edits.texts_in(base) - edits.texts_in(field.schema.get("enum", []))
-            is_reported = (
-                isinstance(error, TemporaryError | TerminalError) or states.title(edited) in run.chapters[1].unready
+            error = run.step_records[1].errors[0]
+            has_invented_text = (
+                edits.texts_in(edited) - edits.texts_in(base) - edits.texts_in(field.schema.get("enum", []))
             )
-            if not is_made_up and not is_reported and not isinstance(error, NotFoundError):
+            is_reported = (
+                isinstance(error, TemporaryError | TerminalError) or states.title(edited) in run.step_records[1].unready
+            )
+            if not has_invented_text and not is_reported and not isinstance(error, NotFoundError):
                 self._search.accept(self._search.play(replace(run.scenario, tolerated=())))
             self._note_refusal(field.name, describe_exception(error))
         return refused
 
-    def _edit_and_revert(self, base: Json, field: edits.Field, value: Any, edited: Json, *, is_good: bool) -> Story:
+    def _edit_and_revert(self, base: Json, field: edits.Field, value: Any, edited: Json, *, is_good: bool) -> Case:
         self._counts[field.name] += 1
         title = f"remove {field.name}" if value is edits.ABSENT else f"set {field.name} to {_show(value)}"
         steps = [self._create(base), self._update(title, edited), self._update("take that back", base)]
         scenario = self._with(f"edit:{field.name}:{self._counts[field.name]}", steps)
         if is_good:
-            return Story(scenario, (None, edited, base))
-        return Story(replace(scenario, tolerated=_REFUSALS), (None, None, base))
+            return Case(scenario, (None, edited, base))
+        return Case(replace(scenario, tolerated=_REFUSALS), (None, None, base))
 
     def _with_option(self, full: Json, field: edits.Field, edited: Json | None) -> Json:
         """Return `full` with the value that `edited` has in `field`, if that sets an option and is accepted."""
@@ -169,19 +171,19 @@ class Explorer:
             return full
         candidate = edits.put(full, self._schema, field.path, value)
         created = self._create_directly(candidate, field.name)
-        return candidate if created is not None and not created.run.chapters[1].errors else full
+        return candidate if created is not None and not created.run.step_records[1].errors else full
 
     def _try_long_name(self) -> None:
         limit = states.value_at(self._schema, ("properties", "metadata", "properties", "name", "maxLength"))
         name = self._key.name.ljust(min(limit or _LONG_NAME, _LONG_NAME), "x")
         created = self._create_directly(edits.put(self._example, {}, ("metadata", "name"), name), "metadata.name")
-        for error in created.run.chapters[1].errors[:1] if created else ():
+        for error in created.run.step_records[1].errors[:1] if created else ():
             advice = f"with {len(name)} characters, {type(error).__name__}; crd() has max_name_length"
             self._note_refusal("metadata.name", advice)
 
     def _note_refusal(self, field: str, reason: str) -> None:
         """A field is not to blame if the controller does not accept the example either."""
-        for error in self._run_of(self._example).chapters[1].errors[:1]:
+        for error in self._run_of(self._example).step_records[1].errors[:1]:
             field, reason = "the example", describe_exception(error)
         self._search.coverage.refused.setdefault(field, reason[:_SHOWN])
 
@@ -235,4 +237,4 @@ def _show(value: object, limit: int = _SHOWN) -> str:
 
 
 def _pods(run: Run) -> list[Any]:
-    return [obj["spec"] for obj in run.chapters[1].versions if obj["kind"] == "Pod"]
+    return [obj["spec"] for obj in run.step_records[1].versions if obj["kind"] == "Pod"]

@@ -8,9 +8,9 @@ from itertools import groupby, pairwise
 from typing import NamedTuple
 
 from pysedna.testing.convergence import states
-from pysedna.testing.convergence.scenario import Chapter, Run
+from pysedna.testing.convergence.scenario import Run, StepRecord
 
-_CONTEXT = 8  # lines of a story around a fault, and at both ends of a step
+_CONTEXT = 8  # lines of a log around a fault, and at both ends of a step
 _DISTURBANCES = ("recreate", "delete-child", "edit-child")  # a controller may have to replace things after these
 _SHORT_FAULTS = {"crash", "overtake", "refused", "lost-response", "conflict"}  # they touch no pod and hide no step
 
@@ -26,27 +26,27 @@ def problem_of(run: Run, reference: Run, random: Collection[states.Place] = ()) 
     """Return the first way in which `run` is worse than `reference`. `random` has the places of generated values."""
     names = {fault.name for fault in run.faults}
     has_other_history = any(fault.extended or fault.name == "recreate" for fault in run.faults)
-    for step, (chapter, expected) in enumerate(zip(run.chapters, reference.chapters, strict=False)):
-        if step and run.chapters[step - 1].state is None and chapter.inputs != expected.inputs:
+    for step, (step_record, expected) in enumerate(zip(run.step_records, reference.step_records, strict=False)):
+        if step and run.step_records[step - 1].state is None and step_record.inputs != expected.inputs:
             return None  # the step depends on work that the fault has put off, so this is another scenario
-        if chapter.state is None or expected.state is None:
+        if step_record.state is None or expected.state is None:
             continue
-        if chapter.is_restored:
-            lines = _lost_in_restore(expected, chapter)
+        if step_record.is_restored:
+            lines = _lost_in_restore(expected, step_record)
         elif has_other_history:
-            lines = difference(expected, chapter, expected.kept | chapter.kept)
+            lines = difference(expected, step_record, expected.kept | step_record.kept)
         else:
-            lines = states.difference(expected.state, chapter.state)
+            lines = states.difference(expected.state, step_record.state)
         if lines:
             return Problem(step, "\n".join(["the state differs (- without faults, + in this run):", *lines]))
         if run.faults and names.isdisjoint(_DISTURBANCES) and (damage := _damage(run, reference, step, random)):
             return Problem(step, damage)
-        if run.faults and names <= _SHORT_FAULTS and (stale := stale_pod(chapter, expected)):
+        if run.faults and names <= _SHORT_FAULTS and (stale := stale_pod(step_record, expected)):
             return Problem(step, stale)
-    return None if run.violation is None else Problem(len(run.chapters) - 1, str(run.violation))
+    return None if run.violation is None else Problem(len(run.step_records) - 1, str(run.violation))
 
 
-def difference(expected: Chapter, actual: Chapter, optional: Collection[str]) -> list[str]:
+def difference(expected: StepRecord, actual: StepRecord, optional: Collection[str]) -> list[str]:
     """Return the diff of the states after two histories. Objects among `optional` count only if both have them."""
     first, second = expected.state or [], actual.state or []
     both = dict(first).keys() & dict(second).keys()
@@ -59,14 +59,14 @@ def difference(expected: Chapter, actual: Chapter, optional: Collection[str]) ->
     return states.difference(comparable(first), comparable(second))
 
 
-def stale_pod(chapter: Chapter, other: Chapter) -> str | None:
-    """Describe a pod that has an outdated configuration only in `chapter`."""
-    for pod, source in sorted(chapter.stale - other.stale):
+def stale_pod(step_record: StepRecord, other: StepRecord) -> str | None:
+    """Describe a pod that has an outdated configuration only in `step_record`."""
+    for pod, source in sorted(step_record.stale - other.stale):
         return f"{pod} has started with an earlier content of {source}. A checksum in its template would restart it"
     return None
 
 
-def _lost_in_restore(expected: Chapter, actual: Chapter) -> list[str]:
+def _lost_in_restore(expected: StepRecord, actual: StepRecord) -> list[str]:
     """A restore changes uids, references and whatever follows from them, so only existence and readiness count."""
     gone = sorted(dict(expected.state or ()).keys() - dict(actual.state or ()).keys() - expected.kept)
     unready = [name for name in actual.unready if name in expected.ready]
@@ -74,7 +74,7 @@ def _lost_in_restore(expected: Chapter, actual: Chapter) -> list[str]:
 
 
 def _damage(run: Run, reference: Run, step: int, random: Collection[states.Place]) -> str | None:
-    mine, theirs = run.chapters[: step + 1], reference.chapters[: step + 1]
+    mine, theirs = run.step_records[: step + 1], reference.step_records[: step + 1]
     present, usual = dict(theirs[-1].state or ()), _deletions(theirs)
     for name in _deletions(mine) - usual:
         may_repeat = name in usual and name.startswith(("Pod/", "Job/"))  # a rollout may replace them twice
@@ -88,14 +88,14 @@ def _damage(run: Run, reference: Run, step: int, random: Collection[states.Place
     return None
 
 
-def _deletions(chapters: Sequence[Chapter]) -> Counter[str]:
-    return Counter(name for chapter in chapters for name in chapter.deleted)
+def _deletions(step_records: Sequence[StepRecord]) -> Counter[str]:
+    return Counter(name for step_record in step_records for name in step_record.deleted)
 
 
-def _overwritten(chapters: Sequence[Chapter], places: Collection[states.Place]) -> Counter[states.Place]:
+def _overwritten(step_records: Sequence[StepRecord], places: Collection[states.Place]) -> Counter[states.Place]:
     counts: Counter[states.Place] = Counter()
     for name, path in places:
-        versions = [obj for chapter in chapters for obj in chapter.versions if states.title(obj) == name]
+        versions = [obj for step_record in step_records for obj in step_record.versions if states.title(obj) == name]
         latest = [obj for obj in versions if obj["metadata"]["uid"] == versions[-1]["metadata"]["uid"]]
         values = [value for obj in latest if (value := states.value_at(obj, path)) is not None]
         counts[name, path] = sum(before != after for before, after in pairwise(values))
@@ -103,14 +103,14 @@ def _overwritten(chapters: Sequence[Chapter], places: Collection[states.Place]) 
 
 
 def report(run: Run, problem: Problem, advice: str = "") -> AssertionError:
-    """Return the failure, which tells the story of `run`. By default, `advice` names what to skip."""
+    """Return the failure, which lists the steps of `run`. By default, `advice` names what to skip."""
     causes = " and ".join(f"{fault.describe()} (step {fault.step})" for fault in run.faults)
     lines = [f"no convergence if {causes}" if causes else "no convergence, even without faults", ""]
     first = min((fault.step for fault in run.faults), default=problem.step)
-    for number, chapter in enumerate(run.chapters[: problem.step + 1]):
-        story = chapter.inputs if number < first else chapter.lines
-        if number or story:
-            lines += [chapter.title, *(f"  {line}" for line in _abridge(story))]
+    for number, step_record in enumerate(run.step_records[: problem.step + 1]):
+        log = step_record.inputs if number < first else step_record.lines
+        if number or log:
+            lines += [step_record.title, *(f"  {line}" for line in _abridge(log))]
     replay = " ".join(filter(None, [run.scenario.name, *map(str, run.faults)]))
     lines += ["", f"Now {problem.text}", "", f'To debug this run, pass replay="{replay}" and set a breakpoint.']
     if advice := advice or _advice(run):

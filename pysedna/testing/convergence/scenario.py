@@ -91,7 +91,7 @@ class Scenario:
 
 
 @dataclass
-class Chapter:
+class StepRecord:
     """The record of one step. Step 0 is the start of the controller. Objects are named by their titles."""
 
     title: str
@@ -122,17 +122,17 @@ class Chapter:
 
 @dataclass
 class Run:
-    """The record of one run. A `violation` has ended it in its last chapter."""
+    """The record of one run. A `violation` has ended it in its last step."""
 
     scenario: Scenario
     faults: Sequence[Fault]
     external: State
     """The outside system before the run."""
-    chapters: list[Chapter] = field(default_factory=list)
+    step_records: list[StepRecord] = field(default_factory=list)
     possible: dict[Fault, str] = field(default_factory=dict)
     """With the place of each, in words that are the same in other steps and scenarios."""
     violation: Violation | None = None
-    slips: dict[str, str] = field(default_factory=dict)
+    programming_errors: dict[str, str] = field(default_factory=dict)
     """By the line of code, errors that look like mistakes of programming."""
     has_failed_step: bool = False
     used_random: bool = False

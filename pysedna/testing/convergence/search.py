@@ -58,10 +58,12 @@ class Search:
             run = play(scenario, faults, **options)
         self.coverage.runs += 1
         self.spent += run.cost
-        for chapter in run.chapters if self.skips("stale-config") else ():
-            chapter.stale.clear()
-        for line, error in () if scenario.tolerated or self.skips("slip") else run.slips.items():
-            advice = 'A later attempt succeeded. If that is intended, pass skip=["slip"].'
+        for step_record in run.step_records if self.skips("stale-config") else ():
+            step_record.stale.clear()
+        for line, error in (
+            () if scenario.tolerated or self.skips("programming-error") else run.programming_errors.items()
+        ):
+            advice = 'A later attempt succeeded. If that is intended, pass skip=["programming-error"].'
             self.warnings.setdefault(line, f"a reconcile raised {error} ({line}). {advice}")
         return run
 
@@ -78,7 +80,7 @@ class Search:
             return
         reference.is_calibrated = True
         run, scenario = reference.run, reference.run.scenario
-        original = [chapter.state or [] for chapter in run.chapters]
+        original = [step_record.state or [] for step_record in run.step_records]
         for seed in range(_RANDOM_RUNS if run.used_random else 1):
             second = self.play(scenario, shifted=True, seed=seed + 1)
             if second.external != run.external:
@@ -87,11 +89,11 @@ class Search:
                 )
             _generalize(run, second)
         if any(
-            states.places_that_differ(state, chapter.state or [])
-            for state, chapter in zip(original, second.chapters, strict=True)
+            states.places_that_differ(state, step_record.state or [])
+            for state, step_record in zip(original, second.step_records, strict=True)
         ):
-            for state, chapter in zip(original, self.play(scenario, seed=1).chapters, strict=False):
-                reference.random |= states.places_that_differ(state, chapter.state or [])
+            for state, step_record in zip(original, self.play(scenario, seed=1).step_records, strict=False):
+                reference.random |= states.places_that_differ(state, step_record.state or [])
         has_outside = scenario.external is not None or (scenario.services and scenario.reset is not None)
         if has_outside and (used := self.play(scenario, used=True)).external == run.external:
             _generalize(run, used)
@@ -118,7 +120,7 @@ class Search:
         contexts: defaultdict[object, set[object]] = defaultdict(set)
         ranked = []
         for reference in references:
-            traces = [frozenset(chapter.trace) for chapter in reference.run.chapters]
+            traces = [frozenset(step_record.trace) for step_record in reference.run.step_records]
             for fault in self._faults(reference):
                 place, is_late = reference.run.possible[fault], fault.name == "old-leader"
                 context = tuple(traces[fault.step : fault.step + 1 + (fault.extended or is_late)])
@@ -163,14 +165,14 @@ class Search:
 
 def _has_effect(fault: Fault, run: Run) -> bool:
     """A cache cannot lag if nothing of its kind changes."""
-    return fault.name != "lag" or any(obj["kind"] == fault.target for obj in run.chapters[fault.step].versions)
+    return fault.name != "lag" or any(obj["kind"] == fault.target for obj in run.step_records[fault.step].versions)
 
 
 def _generalize(reference: Run, second: Run) -> None:
     """Put wildcards into the states of `reference`. Raises AssertionError if the runs differ in more than values."""
-    for chapter, other in zip(reference.chapters, second.chapters, strict=False):
-        if chapter.state is not None and other.state is not None:
-            chapter.state = states.generalize(chapter.state, other.state)
+    for step_record, other in zip(reference.step_records, second.step_records, strict=False):
+        if step_record.state is not None and other.state is not None:
+            step_record.state = states.generalize(step_record.state, other.state)
     if problem := problem_of(second, reference):
         advice = "Two runs without faults differ. Is there state outside of setup, such as a global variable?"
         raise report(second, problem, advice)

@@ -21,7 +21,7 @@ from pysedna.controller import Controller, CustomResource, Manager, TemporaryErr
 from pysedna.controller.reconcile.request_pool import Task, one_by_one
 from pysedna.testing.convergence import outside, states, survey
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
-from pysedna.testing.convergence.scenario import Chapter, Fault, Run, Scenario, Violation
+from pysedna.testing.convergence.scenario import Fault, Run, Scenario, StepRecord, Violation
 from pysedna.testing.convergence.world import Record, SimulatedClock, World
 from pysedna.testing.fake_client import FakeClient
 
@@ -87,8 +87,8 @@ class _Simulation:
         self._clock = clock
         self._pause = 2.0 if shifted else 1.0  # before each step
         external = states.snapshot([], scenario.external and scenario.external(), scenario.ignore)
-        self._run = Run(scenario, faults, external, [Chapter("Start")])
-        self._world = World(scenario, clock, self._run.chapters)
+        self._run = Run(scenario, faults, external, [StepRecord("Start")])
+        self._world = World(scenario, clock, self._run.step_records)
         self._store = self._world.server.store
         if shifted:
             self._world.shift_counters()
@@ -120,16 +120,16 @@ class _Simulation:
         finally:
             self._process.close()
         self._run.used_random = random.getstate() != random_state
-        self._run.cost += sum(len(chapter.versions) for chapter in self._run.chapters)
+        self._run.cost += sum(len(step_record.versions) for step_record in self._run.step_records)
         return self._run
 
     def _may_stop_early(self) -> bool:
-        run, chapter = self._run, self._run.chapters[-1]
+        run, step_record = self._run, self._run.step_records[-1]
         is_over = bool(run.faults) and all(fault.step <= self._step for fault in run.faults) and not self._late
-        return chapter.is_restored or (is_over and chapter.state is not None and bool(self._scenario.name))
+        return step_record.is_restored or (is_over and step_record.state is not None and bool(self._scenario.name))
 
     def _trace_line(self, line: str) -> None:
-        lines = self._run.chapters[-1].lines
+        lines = self._run.step_records[-1].lines
         if self._heading:
             lines.append(self._heading)
             self._heading = ""
@@ -149,13 +149,13 @@ class _Simulation:
     def _play_step(self) -> None:
         step, world = self._scenario.steps[self._step - 1], self._world
         name = getattr(step.func if isinstance(step, partial) else step, "__name__", type(step).__name__)
-        chapter = Chapter(f"Step {self._step} ({f'{step} later' if isinstance(step, timedelta) else name})")
-        self._run.chapters.append(chapter)
+        step_record = StepRecord(f"Step {self._step} ({f'{step} later' if isinstance(step, timedelta) else name})")
+        self._run.step_records.append(step_record)
         self._writes, self._moves, self._place, reactions = 0, 0, "", world.reactions
         extended = self._disconnect()
         self._clock.advance(self._pause)
         try:
-            with world.as_user(chapter.inputs):
+            with world.as_user(step_record.inputs):
                 if isinstance(step, timedelta):
                     self._clock.advance(step.total_seconds())
                 else:
@@ -163,11 +163,11 @@ class _Simulation:
         except (KeyboardInterrupt, SystemExit):
             raise
         except BaseException as error:  # that of pytest.fail is not an Exception
-            chapter.inputs.append("fail")
+            step_record.inputs.append("fail")
             self._run.has_failed_step = True
             raise Violation(f"the step raised {describe_exception(error)}") from error
-        chapter.lines += chapter.inputs
-        chapter.trace.update(chapter.inputs)
+        step_record.lines += step_record.inputs
+        step_record.trace.update(step_record.inputs)
         if not extended:
             with suppress(_StepInterrupted):
                 self._finish_step()
@@ -210,14 +210,14 @@ class _Simulation:
             with suppress(ApiError):
                 self._send(request, controller)
             self._settle()
-        chapter, external = self._run.chapters[-1], self._scenario.external
+        step_record, external = self._run.step_records[-1], self._scenario.external
         state = states.snapshot(self._world.objects(), external and external(), self._scenario.ignore)
         self._check_errors()
         self._check_leftovers(state)
-        chapter.state, chapter.errors = state, [*self._process.errors.values()]
+        step_record.state, step_record.errors = state, [*self._process.errors.values()]
         if self._step == 1 and self._scenario.tolerated:  # a spec that we made up is bad, even if nothing is raised
-            chapter.errors += self._invalid
-        survey.complete(chapter, self._world, self._scenario.ignore)
+            step_record.errors += self._invalid
+        survey.complete(step_record, self._world, self._scenario.ignore)
 
     def _disturb_objects(self) -> None:
         world = self._world
@@ -243,7 +243,7 @@ class _Simulation:
                     resource.patch(record.key, patch, field_manager="kubectl-edit")
                     self._settle()
         if self._step and self._primaries() and not world.reactions and self._inject("restore"):
-            self._run.chapters[-1].is_restored = True
+            self._run.step_records[-1].is_restored = True
             world.restore()
             self._restart(waits=False)
             self._settle()
@@ -256,11 +256,11 @@ class _Simulation:
 
     def _move(self) -> bool:
         """Let the cluster and the other controllers take one step. Return whether anything has changed."""
-        world, chapter, version = self._world, self._run.chapters[-1], self._store.version
+        world, step_record, version = self._world, self._run.step_records[-1], self._store.version
         moves = world.next_moves()
         if moves and self._may_overlap and self._inject("overlap", self._moves + 1, extended=True, place=self._place):
             raise _StepInterrupted
-        known = len(chapter.versions)
+        known = len(step_record.versions)
         for move in moves:
             world.make(move)
         for other in self._scenario.others:
@@ -271,9 +271,11 @@ class _Simulation:
         if version == self._store.version:
             return False
         self._moves += 1
-        self._place = f"the cluster changes {', '.join(dict.fromkeys(map(states.title, chapter.versions[known:])))}"
+        self._place = f"the cluster changes {', '.join(dict.fromkeys(map(states.title, step_record.versions[known:])))}"
         self._trace_line(self._place)
-        chapter.trace.update(f"{verb} {states.title(obj)}" for verb, obj, _ in moves if verb in ("create", "delete"))
+        step_record.trace.update(
+            f"{verb} {states.title(obj)}" for verb, obj, _ in moves if verb in ("create", "delete")
+        )
         if self._moves > _MOVES:
             raise Violation(f"nothing comes to rest: {self._place} again and again")
         self._clock.advance(_MOVE_SECONDS)
@@ -367,7 +369,7 @@ class _Simulation:
             if error is not None and repr(error) != repr(before):
                 self._trace_line(f"raises {describe_exception(error)}  ({(line := user_line(controller, error))})")
                 if isinstance(error, AttributeError | LookupError | NameError | TypeError):
-                    self._run.slips.setdefault(line, describe_exception(error))
+                    self._run.programming_errors.setdefault(line, describe_exception(error))
         self._controller, self._heading = None, ""
         self._clock.advance(_TICK)
         if self._process.connection.fatal is not None:
@@ -391,7 +393,7 @@ class _Simulation:
         """Note a write of the reconcile, and return its number."""
         self._writes += 1
         self._place = f"{write}  ({user_line(controller)})"
-        self._run.chapters[-1].trace.add(self._place)
+        self._run.step_records[-1].trace.add(self._place)
         self._trace_line(f"write {self._writes}: {self._place}")
         return self._writes
 

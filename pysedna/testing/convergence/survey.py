@@ -10,12 +10,12 @@ from pysedna.controller import Owns, readiness
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.testing.convergence import states, workloads
-from pysedna.testing.convergence.scenario import Chapter
+from pysedna.testing.convergence.scenario import StepRecord
 from pysedna.testing.convergence.world import Record, World
 
 
-def complete(chapter: Chapter, world: World, ignore: Sequence[str]) -> None:
-    """Fill in the fields of a chapter that follow its state."""
+def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> None:
+    """Fill in the fields of a step record that follow its state."""
     objects = world.objects()
     volumes = [volume for obj in objects if obj["kind"] == "Pod" for volume in obj["spec"].get("volumes", ())]
     mounted = {volume.get("persistentVolumeClaim", {}).get("claimName") for volume in volumes}
@@ -29,17 +29,19 @@ def complete(chapter: Chapter, world: World, ignore: Sequence[str]) -> None:
             is_loose = not (record.creator or record.manifest or record.owned)  # made by another controller
             is_kept = is_loose or workloads.has_finished(obj) or _retention(record) is not Retention.PRUNE
         if is_kept:
-            chapter.kept.add(title)
+            step_record.kept.add(title)
         owners = [world.records.get(each["uid"]) for each in record.metadata.get("ownerReferences") or ()]
         if not all(map(is_updated, filter(None, [record] if record.creator else owners))):
-            chapter.written_once.add(title)
+            step_record.written_once.add(title)
         if record.creator or record.manifest:
             if (state := readiness(obj)).ready:
-                chapter.ready.add(title)
+                step_record.ready.add(title)
             elif obj.get("status", {}).get("observedGeneration", 0) >= 0 and state.state == "InProgress":
-                chapter.unready[title] = state.message  # -1 is the default for a status that was never written
-    chapter.stale = set(world.stale_pods())
-    chapter.blocking = {states.title(pod): workloads.is_unschedulable(pod) for pod in workloads.blocking_pods(objects)}
+                step_record.unready[title] = state.message  # -1 is the default for a status that was never written
+    step_record.stale = set(world.stale_pods())
+    step_record.blocking = {
+        states.title(pod): workloads.is_unschedulable(pod) for pod in workloads.blocking_pods(objects)
+    }
 
 
 def is_updated(child: Record) -> bool:

@@ -174,8 +174,8 @@ def _replicated(obj: Json, pods: Sequence[Json]) -> Iterator[Move]:
     if not (recreates and old):
         wanted = min(count, 1) if any(map(_is_ready, old)) and not any(map(_is_ready, new)) else count
         yield from (_new_pod(obj, {_TEMPLATE_HASH: _revision(obj)}) for _ in range(wanted - len(new)))
-    doomed = new[count:] + [pod for pod in old if recreates or has_rolled or not _is_ready(pod)]
-    yield from (Move("delete", pod) for pod in doomed if not _is_deleted(pod))
+    to_delete = new[count:] + [pod for pod in old if recreates or has_rolled or not _is_ready(pod)]
+    yield from (Move("delete", pod) for pod in to_delete if not _is_deleted(pod))
 
 
 def _job(job: Json, pods: Sequence[Json], now: str) -> Iterator[Move]:

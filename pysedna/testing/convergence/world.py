@@ -21,7 +21,7 @@ from pysedna.apiserver.store import Event
 from pysedna.controller import Controller
 from pysedna.controller.children.marks import OWNER_UID
 from pysedna.testing.convergence import workloads
-from pysedna.testing.convergence.scenario import Chapter, Scenario
+from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.states import title
 from pysedna.testing.fake_client import FakeClient, backend_of
 from workqueue.testing import FakeClock
@@ -64,8 +64,8 @@ class Record:
     """What the steps have written to it."""
     request: bytes = b"{}"
     """The body with which a controller has created it."""
-    born: int = 0
-    """The number of chapters when it was created."""
+    created_in_step: int = 0
+    """The number of step records when it was created."""
     applier: str = ""
     """The field manager with which a step has applied it."""
     repeatable: bool = True
@@ -112,8 +112,8 @@ class Record:
 class World:
     """Everything that survives a crash of the controller."""
 
-    def __init__(self, scenario: Scenario, clock: SimulatedClock, chapters: Sequence[Chapter]) -> None:
-        self._scenario, self._chapters = scenario, chapters
+    def __init__(self, scenario: Scenario, clock: SimulatedClock, step_records: Sequence[StepRecord]) -> None:
+        self._scenario, self._step_records = scenario, step_records
         self._read_at_start: dict[str, dict[str, object]] = {}  # by the uid of a pod, see `_configuration`
         self.client = FakeClient(*scenario.objects, kinds=scenario.kinds, clock=clock)
         self.server = backend_of(self.client)
@@ -148,14 +148,16 @@ class World:
     def _on_commit(self, event: Event) -> None:
         obj, (creator, body) = event.stored.object, self.writer
         metadata = obj["metadata"]
-        record = self.records.setdefault(metadata["uid"], Record({}, creator, False, {}, body, len(self._chapters)))
+        record = self.records.setdefault(metadata["uid"], Record({}, creator, False, {}, body, len(self._step_records)))
         old, record.obj = record.obj, obj
-        self._chapters[-1].versions.append(obj)
+        self._step_records[-1].versions.append(obj)
         deleted = event.type == "DELETED" or "deletionTimestamp" in metadata
         # With generated names, a create that arrives late makes a duplicate. Deleting that is no damage.
-        may_be_duplicate = record.creator and "generateName" in metadata and record.born == len(self._chapters)
+        may_be_duplicate = (
+            record.creator and "generateName" in metadata and record.created_in_step == len(self._step_records)
+        )
         if deleted and creator and "deletionTimestamp" not in old.get("metadata", ()) and not may_be_duplicate:
-            self._chapters[-1].deleted.append(title(obj))
+            self._step_records[-1].deleted.append(title(obj))
         record.repeatable &= record.kind != NAMESPACE
         record.owned |= bool(metadata.get("ownerReferences"))
         if self._inputs is not None:

@@ -26,7 +26,7 @@ from pysedna.apiserver.store import Event
 from pysedna.controller import Controller
 from pysedna.controller.reconcile.request_pool import one_by_one
 from pysedna.testing.convergence.process import Connection, Crash, Process
-from pysedna.testing.convergence.scenario import Chapter, Scenario
+from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.world import SimulatedClock, World
 from tests.controller.children.programs import APP, KINDS, LINES, Json, Program, definition, name_of, settings_of
 
@@ -104,7 +104,7 @@ class Cluster(RuleBasedStateMachine):
         self.stack = ExitStack()
         self.clock = SimulatedClock(self.stack.enter_context(time_machine.travel(1e9, tick=False)).shift)
         self.scenario = Scenario(print, kinds=[definition("App"), definition("Widget")])
-        self.world = World(self.scenario, self.clock, [Chapter("")])
+        self.world = World(self.scenario, self.clock, [StepRecord("")])
         self.world.server.listeners.append(self.observe)
         self.programs: dict[str, Program] = {}
         self.processes: dict[str, Process] = {}
