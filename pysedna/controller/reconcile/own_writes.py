@@ -125,8 +125,11 @@ def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) 
         return None
     if not cache.selects(stored):
         return _Write(_until(is_listed, partial(_wait_if_cached, informer, stored)))
-    wait = _until(is_listed, partial(informer.wait_for, stored))
-    return _Write(wait, lambda: is_listed() and informer.lister.get(target) is None)
+
+    def has_vanished() -> bool:  # reading a cache that is not current would block a reconcile
+        return is_listed() and informer.is_current(target.namespace) and informer.lister.get(target) is None
+
+    return _Write(_until(is_listed, partial(informer.wait_for, stored)), has_vanished)
 
 
 def _wait_if_cached(informer: SharedInformer, stored: Object, timeout: float) -> None:

@@ -33,6 +33,8 @@ class FakeInformer:
     def has_synced(self, namespace: str) -> bool:
         return True
 
+    is_current = has_synced
+
     def has_listed_since(self, moment: float, namespace: str) -> bool:
         return self.listed_again
 
