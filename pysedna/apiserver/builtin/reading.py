@@ -26,6 +26,7 @@ __all__ = ["empty", "read"]
 Reader = Callable[[Any, "Place"], Any]
 _METADATA = "meta.v1.ObjectMeta"
 _MANAGED_FIELDS = "[]meta.v1.ManagedFieldsEntry"
+_SCHEMA = "apiextensions.v1.JSONSchemaProps"
 _LIST, _MAP = "[]", "map[string]"
 _TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)")
 _MICRO_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d\d:\d\d)")
@@ -247,6 +248,11 @@ def _bytes(value: Any, place: Place) -> Any:
     return value
 
 
+def _nested_schema(value: Any, place: Place) -> Any:
+    """Read a schema that could also be a list or a bool. Go decodes it separately, and reports no unknown fields."""
+    return _reader(_SCHEMA)(value, ([], _path(place), _SCHEMA)) if isinstance(value, dict) else value
+
+
 def _anything(value: Any, place: Place) -> Any:
     return value
 
@@ -291,6 +297,8 @@ def _go(type: str) -> str:
 
 _SPECIAL: dict[str, Reader] = {
     _MANAGED_FIELDS: _managed_fields,
+    f"{_SCHEMA}OrArray": _nested_schema,
+    f"{_SCHEMA}OrBool": _nested_schema,
     "[]uint8": _bytes,
     "bool": _scalar("bool", bool),
     "float64": _scalar("float64", float, int),

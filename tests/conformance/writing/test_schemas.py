@@ -468,6 +468,30 @@ def _schema(spec: Json) -> Json:
     return {"versions": [_version(schema={"openAPIV3Schema": _object(spec=spec)})]}
 
 
+def _create_definition(api: Api, namespace: str, change: Json) -> Json:
+    group = f"{namespace}.example.com"
+    names = {"plural": "widgets", "kind": "Widget"}
+    spec = {"group": group, "scope": "Namespaced", "names": names, "versions": [_version()], **change}
+    return api.create(
+        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+        {
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
+            "metadata": {"name": f"widgets.{group}"},
+            "spec": spec,
+        },
+    )
+
+
+@pytest.mark.parametrize(("type", "word"), [("array", "items"), ("object", "additionalProperties")])
+def test_a_nested_schema_with_a_value_of_the_wrong_json_type_cannot_be_decoded(
+    api: Api, namespace: str, type: str, word: str
+) -> None:
+    said = _create_definition(api, namespace, _schema({"type": type, word: {"type": "string", "format": []}}))
+    assert (said["code"], said["reason"]) == (400, "BadRequest")
+    assert "cannot unmarshal array into Go struct field" in said["message"]
+
+
 @pytest.mark.parametrize(
     ("change", "field"),
     [
@@ -504,18 +528,7 @@ def _schema(spec: Json) -> Json:
 def test_a_definition_is_refused_with_the_field_that_is_wrong(
     api: Api, namespace: str, change: Json, field: str
 ) -> None:
-    group = f"{namespace}.example.com"
-    names = {"plural": "widgets", "kind": "Widget"}
-    spec = {"group": group, "scope": "Namespaced", "names": names, "versions": [_version()], **change}
-    said = api.create(
-        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
-        {
-            "apiVersion": "apiextensions.k8s.io/v1",
-            "kind": "CustomResourceDefinition",
-            "metadata": {"name": f"widgets.{group}"},
-            "spec": spec,
-        },
-    )
+    said = _create_definition(api, namespace, change)
     assert (said["code"], said["reason"]) == (422, "Invalid")
     # The way to a version differs with the number of versions on a real API server.
     causes = said["details"]["causes"]
