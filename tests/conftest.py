@@ -22,6 +22,7 @@ from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 from informers import NotFoundError
 from pysedna.controller import Manager
@@ -47,6 +48,12 @@ settings.register_profile(
 )
 settings.register_profile("random", settings.get_profile("repeatable"), derandomize=False, print_blob=True)
 settings.load_profile("repeatable")
+
+
+def pytest_sessionstart() -> None:
+    """Keep Hypothesis from drawing the constants of our modules: they depend on what earlier tests have imported."""
+    if settings().derandomize:
+        vars(providers)["is_local_module_file"] = lambda path: False
 
 
 def pytest_configure() -> None:
