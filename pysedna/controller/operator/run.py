@@ -202,7 +202,7 @@ class Run:
         def report() -> Report:
             if not self._spec.reports_status:
                 return Report(name)
-            revokes = self._shared.verdicts.differs(draft.obj, name, verdict)
+            revokes = self._shared.verdicts.revokes(draft.obj, name, verdict)
             combined = self._shared.verdicts.combine(draft.current, name, verdict)
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and self._subject is not None and self._subject.sets_ready()

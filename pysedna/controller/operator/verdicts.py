@@ -30,10 +30,11 @@ class Verdicts:
             verdicts = self._verdicts.get(obj.uid, {})
             return worst(each for name, each in verdicts.items() if name == reconciler or self.selects[name](obj))
 
-    def differs(self, obj: Object, reconciler: str, verdict: Verdict | None) -> bool:
-        """Whether the last verdict of a reconciler was another one."""
+    def revokes(self, obj: Object, reconciler: str, verdict: Verdict | None) -> bool:
+        """Whether `verdict` replaces the last one of a reconciler. None only replaces a failure."""
         with self._lock:
-            return self._verdicts.get(obj.uid, {}).get(reconciler, verdict) != verdict
+            last = self._verdicts.get(obj.uid, {}).get(reconciler)
+        return last is not None and (last.is_failure if verdict is None else last != verdict)
 
     def forget(self, obj: Object, reconciler: str) -> None:
         """Drop the verdict of a reconciler."""
