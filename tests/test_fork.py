@@ -136,7 +136,7 @@ def test_a_child_can_neither_read_nor_close_a_watch_of_its_parent(cluster):
         watch.close()
 
     maps = cluster.client.resource(KIND)
-    with maps.watch(resource_version=maps.list().resource_version) as watch:
+    with maps.watch(resource_version=maps.list().resource_version, allow_bookmarks=False) as watch:
         run_in_child(use)
         assert maps.create(named("b")) == next(watch).object
 

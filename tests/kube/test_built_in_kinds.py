@@ -97,7 +97,9 @@ def lifecycle(client: Client, api_version: str, kind: str) -> Iterator[tuple[str
     yield "generation", send("GET")["metadata"] | {"managedFields": None}
     yield "delete", send("DELETE", {"propagationPolicy": "Background"})["kind"]
     version, resource = created["metadata"]["resourceVersion"], client.resource(api_version, kind)
-    with resource.watch(resource_version=version, field_selector=f"metadata.name={name}") as watch:
+    with resource.watch(
+        resource_version=version, field_selector=f"metadata.name={name}", allow_bookmarks=False
+    ) as watch:
         yield "watch", next(iter(watch)).type
 
 

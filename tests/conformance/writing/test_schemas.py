@@ -78,7 +78,8 @@ def test_the_default_of_a_status_appears_in_every_response_until_a_status_is_wri
     assert "f:status" not in made["metadata"]["managedFields"][0]["fieldsV1"]
     assert api.get(f"{widgets}/w")["status"] == default
     assert [item["status"] for item in api.get(widgets)["items"]] == [default]
-    with api.client.resource(made["apiVersion"], "Widget").watch(resource_version=before) as events:
+    resource = api.client.resource(made["apiVersion"], "Widget")
+    with resource.watch(resource_version=before, allow_bookmarks=False) as events:
         assert next(iter(events)).object["status"] == default
     labelled = api.merge(f"{widgets}/w", {"metadata": {"labels": {"a": "b"}}})
     assert (labelled["status"], labelled["metadata"]["generation"]) == (default, 1)

@@ -268,7 +268,7 @@ def together(pods: Resource, namespace: str, since: str, worker: Callable[[Objec
     """The names of pods that could run at once and are the same worker, in all that happened `since`."""
     alive: dict[str, Object] = {}
     found = []
-    with pods.watch(namespace=namespace, resource_version=since, timeout_seconds=2) as events:
+    with pods.watch(namespace=namespace, resource_version=since, timeout_seconds=2, allow_bookmarks=False) as events:
         for event in events:
             pod = event.object
             alive.pop(pod.uid, None)
