@@ -21,11 +21,11 @@ from pysedna.controller import Manager, errors
 from pysedna.controller.manager.signals import on_signals
 from pysedna.localcluster import LocalCluster
 from tests.support.ports import reserve_port
+from tests.support.waiting import TIMEOUT
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 FORK = multiprocessing.get_context("fork")
 KIND = ("v1", "ConfigMap")
-TIMEOUT = 20
 
 
 def named(name):

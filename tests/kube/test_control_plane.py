@@ -23,11 +23,10 @@ from informers.errors import (
 )
 from informers.objects.views import Json
 from pysedna.testing import ControlPlane, ExternalClusterError, ServerNotRunningError, Settings
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
 pytestmark = pytest.mark.kube
 READ_PODS = {"verbs": ["get", "list"], "apiGroups": [""], "resources": ["pods"]}
-WAIT = 30.0
 
 
 @pytest.fixture
@@ -184,7 +183,7 @@ def test_a_frozen_server_keeps_connections_and_does_not_answer(plane: ControlPla
         with pytest.raises(RequestTimeout):
             plane.client.raw("GET", "/livez/ping", timeout=0.05)
         plane.thaw()
-    assert plane.client.raw("GET", "/livez/ping", timeout=WAIT) == b"ok"
+    assert plane.client.raw("GET", "/livez/ping", timeout=TIMEOUT) == b"ok"
 
 
 def test_a_killed_server_refuses_connections_and_comes_back_with_its_data(plane: ControlPlane) -> None:
@@ -228,7 +227,7 @@ def test_the_controllers_resume_after_a_restart(plane: ControlPlane) -> None:
     name = f"later-{secrets.token_hex(4)}"
     plane.client.resource("v1", "Namespace").create({"metadata": {"name": name}})
     accounts = plane.client.resource("v1", "ServiceAccount")
-    accounts.wait_until(ObjectKey(name, "default"), lambda one: one is not None, timeout=WAIT)
+    accounts.wait_until(ObjectKey(name, "default"), lambda one: one is not None, timeout=TIMEOUT)
 
 
 def test_logs_are_read_by_name(plane: ControlPlane) -> None:

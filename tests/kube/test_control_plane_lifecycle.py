@@ -21,7 +21,6 @@ from pysedna.testing.control_plane.ports import free_ports
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.kube
-WAIT = 30.0
 
 
 @pytest.fixture(autouse=True)

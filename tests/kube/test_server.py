@@ -14,9 +14,8 @@ import pytest
 
 from pysedna.testing import ServerNotRunningError, ServerStartError
 from pysedna.testing.control_plane.process import Server
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
-WAIT = 20.0
 SLEEP = ("sleep", "600")
 
 
@@ -124,7 +123,7 @@ def test_a_server_that_is_stopped_leaves_the_folder(tmp_path: Path) -> None:
     server = Server("program", directory=tmp_path, temporary=True)
     server.start(SLEEP)
     pid = server.pid
-    assert server.stop(WAIT)
+    assert server.stop(TIMEOUT)
     assert gone(pid)
     assert (tmp_path / "program.log").exists()
     server.start(SLEEP)
@@ -134,10 +133,10 @@ def test_a_server_that_is_stopped_leaves_the_folder(tmp_path: Path) -> None:
 
 def test_stop_is_graceful_in_time_and_forceful_after_it(server: Server) -> None:
     server.start(SLEEP)
-    assert server.stop(WAIT)
+    assert server.stop(TIMEOUT)
     assert server.exit_status == 128 + signal.SIGTERM
     server.start(("sh", "-c", "trap '' TERM; echo up; while :; do sleep 0.01; done"))
-    server.wait_until(lambda: "up" in server.log_since_start(), timeout=WAIT)
+    server.wait_until(lambda: "up" in server.log_since_start(), timeout=TIMEOUT)
     assert not server.stop(0.1)
     assert server.exit_status == 128 + signal.SIGKILL
     assert server.stop(0.1)
@@ -151,14 +150,14 @@ def test_a_frozen_server_stands_still_and_can_be_stopped(server: Server) -> None
     server.thaw()
     eventually(lambda: state(server.pid) == "S")
     server.freeze()
-    assert server.stop(WAIT)
+    assert server.stop(TIMEOUT)
     assert server.exit_status == 128 + signal.SIGTERM
 
 
 def test_a_server_that_exits_early_is_reported_with_its_log_tail(server: Server) -> None:
     server.start(("sh", "-c", "seq 100; echo no such flag >&2; exit 3"))
     with pytest.raises(ServerStartError, match=r"program exited with status 3") as caught:
-        server.wait_until(lambda: False, timeout=WAIT)
+        server.wait_until(lambda: False, timeout=TIMEOUT)
     lines = caught.value.log.splitlines()
     assert (lines[0], lines[-1], len(lines)) == ("82", "no such flag", 20)
     assert "no such flag" in str(caught.value)
@@ -166,7 +165,7 @@ def test_a_server_that_exits_early_is_reported_with_its_log_tail(server: Server)
 
 def test_a_server_that_is_not_ready_in_time_is_reported_with_its_log_tail(server: Server) -> None:
     server.start(("sh", "-c", "echo waiting for a miracle; sleep 600"))
-    server.wait_until(lambda: bool(server.log_since_start()), timeout=WAIT)
+    server.wait_until(lambda: bool(server.log_since_start()), timeout=TIMEOUT)
     with pytest.raises(ServerStartError, match=r"(?s)not ready after 0.1 s.*miracle"):
         server.wait_until(lambda: False, timeout=0.1)
 
@@ -191,7 +190,7 @@ def test_the_log_continues_across_restarts_and_the_tail_is_from_the_last_run(ser
 def test_a_program_that_cannot_run_is_reported(server: Server) -> None:
     server.start(("/no/such/program",))
     with pytest.raises(ServerStartError, match=r"(?s)exited with status 1.*/no/such/program"):
-        server.wait_until(lambda: False, timeout=WAIT)
+        server.wait_until(lambda: False, timeout=TIMEOUT)
 
 
 def test_a_server_that_is_not_running_cannot_be_frozen(server: Server) -> None:

@@ -24,10 +24,10 @@ from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 from qrm.webhook import Rules
 from tests.support import objects
 from tests.support.kubectl import Kubectl
+from tests.support.waiting import TIMEOUT
 
 pytestmark = [pytest.mark.kube, pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")]
 
-WAIT = 30.0
 CONFIGURATION = ("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration")
 
 Install = Callable[[str], None]
@@ -77,7 +77,7 @@ def install(
         documents = yaml.load_all(printed(pair, "--failure-policy", policy))
         configuration = next(document for document in documents if document["kind"] == CONFIGURATION[1])
         control_plane.install_webhooks([configuration], url=f"https://127.0.0.1:{webhook.port}", authority=pair[0])
-        deadline = time.monotonic() + WAIT
+        deadline = time.monotonic() + TIMEOUT
         said = ""
         while "is not allowed" not in said:  # it takes effect a moment later
             assert time.monotonic() < deadline

@@ -18,10 +18,10 @@ from qrm.ceilings import MIRROR_KEY
 from qrm.oom.order import Container
 from qrm.pods import Pod
 from qrm.reports import Reports
+from tests.support.waiting import TIMEOUT
 from workqueue.testing import FakeClock
 
 WEB = Pod("shop", "web", "uid-web", containers={"main": "a" * 64})
-WAIT = 30.0
 
 
 class Pods:
@@ -60,7 +60,7 @@ class Recording:
         self.containers = [Container("shop/web", 5, 0, uid=WEB.uid, cgroup="/pod/web", processes={7: 0})]
 
     def next(self) -> tuple[str, Any]:
-        return self.calls.get(timeout=WAIT)
+        return self.calls.get(timeout=TIMEOUT)
 
     def _note(self, name: str, argument: object) -> None:
         self.calls.put((name, argument))
@@ -183,7 +183,7 @@ def test_the_first_sync_waits_five_seconds_for_the_pod_source(setup: Setup) -> N
     setup.pods.known, setup.pods.pods = False, pods  # type: ignore[method-assign]
     setup.agent.start()
     for container in "abc":  # those that are already running; each is taken after the agent has handled the one before
-        setup.starts.waiting.put(container, timeout=WAIT)
+        setup.starts.waiting.put(container, timeout=TIMEOUT)
     setup.clock.advance(SYNC_SECONDS)
     setup.first.next()
     assert reads == [SYNC_SECONDS]
@@ -238,7 +238,7 @@ def test_a_kill_reaches_the_backend_at_once_and_becomes_an_event(setup: Setup) -
     assert setup.second.next()[0] == "sync"
     setup.kills.waiting.put([Kill(7)])
     assert setup.second.next() == ("killed", [7])
-    assert setup.events.get(timeout=WAIT) == ("web", "OOMKilled", "the kernel killed shop/web (priority 5)")
+    assert setup.events.get(timeout=TIMEOUT) == ("web", "OOMKilled", "the kernel killed shop/web (priority 5)")
 
 
 def test_a_kill_does_not_wait_for_a_synchronization(setup: Setup) -> None:
@@ -246,7 +246,7 @@ def test_a_kill_does_not_wait_for_a_synchronization(setup: Setup) -> None:
     setup.first.sync = lambda pods: (entered.set(), blocked.wait())  # type: ignore[assignment, method-assign, return-value, func-returns-value]
     setup.agent.start()
     try:
-        assert entered.wait(WAIT)
+        assert entered.wait(TIMEOUT)
         setup.kills.waiting.put([Kill(7)])
         assert setup.second.next() == ("killed", [7])
     finally:
@@ -273,7 +273,7 @@ def test_a_kill_that_ends_a_container_is_followed_by_a_synchronization_after_a_m
     setup.agent.start()
     assert setup.second.next()[0] == "sync"
     setup.kills.waiting.put([Kill(7)])
-    assert setup.events.get(timeout=WAIT)[1] == "OOMKilled"
+    assert setup.events.get(timeout=TIMEOUT)[1] == "OOMKilled"
     setup.clock.advance(SETTLE_SECONDS)
     assert setup.second.next()[0] == "sync"
 
@@ -293,7 +293,7 @@ def test_a_kill_is_reported_even_if_the_backend_fails_to_react(setup: Setup) -> 
     assert setup.second.next()[0] == "sync"
     setup.second.failure = QrmError("no permission")
     setup.kills.waiting.put([Kill(7)])
-    assert setup.events.get(timeout=WAIT)[1] == "OOMKilled"
+    assert setup.events.get(timeout=TIMEOUT)[1] == "OOMKilled"
 
 
 def test_a_removed_pod_is_removed_from_all_backends_even_if_one_fails(setup: Setup) -> None:
@@ -331,7 +331,7 @@ def test_an_interrupted_shutdown_has_already_undone_the_priorities(
 
 def test_an_agent_whose_synchronization_hangs_is_not_alive(setup: Setup) -> None:
     blocked = threading.Event()
-    setup.first.sync = lambda pods: blocked.wait(WAIT)  # type: ignore[assignment, method-assign, return-value]
+    setup.first.sync = lambda pods: blocked.wait(TIMEOUT)  # type: ignore[assignment, method-assign, return-value]
     setup.agent.start()
     setup.agent.check_alive()
     setup.clock.advance(61)

@@ -14,9 +14,7 @@ from qrm import QrmError
 from qrm.pod_sources import ApiPods
 from qrm.qos import ENHANCEMENT_KEY
 from tests.support import objects
-from tests.support.waiting import eventually
-
-WAIT = 30.0
+from tests.support.waiting import TIMEOUT, eventually
 
 
 def pod(name: str, node: str) -> dict[str, Any]:
@@ -39,8 +37,8 @@ def source(client: FakeClient, changes: queue.Queue[None]) -> Iterator[ApiPods]:
     with pytest.raises(QrmError, match="the pods on node here are not known yet"):
         source.pods()
     source.start(lambda: changes.put(None))
-    changes.get(timeout=WAIT)
-    source._informer.wait_for_sync(WAIT)  # handlers may get the first list a moment earlier
+    changes.get(timeout=TIMEOUT)
+    source._informer.wait_for_sync(TIMEOUT)  # handlers may get the first list a moment earlier
     yield source
     source.stop()
 
@@ -57,10 +55,10 @@ def test_only_changes_that_matter_for_priorities_are_passed_on(
     eventually(lambda: (handler := source._informer.status().handlers[0]).delivered == 2 and not handler.pending)
     assert changes.empty()
     pods.patch("default/web", {"metadata": {"annotations": {ENHANCEMENT_KEY: '{"oom_priority": 7}'}}})
-    changes.get(timeout=WAIT)
+    changes.get(timeout=TIMEOUT)
     assert source.pods()[0].annotations[ENHANCEMENT_KEY] == '{"oom_priority": 7}'
     pods.delete("default/web", grace_period=0)
-    changes.get(timeout=WAIT)
+    changes.get(timeout=TIMEOUT)
     assert changes.empty()
 
 
@@ -79,7 +77,7 @@ def test_a_node_without_pods_is_an_error_because_its_name_is_probably_wrong(clie
     source = ApiPods(client, "nowhere")
     source.start(lambda: None)
     try:
-        source._informer.wait_for_sync(WAIT)
+        source._informer.wait_for_sync(TIMEOUT)
         with pytest.raises(QrmError, match="there are no pods on node nowhere; check its name"):
             source.pods()
     finally:
@@ -98,9 +96,9 @@ def test_large_pods_are_not_kept_whether_they_are_listed_or_watched(client: Fake
     create("listed")
     source.start(lambda: None)
     try:
-        found = [sizes.get(timeout=WAIT), sizes.get(timeout=WAIT)]
+        found = [sizes.get(timeout=TIMEOUT), sizes.get(timeout=TIMEOUT)]
         create("watched")
-        assert max(*found, sizes.get(timeout=WAIT)) < 3000
+        assert max(*found, sizes.get(timeout=TIMEOUT)) < 3000
         assert sum("expected at most 2048 characters" in each.problem for each in source.pods()) == 2
     finally:
         source.stop()

@@ -17,9 +17,7 @@ from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import Cluster, FakeClient, FakeRecorder
 from tests.support.managers import RunManager
-from tests.support.waiting import eventually
-
-WAIT = 20.0
+from tests.support.waiting import TIMEOUT, eventually
 
 
 @pytest.fixture
@@ -64,7 +62,7 @@ def test_recorded_events_are_written_before_the_manager_stops(
 
     manager.add(Last())
     running = run(manager)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     assert running.stop() is None
     assert len(events(cluster, namespace)) == 20
 

@@ -19,11 +19,10 @@ from pysedna.testing import Cluster, FakeClient
 from tests.support.http import http_get
 from tests.support.managers import RunManager
 from tests.support.threads import SettlingClock, Threads
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
 CONFIG_MAP = ("v1", "ConfigMap")
 LEASE = ("coordination.k8s.io/v1", "Lease")
-WAIT = 30.0
 PATIENT = Config(60, 40, 0.2)  # nobody loses the lease because the machine is busy
 
 
@@ -82,15 +81,15 @@ def test_one_replica_leads_and_the_other_takes_over_when_it_stops(
 ) -> None:
     first, signs = make("first")
     running = run(first)
-    assert signs.reconciled.wait(WAIT)
+    assert signs.reconciled.wait(TIMEOUT)
     second, others = make("second")
     run(second)
-    assert others.unled.wait(WAIT)
+    assert others.unled.wait(TIMEOUT)
     assert first.is_leader()
     assert not second.is_leader()
     assert not others.led.is_set()
     assert running.stop() is None
-    assert others.reconciled.wait(WAIT)
+    assert others.reconciled.wait(TIMEOUT)
     assert holder(cluster, namespace) == "second"
 
 
@@ -100,7 +99,7 @@ def test_a_controller_that_needs_no_leadership_runs_on_every_replica(
 ) -> None:
     first, signs = make("first")
     run(first)
-    assert signs.led.wait(WAIT)
+    assert signs.led.wait(TIMEOUT)
     second, others = make("second")
     wrote = threading.Event()
 
@@ -110,7 +109,7 @@ def test_a_controller_that_needs_no_leadership_runs_on_every_replica(
 
     second.controller("everywhere", CONFIG_MAP, reconcile, needs_leadership=False)
     run(second)
-    assert wrote.wait(WAIT)
+    assert wrote.wait(TIMEOUT)
     assert not second.is_leader()
     assert not others.reconciled.is_set()
 
@@ -124,15 +123,15 @@ def test_the_lease_is_renewed_while_a_worker_finishes(
 
     def slow(key: ObjectKey, context: Context) -> None:
         begun.set()
-        release.wait(WAIT)
+        release.wait(TIMEOUT)
         context.client.resource(CONFIG_MAP).get(key)  # still allowed: it still leads
 
     first.controller("slow", CONFIG_MAP, slow)
     running = run(first)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     second, others = make("second")
     run(second)
-    assert others.unled.wait(WAIT)
+    assert others.unled.wait(TIMEOUT)
     running.request_stop()
     for _ in range(5):
         before = renewed(cluster, namespace)
@@ -141,7 +140,7 @@ def test_the_lease_is_renewed_while_a_worker_finishes(
     assert holder(cluster, namespace) == "first"
     release.set()
     assert running.wait() is None
-    assert others.led.wait(WAIT)
+    assert others.led.wait(TIMEOUT)
 
 
 def test_a_standby_that_is_stopped_does_not_become_leader(
@@ -149,10 +148,10 @@ def test_a_standby_that_is_stopped_does_not_become_leader(
 ) -> None:
     first, signs = make("first")
     leading = run(first)
-    assert signs.led.wait(WAIT)
+    assert signs.led.wait(TIMEOUT)
     second, others = make("second")
     standby = run(second)
-    assert others.unled.wait(WAIT)
+    assert others.unled.wait(TIMEOUT)
     assert standby.stop() is None
     assert not others.led.is_set()
     assert leading.stop() is None
@@ -168,7 +167,7 @@ def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
 
     def slow(key: ObjectKey, context: Context) -> None:
         begun.set()
-        release.wait(WAIT)
+        release.wait(TIMEOUT)
         try:
             context.client.resource(CONFIG_MAP).delete(key)
         except NotLeading as error:
@@ -179,7 +178,7 @@ def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
 
     manager.controller("slow", CONFIG_MAP, slow)
     running = run(manager)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     leases = cluster.client.resource(LEASE)
     leases.patch(f"{namespace}/lock", {"spec": {"holderIdentity": "thief", "leaseDurationSeconds": 60}})
     error = running.wait()
@@ -187,7 +186,7 @@ def test_a_lost_lease_ends_the_manager_without_waiting_and_its_runs_may_not_act(
     assert str(error) == f"first lost the lease {namespace}/lock: 'thief' holds the lock; thief leads now"
     assert not lost.is_set()
     release.set()
-    assert lost.wait(WAIT)
+    assert lost.wait(TIMEOUT)
     assert len(seen) == 1
     assert holder(cluster, namespace) == "thief"
     assert cluster.client.resource(CONFIG_MAP).get(f"{namespace}/one").name == "one"
@@ -199,9 +198,9 @@ def test_the_lease_of_a_worker_that_hangs_is_not_given_back(
 ) -> None:
     manager, _ = make("first", graceful_timeout=0.1)
     begun, release = threading.Event(), threading.Event()
-    manager.controller("stuck", CONFIG_MAP, lambda key, context: begun.set() or (release.wait(WAIT) and None))
+    manager.controller("stuck", CONFIG_MAP, lambda key, context: begun.set() or (release.wait(TIMEOUT) and None))
     running = run(manager)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     running.stop()
     assert holder(cluster, namespace) == "first"
     release.set()
@@ -220,12 +219,12 @@ def test_lease_events_record_who_led_and_why_leadership_ended(
 
     first, signs = make("first")
     running = run(first)
-    assert signs.led.wait(WAIT)
+    assert signs.led.wait(TIMEOUT)
     assert running.stop() is None
     assert told() == [("Normal", "first became leader"), ("Normal", "first stopped leading")]
     second, signs = make("second")
     running = run(second)
-    assert signs.led.wait(WAIT)
+    assert signs.led.wait(TIMEOUT)
     thief = {"spec": {"holderIdentity": "thief", "leaseDurationSeconds": 60}}
     cluster.client.resource(LEASE).patch(f"{namespace}/lock", thief)
     assert isinstance(running.wait(), LeadershipLost)
@@ -249,8 +248,8 @@ def test_a_lease_that_could_not_be_renewed_is_reported_with_the_deadline_and_the
     campaign.start()
     for _ in range(2):
         clock.advance(0.5)
-    error = failures.get(timeout=WAIT)
-    campaign.cancel(WAIT)
+    error = failures.get(timeout=TIMEOUT)
+    campaign.cancel(TIMEOUT)
     assert str(error) == (
         "first lost the lease a/lock: the lease was not renewed within 1 s (renew_deadline); "
         "last error: connection refused; the current leader is unknown"
@@ -292,13 +291,13 @@ def test_a_lost_lease_is_not_reported_as_expiring_while_workers_are_still_runnin
     leaders: Any = SimpleNamespace(
         start=lambda: client.resource(LEASE).patch("a/lock", thief),
         request_stop=lambda: None,
-        join=lambda: returned.wait(WAIT),
+        join=lambda: returned.wait(TIMEOUT),
     )
     settings, recorder = LeaderElection("a/lock", PATIENT, "first"), EventRecorder("x", lambda event: None)
     campaign = Campaign(settings, client, leaders, on_failure=failures.put, recorder=recorder)
     campaign.start()
-    assert str(failures.get(timeout=WAIT)).endswith("thief leads now")
-    assert campaign.cancel(WAIT)
+    assert str(failures.get(timeout=TIMEOUT)).endswith("thief leads now")
+    assert campaign.cancel(TIMEOUT)
     returned.set()
     assert "did not return" in caplog.text
     assert "will expire" not in caplog.text
@@ -319,7 +318,7 @@ def test_a_manager_gives_its_term_to_fenced_writes(
     manager.controller("fenced", CONFIG_MAP, reconcile)
     cluster.client.resource(CONFIG_MAP).create({"metadata": {"name": "one", "namespace": namespace}})
     run(manager)
-    assert written.wait(WAIT)
+    assert written.wait(TIMEOUT)
     stored = cluster.client.resource(CONFIG_MAP).get(f"{namespace}/one")
     assert stored.annotations[FENCING_ANNOTATION] == str(manager.leadership.token.resource_version)
 
@@ -327,7 +326,7 @@ def test_a_manager_gives_its_term_to_fenced_writes(
 def test_health_and_metrics_report_the_election(make: Callable[..., tuple[Manager, Signs]], run: RunManager) -> None:
     manager, signs = make("first", http="127.0.0.1:0")
     run(manager)
-    assert signs.led.wait(WAIT)
+    assert signs.led.wait(TIMEOUT)
     status, text = http_get(f"http://{manager.http_address}/healthz?verbose")
     assert status == 200
     assert "[+]leader-election ok" in text

@@ -30,10 +30,9 @@ from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster
 from tests.support.http import http_get
 from tests.support.managers import RunManager
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
 CONFIG_MAP = ("v1", "ConfigMap")
-WAIT = 20.0
 
 
 def config_map(name: str, **data: str) -> dict[str, Any]:
@@ -91,7 +90,7 @@ def test_no_reconcile_runs_before_caches_and_queue_hold_all_first_objects(
 
     controller = manager.controller("maps", CONFIG_MAP, reconcile)
     run(manager)
-    assert done.wait(WAIT)
+    assert done.wait(TIMEOUT)
     assert seen == [(20, 19)]
 
 
@@ -109,9 +108,9 @@ def test_initial_objects_are_queued_at_low_priority_and_changes_at_normal(
     manager = make()
     manager.controller("maps", CONFIG_MAP, reconcile)
     run(manager)
-    assert seen["first"].wait(WAIT)
+    assert seen["first"].wait(TIMEOUT)
     create("later")
-    assert seen["later"].wait(WAIT)
+    assert seen["later"].wait(TIMEOUT)
     assert priorities == {"first": -100, "later": 0}
     assert first.name == "first"
 
@@ -155,11 +154,11 @@ def test_a_runnable_added_to_a_running_manager_starts_at_once(
     early = Blocking("early")
     manager.add(early)
     run(manager)
-    assert early.running.wait(WAIT)
+    assert early.running.wait(TIMEOUT)
     create("one")
     manager.add(late)
     manager.controller("late", CONFIG_MAP, lambda key, context: keys.append(key.name))
-    assert late.running.wait(WAIT)
+    assert late.running.wait(TIMEOUT)
     eventually(lambda: "one" in keys)
 
 
@@ -170,7 +169,7 @@ def test_a_running_reconcile_is_waited_for_and_nothing_new_begins(
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         begun.set()
-        release.wait(WAIT)
+        release.wait(TIMEOUT)
         assert context.stop.is_set()
         finished.append(key.name)
 
@@ -179,10 +178,10 @@ def test_a_running_reconcile_is_waited_for_and_nothing_new_begins(
     manager = make()
     manager.controller("maps", CONFIG_MAP, reconcile)
     running = run(manager)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     running.request_stop()
     assert running.is_running()
-    manager._leaders.stop.wait(WAIT)
+    manager._leaders.stop.wait(TIMEOUT)
     release.set()
     assert running.wait() is None
     assert len(finished) == 1
@@ -196,13 +195,13 @@ def test_runnables_that_outlast_the_grace_period_are_named(
 
     def reconcile(key: ObjectKey, context: Context) -> None:
         begun.set()
-        release.wait(WAIT)
+        release.wait(TIMEOUT)
 
     create("a")
     manager = make(graceful_timeout=seconds)
     manager.controller("maps", CONFIG_MAP, reconcile)
     running = run(manager)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     error = running.stop()
     release.set()
     assert isinstance(error, ShutdownTimeout)
@@ -211,11 +210,11 @@ def test_runnables_that_outlast_the_grace_period_are_named(
 
 def test_a_negative_graceful_time_waits_for_ever(make: Callable[..., Manager], run: RunManager) -> None:
     release = threading.Event()
-    slow = Blocking("slow", on_stop=lambda: release.wait(WAIT) and None)
+    slow = Blocking("slow", on_stop=lambda: release.wait(TIMEOUT) and None)
     manager = make(graceful_timeout=-1)
     manager.add(slow)
     running = run(manager)
-    assert slow.running.wait(WAIT)
+    assert slow.running.wait(TIMEOUT)
     running.request_stop()
     with pytest.raises(AssertionError, match="still runs"):
         running.wait(0.5)
@@ -273,8 +272,8 @@ def test_the_manager_stops_other_runnables_before_workers_while_caches_and_healt
     manager.add(led)
     manager.add(unled, needs_leadership=False)
     running = run(manager)
-    assert led.running.wait(WAIT)
-    assert unled.running.wait(WAIT)
+    assert led.running.wait(TIMEOUT)
+    assert unled.running.wait(TIMEOUT)
     assert running.stop() is None
     assert order == [("others", False, 200), ("leaders", False, 200)]
     assert manager.http_address is None
@@ -290,7 +289,7 @@ def test_nothing_is_left_running(
     manager = make(http="127.0.0.1:0")
     manager.controller("maps", CONFIG_MAP, lambda key, context: done.set(), workers=3)
     running = run(manager)
-    assert done.wait(WAIT)
+    assert done.wait(TIMEOUT)
     assert running.stop() is None
     assert living_threads() == []
 
@@ -436,7 +435,7 @@ def test_a_signal_stops_it_in_the_main_thread(cluster: Cluster, number: int) -> 
         assert process.stdout.readline() == "running\n"
         process.send_signal(number)
         assert process.stdout.read() == "stopping\nended\n"
-        assert process.wait(WAIT) == 0
+        assert process.wait(TIMEOUT) == 0
 
 
 AT_WORK = """
@@ -463,5 +462,5 @@ def test_a_reconcile_that_runs_when_the_signal_comes_can_finish_its_writes(clust
         assert process.stdout is not None
         assert process.stdout.readline() == "begun\n"
         process.send_signal(signal.SIGTERM)
-        assert process.wait(WAIT) == 0
+        assert process.wait(TIMEOUT) == 0
     assert cluster.client.resource("v1", "Namespace").get("default").annotations["finished"] == namespace

@@ -9,8 +9,7 @@ import pytest
 from pysedna.controller import Cancelled, ManagerStopped
 from pysedna.controller.manager.runnables import RunnableGroup
 from tests.support.threads import Threads
-
-WAIT = 10.0
+from tests.support.waiting import TIMEOUT
 
 
 class Recording:
@@ -41,7 +40,7 @@ class Stubborn:
         self.release = threading.Event()
 
     def run(self, stop: threading.Event) -> None:
-        self.release.wait(WAIT)
+        self.release.wait(TIMEOUT)
 
 
 @pytest.fixture
@@ -59,18 +58,18 @@ def test_a_runnable_added_before_the_start_waits_for_it(group: RunnableGroup) ->
     group.add(early)
     assert not early.running.is_set()
     group.start()
-    assert early.running.wait(WAIT)
+    assert early.running.wait(TIMEOUT)
     group.request_stop()
-    assert group.join(WAIT) == []
+    assert group.join(TIMEOUT) == []
 
 
 def test_a_runnable_added_after_the_start_starts_at_once(group: RunnableGroup) -> None:
     group.start()
     late = Recording("late")
     group.add(late)
-    assert late.running.wait(WAIT)
+    assert late.running.wait(TIMEOUT)
     group.request_stop()
-    assert group.join(WAIT) == []
+    assert group.join(TIMEOUT) == []
 
 
 def test_nothing_can_be_added_to_a_group_that_stops(group: RunnableGroup) -> None:
@@ -85,7 +84,7 @@ def test_a_group_that_was_stopped_does_not_start(group: RunnableGroup) -> None:
     group.add(waiting)
     group.request_stop()
     group.start()
-    assert group.join(WAIT) == []
+    assert group.join(TIMEOUT) == []
     assert not waiting.running.is_set()
 
 
@@ -96,7 +95,7 @@ def test_a_failure_is_reported_with_the_name_of_the_runnable(
     group.add(Raising(error))
     group.start()
     group.request_stop()
-    assert group.join(WAIT) == []
+    assert group.join(TIMEOUT) == []
     assert failures == [("raising", error)]
 
 
@@ -106,7 +105,7 @@ def test_a_runnable_cancelled_by_the_stop_has_not_failed(
     group.add(Raising(Cancelled("stopping"), when_stopped=True))
     group.start()
     group.request_stop()
-    assert group.join(WAIT) == []
+    assert group.join(TIMEOUT) == []
     assert failures == []
 
 
@@ -119,7 +118,7 @@ def test_a_runnable_that_returns_early_has_not_failed(
 
     group.add(Short())
     group.start()
-    assert group.join(WAIT) == []
+    assert group.join(TIMEOUT) == []
     assert failures == []
 
 
@@ -132,4 +131,4 @@ def test_runnables_that_ignore_the_stop_are_named(group: RunnableGroup, own_thre
     own_threads.settle()
     assert group.join(0) == ["Stubborn"]
     stubborn.release.set()
-    assert group.join(WAIT) == []
+    assert group.join(TIMEOUT) == []

@@ -9,9 +9,8 @@ from informers import ObjectKey
 from pysedna.controller import Context, Manager, Result, create_or_update, owner_reference
 from pysedna.testing import FakeClient
 from tests.support.managers import RunManager
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
-WAIT = 20.0
 CONFIG_MAP, SECRET = ("v1", "ConfigMap"), ("v1", "Secret")
 
 
@@ -49,4 +48,4 @@ def test_two_managers_live_in_one_process(run: RunManager) -> None:
         manager = Manager(client, name=f"m{number}", http="127.0.0.1:0")
         manager.controller("maps", CONFIG_MAP, lambda key, context, event=event: event.set())
         run(manager)
-    assert all(event.wait(WAIT) for event in seen)
+    assert all(event.wait(TIMEOUT) for event in seen)

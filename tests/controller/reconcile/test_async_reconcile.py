@@ -17,11 +17,10 @@ from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.event_loop import EventLoop
 from pysedna.testing import FakeClient
 from tests.support.managers import RunManager
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = ("v1", "ConfigMap")
-WAIT = 20.0
 
 
 def manage(reconcile: Any, *, names: tuple[str, ...] = ("one",), clock: Any = None, **options: Any) -> Controller:
@@ -114,10 +113,10 @@ def test_a_run_is_cancelled_when_its_time_is_up(run: RunManager) -> None:
     clock, waiting = FakeClock(), Waiting()
     controller = manage(waiting, clock=clock, timeout=2.0)
     run(controller.manager)
-    assert waiting.begun.wait(WAIT)
+    assert waiting.begun.wait(TIMEOUT)
     assert not waiting.cleaned_up.wait(0.05)
     clock.advance(2)
-    assert waiting.cleaned_up.wait(WAIT)
+    assert waiting.cleaned_up.wait(TIMEOUT)
     eventually(lambda: controller.status().last_error == "Cancelled: the reconcile has exceeded its timeout")
     assert metric(controller, "timeouts_total") == 1
 
@@ -128,7 +127,7 @@ def test_a_run_is_cancelled_when_the_manager_stops_and_may_clean_up(
     waiting = Waiting(delete=True)
     controller = manage(waiting)
     running = run(controller.manager)
-    assert waiting.begun.wait(WAIT)
+    assert waiting.begun.wait(TIMEOUT)
     assert running.stop() is None
     assert waiting.cleaned_up.is_set()
     assert controller.manager.client.stored(*CONFIG_MAP) == ()
@@ -144,7 +143,7 @@ def test_a_manager_stops_while_a_run_waits_for_an_object_without_a_limit(run: Ru
         await context.async_client.resource(CONFIG_MAP).wait_until(key, lambda obj: obj is None)
 
     running = run(manage(reconcile).manager)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     assert running.stop() is None
 
 
@@ -163,7 +162,7 @@ def test_a_run_that_ignores_its_cancellation_keeps_its_key_and_is_named_at_the_s
     running = run(controller.manager)
     eventually(lambda: runs)
     clock.advance(1)
-    assert ignored.wait(WAIT)
+    assert ignored.wait(TIMEOUT)
     controller.enqueue(runs[0])
     error = running.stop()
     assert isinstance(error, ShutdownTimeout)
@@ -181,7 +180,7 @@ def test_a_run_is_cancelled_when_the_lease_is_lost() -> None:
             raise NotLeading("lost")
 
     attempt = Attempt(FakeClient(), clock=FakeClock(), gate=gate)
-    threading.Thread(target=lambda: waiting.begun.wait(WAIT) and lost.set()).start()
+    threading.Thread(target=lambda: waiting.begun.wait(TIMEOUT) and lost.set()).start()
     loop = EventLoop("test", threads=1)
     with pytest.raises(NotLeading):
         loop.run(waiting.reconcile(ObjectKey("", "one"), context_of(attempt)), attempt)

@@ -16,8 +16,9 @@ from pysedna.controller.reconcile.own_writes import RECENT, OwnWrites
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
 from tests.support.managers import RunManager
+from tests.support.waiting import TIMEOUT
 
-KEY, POD, WAIT = ObjectKey("ns", "owner"), ("v1", "Pod"), 20.0
+KEY, POD = ObjectKey("ns", "owner"), ("v1", "Pod")
 
 
 class FakeInformer:
@@ -197,7 +198,7 @@ def test_a_reconcile_sees_the_writes_of_the_previous_one(run: RunManager) -> Non
     seen: list[int] = []
 
     def slowly(obj: Object) -> list[str]:
-        shows.wait(WAIT)
+        shows.wait(TIMEOUT)
         return []
 
     maps = manager.informers.informer("v1", "ConfigMap").lister
@@ -217,7 +218,7 @@ def test_a_reconcile_sees_the_writes_of_the_previous_one(run: RunManager) -> Non
     run(manager)
     assert not second.wait(0.1)
     shows.set()
-    assert second.wait(WAIT)
+    assert second.wait(TIMEOUT)
     assert seen[:2] == [0, 1]
 
 
@@ -233,10 +234,10 @@ def test_a_key_is_reconciled_if_a_list_lacks_the_child_that_it_has_created(run: 
     manager = Manager(client.wrap(with_silent_watches), name="m", http=None)
     manager.controller("maps", ("v1", "ConfigMap"), reconcile, owns=[("v1", "Secret")])
     run(manager)
-    assert created.acquire(timeout=WAIT)
+    assert created.acquire(timeout=TIMEOUT)
     client.resource("v1", "Secret").delete("ns/a")
     manager.informers.informer("v1", "Secret").catch_up()
-    assert created.acquire(timeout=WAIT)
+    assert created.acquire(timeout=TIMEOUT)
 
 
 def test_a_key_whose_object_has_vanished_is_kept_until_it_runs() -> None:
@@ -310,20 +311,20 @@ def test_a_run_ends_after_the_last_write_that_it_has_sent() -> None:
 
     def on_write(*_: Any, **__: Any) -> None:
         sent.set()
-        answered.wait(WAIT)
+        answered.wait(TIMEOUT)
 
     context = Attempt(FakeClient(), on_write=on_write)
     maps, body = context.client.resource("v1", "ConfigMap"), {"metadata": {"name": "a", "namespace": "ns"}}
     threads = [
         threading.Thread(target=lambda: maps.create(body)),
-        threading.Thread(target=lambda: sent.wait(WAIT) and (context.close() or ended.set())),
+        threading.Thread(target=lambda: sent.wait(TIMEOUT) and (context.close() or ended.set())),
     ]
     for thread in threads:
         thread.start()
-    assert sent.wait(WAIT)
+    assert sent.wait(TIMEOUT)
     assert not ended.wait(0.05)
     answered.set()
-    assert ended.wait(WAIT)
+    assert ended.wait(TIMEOUT)
     with pytest.raises(Cancelled, match="the reconcile has ended"):
         maps.delete("ns/a")
     for thread in threads:

@@ -27,11 +27,10 @@ from pysedna.controller import (
 )
 from pysedna.testing import Cluster
 from tests.support.managers import RunManager
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 from workqueue.testing import FakeClock
 
 CONFIG_MAP = ("v1", "ConfigMap")
-WAIT = 20.0
 
 
 class Script:
@@ -64,7 +63,7 @@ class Script:
 
     def ran(self, times: int) -> None:
         with self._changed:
-            assert self._changed.wait_for(lambda: len(self.contexts) >= times, WAIT)
+            assert self._changed.wait_for(lambda: len(self.contexts) >= times, TIMEOUT)
             assert len(self.contexts) == times
 
 
@@ -253,7 +252,7 @@ def test_a_request_ends_with_the_time_of_its_run(
         done.set()
 
     begin(Script(waits), timeout=0.3)
-    assert done.wait(WAIT)
+    assert done.wait(TIMEOUT)
 
 
 def test_check_raises_when_the_manager_stops_but_requests_may_finish(
@@ -263,7 +262,7 @@ def test_check_raises_when_the_manager_stops_but_requests_may_finish(
 
     async def reconcile(context: Context, maps: Any) -> None:
         begun.set()
-        context.stop.wait(WAIT)
+        context.stop.wait(TIMEOUT)
         results.append((await maps.get(f"{namespace}/one")).name)
         try:
             context.check()
@@ -276,7 +275,7 @@ def test_check_raises_when_the_manager_stops_but_requests_may_finish(
     manager = Manager(cluster.client, name="m", namespaces=[namespace], http=None)
     manager.controller("maps", CONFIG_MAP, Script(reconcile))
     running = run(manager)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     assert running.stop() is None
     assert results == ["one", False]
     assert metric(manager, "controller_runtime_reconcile_errors_total") == 0
@@ -290,7 +289,7 @@ def test_a_reconcile_that_outlives_the_manager_cannot_write(
 
     async def reconcile(context: Context, maps: Any) -> None:
         begun.set()
-        go_on.wait(WAIT)
+        go_on.wait(TIMEOUT)
         try:
             await maps.delete(f"{namespace}/one")
         except Cancelled as error:
@@ -302,10 +301,10 @@ def test_a_reconcile_that_outlives_the_manager_cannot_write(
     manager = Manager(cluster.client, name="m", namespaces=[namespace], http=None, graceful_timeout=0)
     manager.controller("maps", CONFIG_MAP, Script(reconcile, is_async=is_async))
     running = run(manager)
-    assert begun.wait(WAIT)
+    assert begun.wait(TIMEOUT)
     running.stop()
     go_on.set()
-    assert over.wait(WAIT)
+    assert over.wait(TIMEOUT)
     assert outcome == ["the manager has stopped and no longer waits for this reconcile"]
     assert cluster.client.resource(CONFIG_MAP).get(f"{namespace}/one").name == "one"
 

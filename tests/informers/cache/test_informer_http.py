@@ -11,9 +11,8 @@ import pytest
 from informers import BackoffConfig, Client, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import Cluster, ControlPlane
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
-PATIENCE = 30.0
 FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), _not_found_cap=0.05, watch_list=True)
 
 
@@ -64,7 +63,7 @@ def test_the_cache_follows_the_server_through_dropped_watches_and_compactions(
     maps = cluster.client.resource("v1", "ConfigMap")
     informer = factory.informer("v1", "ConfigMap", namespace=namespace, label_selector="test=gaps")
     informer.add_event_handler(on_event=recorder)
-    factory.wait_for_sync(PATIENCE)
+    factory.wait_for_sync(TIMEOUT)
     uids: dict[int, str] = {}
     for number in range(6):
         made = maps.create(config_map(f"gap-{number}", test="gaps"))
@@ -75,9 +74,9 @@ def test_the_cache_follows_the_server_through_dropped_watches_and_compactions(
         if number % 2:
             maps.delete(f"{namespace}/gap-{number - 1}")
         uids[number] = made.uid
-        informer.wait_for(made, PATIENCE)
+        informer.wait_for(made, TIMEOUT)
     for number in (0, 2, 4):
-        informer.wait_for_deletion(f"{namespace}/gap-{number}", uids[number], PATIENCE)
+        informer.wait_for_deletion(f"{namespace}/gap-{number}", uids[number], TIMEOUT)
     expected = ["gap-1", "gap-3", "gap-5"]
     shown: set[str] = set()
     for event in recorder.wait(9):
@@ -91,12 +90,12 @@ def test_an_expired_version_causes_a_relist(cluster, factory, recorder, config_m
     informer = factory.informer("v1", "ConfigMap", namespace=namespace, label_selector="test=expired")
     informer.add_event_handler(on_event=recorder)
     first = maps.create(config_map("first", test="expired"))
-    informer.wait_for(first, PATIENCE)
+    informer.wait_for(first, TIMEOUT)
     before = informer.status().sources[0].snapshots
     for number in range(3):
         maps.create(config_map(f"other-{number}"))
     expire(cluster)
-    informer.wait_for(maps.create(config_map("second", test="expired")), PATIENCE)
+    informer.wait_for(maps.create(config_map("second", test="expired")), TIMEOUT)
     assert names(informer) == ["first", "second"]
     assert informer.status().sources[0].snapshots >= before
 
@@ -108,7 +107,7 @@ def test_several_namespaces_and_metadata_only(cluster, factory, config_map, name
         resource.create({"metadata": {"name": name}})
         cluster.client.resource("v1", "ConfigMap").create(config_map("a", name))
     informer = factory.informer("v1", "ConfigMap", namespace=three[:2], metadata_only=True)
-    informer.wait_for_sync(PATIENCE)
+    informer.wait_for_sync(TIMEOUT)
     assert sorted(str(obj.key) for obj in informer.lister.list()) == [f"{name}/a" for name in three[:2]]
     assert all("data" not in obj for obj in informer.lister.list())
     assert {obj.kind for obj in informer.lister.list()} == {"ConfigMap"}
@@ -121,20 +120,20 @@ def test_a_crd_may_be_installed_removed_and_reinstalled(cluster, factory, record
     informer = factory.informer(f"{group}/v1", "Widget")
     informer.add_event_handler(on_event=recorder)
     with pytest.raises(SyncError, match="Widget"):
-        informer.wait_for_sync(PATIENCE, fail_fast=True)
+        informer.wait_for_sync(TIMEOUT, fail_fast=True)
     crds = client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
     cluster.install_crds([widgets])
-    informer.wait_for_sync(PATIENCE)
+    informer.wait_for_sync(TIMEOUT)
     resource = client.resource(f"{group}/v1", "Widget")
     first = resource.create({"metadata": {"name": "w", "namespace": namespace}})
-    informer.wait_for(first, PATIENCE)
+    informer.wait_for(first, TIMEOUT)
     crds.delete(name)
-    informer.wait_for_deletion(f"{namespace}/w", first.uid, PATIENCE)
-    crds.wait_until(name, lambda obj: obj is None, PATIENCE)
+    informer.wait_for_deletion(f"{namespace}/w", first.uid, TIMEOUT)
+    crds.wait_until(name, lambda obj: obj is None, TIMEOUT)
     cluster.install_crds([widgets])
     recorder.wait(2)
     second = client.resource(f"{group}/v1", "Widget").create({"metadata": {"name": "w2", "namespace": namespace}})
-    informer.wait_for(second, PATIENCE)
+    informer.wait_for(second, TIMEOUT)
     assert names(informer) == ["w2"]
     crds.delete(name)
 
@@ -149,7 +148,7 @@ def test_paged_streamed_and_stale_lists_give_the_same_objects(cluster, config_ma
     for reflector_config in (ReflectorConfig(watch_list=True), paged, stale):
         informer = SharedInformer(source, reflector_config=reflector_config)
         informer.start()
-        informer.wait_for_sync(PATIENCE)
+        informer.wait_for_sync(TIMEOUT)
         found.append([obj.to_dict() for obj in sorted(informer.lister.list(), key=lambda obj: obj.key)])
         assert informer.stop(10)
     assert found[0] == found[1] == found[2]
@@ -177,13 +176,13 @@ def test_every_informer_follows_a_server_that_was_killed_and_started_again(reser
         factory = SharedInformerFactory(client, reflector_config=FAST)
         informers = [factory.informer("v1", kind) for kind in kinds]
         factory.start()
-        factory.wait_for_sync(PATIENCE)
+        factory.wait_for_sync(TIMEOUT)
     eventually(lambda: all("connection refused" in informer.status().last_error for informer in informers))
     with LocalCluster(port=reserved_port, controllers=False, nodes=()):
         for kind, informer in zip(kinds, informers, strict=True):
             made = client.resource("v1", kind).create({"metadata": {"name": "new", "namespace": "default"}})
-            informer.wait_for(made, PATIENCE)
-        assert factory.stop(PATIENCE)
+            informer.wait_for(made, TIMEOUT)
+        assert factory.stop(TIMEOUT)
     client.close()
 
 

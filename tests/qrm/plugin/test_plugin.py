@@ -21,11 +21,10 @@ from qrm.plugin.protocol import resourceplugin_pb2 as pb
 from qrm.plugin.service import Client, service_handler
 from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
 GIB = 2**30
 TOPOLOGY = tuple(NumaNode(id, socket=id // 2, capacity=9 * GIB, allocatable=8 * GIB) for id in range(4))
-WAIT = 30.0
 
 
 class Manager:
@@ -43,10 +42,10 @@ class Manager:
         for socket in self.folder.glob("*.sock"):
             channel = self._connect(socket)
             registration = Client(channel, watcher.DESCRIPTOR.services_by_name["Registration"])
-            info = registration.get_info(watcher.InfoRequest(), timeout=WAIT)
+            info = registration.get_info(watcher.InfoRequest(), timeout=TIMEOUT)
             assert (info.type, info.name, list(info.supported_versions)) == ("ResourcePlugin", "memory", ["v1alpha1"])
             status = watcher.RegistrationStatus(plugin_registered=not self.refusal, error=self.refusal)
-            registration.notify_registration_status(status, timeout=WAIT)
+            registration.notify_registration_status(status, timeout=TIMEOUT)
 
     def serve(self) -> None:
         """Wait for plugins that ask."""
@@ -68,7 +67,7 @@ class Manager:
         channel = grpc.insecure_channel(f"unix:{socket}", [("grpc.use_local_subchannel_pool", 1)])
         self._channels.append(channel)
         self.plugin = Client(channel, pb.DESCRIPTOR.services_by_name["ResourcePlugin"])
-        assert self.plugin.get_resource_plugin_options(pb.Empty(), timeout=WAIT).need_reconcile
+        assert self.plugin.get_resource_plugin_options(pb.Empty(), timeout=TIMEOUT).need_reconcile
         return channel
 
     def stop(self) -> None:
@@ -144,13 +143,13 @@ def hints_for(plugin: Any, message: pb.ResourceRequest) -> list[pb.TopologyHint]
 
     Indexing the map directly would hide the difference, because protobuf then creates the missing entry.
     """
-    entry = plugin.get_topology_hints(message, timeout=WAIT).resource_hints.get(message.resource_name)
+    entry = plugin.get_topology_hints(message, timeout=TIMEOUT).resource_hints.get(message.resource_name)
     return None if entry is None else list(entry.hints)
 
 
 def code_of(call: Callable[..., Any], message: Any) -> grpc.StatusCode:
     with pytest.raises(grpc.RpcError) as error:
-        call(message, timeout=WAIT)
+        call(message, timeout=TIMEOUT)
     return error.value.code()
 
 
@@ -177,7 +176,7 @@ def test_the_plugin_asks_a_manager_with_a_socket_in_the_folder_again_after_each_
         manager = managers()
         manager.serve()
         eventually(lambda manager=manager: manager.asked and plugin.status().registered)
-        assert manager.plugin.allocate(request(), timeout=WAIT).pod_uid == "u"
+        assert manager.plugin.allocate(request(), timeout=TIMEOUT).pod_uid == "u"
         manager.stop()
         eventually(lambda: not plugin.status().registered)
         assert "removed its socket" in plugin.status().last_error
@@ -228,12 +227,12 @@ def test_a_manager_that_does_not_answer_does_not_delay_the_end(
 
     def hang(*_: object) -> pb.Empty:
         asked.set()
-        let_go.wait(WAIT)
+        let_go.wait(TIMEOUT)
         return pb.Empty()
 
     monkeypatch.setattr(manager, "register", hang)
     manager.serve()
-    assert asked.wait(WAIT)
+    assert asked.wait(TIMEOUT)
     plugin.stop()
     assert not let_go.is_set()
     let_go.set()
@@ -265,45 +264,45 @@ def test_a_bound_pod_gets_hints_and_then_the_node_that_the_manager_chose(plugin:
     assert hints is not None
     assert [(list(hint.nodes), hint.preferred) for hint in hints] == [([id], True) for id in range(4)]
     chosen = request(annotations=BOUND, hint=hints[2], labels={"a": "b"}, native_qos_class="Guaranteed")
-    first = plugin.allocate(chosen, timeout=WAIT)
+    first = plugin.allocate(chosen, timeout=TIMEOUT)
     info = first.allocation_result.resource_allocation["memory"]
     assert (info.oci_property_name, info.allocation_result, info.allocated_quantity) == ("CpusetMems", "2", GIB)
     assert info.resource_hints.hints == [hints[2]]
     assert (first.pod_name, first.labels, first.native_qos_class) == ("web", {"a": "b"}, "Guaranteed")
 
-    assert plugin.allocate(chosen, timeout=WAIT) == first, "a repeated call returns the same"
+    assert plugin.allocate(chosen, timeout=TIMEOUT) == first, "a repeated call returns the same"
     assert hints_for(plugin, request(annotations=BOUND)) == [hints[2]]
 
     aware = pb.GetTopologyAwareResourcesRequest(pod_uid="u", container_name="main")
-    memory = plugin.get_topology_aware_resources(aware, timeout=WAIT).container_topology_aware_resources
+    memory = plugin.get_topology_aware_resources(aware, timeout=TIMEOUT).container_topology_aware_resources
     quantities = memory.allocated_resources["memory"].topology_aware_quantity_list
     assert [(quantity.node, quantity.resource_value) for quantity in quantities] == [(2, GIB)]
 
 
 def test_other_pods_leave_the_nodes_of_bound_pods_and_the_manager_learns_of_it(plugin: Any) -> None:
     def mems() -> dict[str, str]:
-        answer = plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=WAIT)
+        answer = plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=TIMEOUT)
         return {
             uid: pod.container_resources["main"].resource_allocation["memory"].allocation_result
             for uid, pod in answer.pod_resources.items()
         }
 
-    plugin.allocate(request("open"), timeout=WAIT)
+    plugin.allocate(request("open"), timeout=TIMEOUT)
     assert mems() == {"open": "0-3"}
-    plugin.allocate(request("bound", annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=WAIT)
+    plugin.allocate(request("bound", annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=TIMEOUT)
     assert mems() == {"open": "0,2-3", "bound": "1"}
     for _ in range(2):
-        assert plugin.remove_pod(pb.RemovePodRequest(pod_uid="bound"), timeout=WAIT) == pb.RemovePodResponse()
+        assert plugin.remove_pod(pb.RemovePodRequest(pod_uid="bound"), timeout=TIMEOUT) == pb.RemovePodResponse()
     assert mems() == {"open": "0-3"}
 
 
 def test_a_container_without_a_preference_gets_no_list_of_hints_and_no_empty_one_later(plugin: Any) -> None:
     levels = ("shared_cores", "reclaimed_cores", "system_cores")
-    plugin.allocate(request(annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=WAIT)
+    plugin.allocate(request(annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=TIMEOUT)
     sidecar = request(container="sidecar", container_type=pb.SIDECAR, annotations=BOUND)
     for message in [sidecar, *(request(level, annotations=annotations(level)) for level in levels)]:
         assert hints_for(plugin, message) is None
-        info = plugin.allocate(message, timeout=WAIT).allocation_result.resource_allocation["memory"]
+        info = plugin.allocate(message, timeout=TIMEOUT).allocation_result.resource_allocation["memory"]
         assert (bool(info.allocation_result), info.HasField("resource_hints")) == (True, False)
         assert hints_for(plugin, message) is None
 
@@ -314,16 +313,16 @@ def test_on_a_machine_with_one_numa_node_an_empty_hint_means_that_node(
     start(topology=TOPOLOGY[:1])
     manager = managers()
     manager.scan()
-    answer = manager.plugin.allocate(request(annotations=BOUND, hint=pb.TopologyHint(preferred=True)), timeout=WAIT)
+    answer = manager.plugin.allocate(request(annotations=BOUND, hint=pb.TopologyHint(preferred=True)), timeout=TIMEOUT)
     assert answer.allocation_result.resource_allocation["memory"].allocation_result == "0"
 
 
 def test_system_cores_may_use_the_nodes_of_bound_pods_only_where_the_ceiling_allows_the_level(plugin: Any) -> None:
-    plugin.allocate(request("bound", annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=WAIT)
+    plugin.allocate(request("bound", annotations=BOUND, hint=pb.TopologyHint(nodes=[1])), timeout=TIMEOUT)
     for namespace, nodes in (("shop", "0,2-3"), ("kube-system", "0-3")):
         message = request(namespace, annotations=annotations("system_cores"))
         message.pod_namespace = namespace
-        result = plugin.allocate(message, timeout=WAIT).allocation_result
+        result = plugin.allocate(message, timeout=TIMEOUT).allocation_result
         assert result.resource_allocation["memory"].allocation_result == nodes
 
 
@@ -331,7 +330,7 @@ def test_init_containers_and_unknown_types_are_accepted_without_memory(plugin: A
     for kind in (pb.INIT, pb.EPHEMERAL, 77):
         message = request(container_type=kind, annotations=BOUND)
         assert hints_for(plugin, message) is None
-        answer = plugin.allocate(message, timeout=WAIT)
+        answer = plugin.allocate(message, timeout=TIMEOUT)
         assert (answer.container_name, answer.HasField("allocation_result")) == ("main", False)
 
 
@@ -342,18 +341,18 @@ def test_the_manager_may_name_the_resource_differently(plugin: Any) -> None:
         annotations=annotations("reclaimed_cores"),
     )
     assert hints_for(plugin, request(resource_name="other_memory", annotations=BOUND))
-    result = plugin.allocate(reclaimed, timeout=WAIT).allocation_result.resource_allocation
+    result = plugin.allocate(reclaimed, timeout=TIMEOUT).allocation_result.resource_allocation
     assert result["reclaimed_memory"].allocation_result == "0-3"
 
 
 def test_the_allocatable_resources_and_pre_start_calls_succeed(plugin: Any) -> None:
     answer = plugin.get_topology_aware_allocatable_resources(
-        pb.GetTopologyAwareAllocatableResourcesRequest(), timeout=WAIT
+        pb.GetTopologyAwareAllocatableResourcesRequest(), timeout=TIMEOUT
     )
     memory = answer.allocatable_resources["memory"]
     assert (memory.aggregated_allocatable_quantity, memory.aggregated_capacity_quantity) == (32 * GIB, 36 * GIB)
     assert len(memory.topology_aware_capacity_quantity_list) == 4
-    assert plugin.pre_start_container(pb.PreStartContainerRequest(), timeout=WAIT) == pb.PreStartContainerResponse()
+    assert plugin.pre_start_container(pb.PreStartContainerRequest(), timeout=TIMEOUT) == pb.PreStartContainerResponse()
 
 
 @pytest.mark.parametrize(
@@ -386,7 +385,7 @@ def test_a_failing_request_has_the_right_code_and_changes_nothing(
     plugin: Any, call: str, message: Any, expected: str
 ) -> None:
     assert code_of(getattr(plugin, call), message) is grpc.StatusCode[expected]
-    left = plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=WAIT)
+    left = plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=TIMEOUT)
     assert left == pb.GetResourcesAllocationResponse()
 
 
@@ -404,9 +403,9 @@ def test_remove_pod_runs_every_handler_before_it_returns_even_for_unknown_pods(
     start(handlers=handlers)
     manager = managers()
     manager.scan()
-    manager.plugin.allocate(request("known"), timeout=WAIT)
+    manager.plugin.allocate(request("known"), timeout=TIMEOUT)
     for uid in ("unknown", "known"):
-        manager.plugin.remove_pod(pb.RemovePodRequest(pod_uid=uid), timeout=WAIT)
+        manager.plugin.remove_pod(pb.RemovePodRequest(pod_uid=uid), timeout=TIMEOUT)
     assert removed == [("unknown", ["known"]), ("known", ["known"])]
     assert handlers.failures == {("RemovePod", "broken"): 2}
 
@@ -419,10 +418,10 @@ def test_pods_that_the_manager_forgot_are_removed_after_a_while(
     manager.scan()
     there = [Pod("shop", "web", "u"), Pod("kube-system", "etcd", "mirror", {"kubernetes.io/config.mirror": "static"})]
     for uid in ("u", "static", "running", "gone"):
-        manager.plugin.allocate(request(uid), timeout=WAIT)
+        manager.plugin.allocate(request(uid), timeout=TIMEOUT)
 
     def left() -> set[str]:
-        answer = manager.plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=WAIT)
+        answer = manager.plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=TIMEOUT)
         return {*answer.pod_resources}
 
     plugin.sync(there)
@@ -448,13 +447,13 @@ def test_a_restarted_plugin_knows_its_allocations(
     first, manager = start(), managers()
     manager.scan()
     message = request(annotations=EXCLUSIVE, hint=pb.TopologyHint(nodes=[0, 1]), size=12 * GIB)
-    answer = manager.plugin.allocate(message, timeout=WAIT)
+    answer = manager.plugin.allocate(message, timeout=TIMEOUT)
     assert answer.allocation_result.resource_allocation["memory"].allocated_quantity == 16 * GIB
     first.stop()
     start()
     manager = managers()
     manager.scan()
-    assert manager.plugin.allocate(message, timeout=WAIT) == answer
+    assert manager.plugin.allocate(message, timeout=TIMEOUT) == answer
 
 
 def test_a_call_that_outlasts_the_plugin_does_not_change_the_state(start: Callable[..., MemoryPlugin]) -> None:
@@ -480,17 +479,17 @@ def test_a_damaged_state_is_reported_and_rebuilt_from_the_managers_repeated_requ
         request("bound", "proxy", annotations=EXCLUSIVE, container_type=pb.SIDECAR),
         request("open"),
     ]
-    before = [manager.plugin.allocate(container, timeout=WAIT) for container in containers]
+    before = [manager.plugin.allocate(container, timeout=TIMEOUT) for container in containers]
     first.stop()
     (folder.parent / "state").write_bytes(b"{}")
     second, manager = start(), managers()
     manager.scan()
     assert second.status().registered
     assert "is damaged (wrong checksum); it was moved to" in second.status().last_error
-    known = manager.plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=WAIT)
+    known = manager.plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=TIMEOUT)
     assert known == pb.GetResourcesAllocationResponse(), "so the manager knows what to send"
     for _ in range(2):  # the sidecar may come first
-        after = [manager.plugin.allocate(container, timeout=WAIT) for container in reversed(containers)]
+        after = [manager.plugin.allocate(container, timeout=TIMEOUT) for container in reversed(containers)]
     assert after[::-1] == before
 
 
@@ -498,7 +497,7 @@ def test_a_call_that_reached_its_deadline_can_be_repeated(
     start: Callable[..., MemoryPlugin], managers: Callable[..., Manager]
 ) -> None:
     handlers, let_go = HandlerRegistry(), threading.Event()
-    handlers.register("Allocate", "slow", lambda *_: let_go.wait(WAIT))
+    handlers.register("Allocate", "slow", lambda *_: let_go.wait(TIMEOUT))
     start(handlers=handlers)
     manager = managers()
     manager.scan()
@@ -506,9 +505,9 @@ def test_a_call_that_reached_its_deadline_can_be_repeated(
     with pytest.raises(grpc.RpcError) as error:
         manager.plugin.allocate(message, timeout=0.1)
     assert error.value.code() is grpc.StatusCode.DEADLINE_EXCEEDED
-    assert manager.plugin.pre_start_container(pb.PreStartContainerRequest(), timeout=WAIT) is not None
+    assert manager.plugin.pre_start_container(pb.PreStartContainerRequest(), timeout=TIMEOUT) is not None
     let_go.set()
-    answers = [manager.plugin.allocate(message, timeout=WAIT) for _ in range(2)]
+    answers = [manager.plugin.allocate(message, timeout=TIMEOUT) for _ in range(2)]
     assert answers[0] == answers[1]
 
 
@@ -516,15 +515,15 @@ def test_an_allocation_that_cannot_be_saved_is_not_made(plugin: Any, folder: Pat
     (folder.parent / "state.unfinished").mkdir()
     assert code_of(plugin.allocate, request()) is grpc.StatusCode.UNAVAILABLE
     (folder.parent / "state.unfinished").rmdir()
-    assert plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=WAIT).pod_resources == {}
-    assert plugin.allocate(request(), timeout=WAIT).HasField("allocation_result")
+    assert plugin.get_resources_allocation(pb.GetResourcesAllocationRequest(), timeout=TIMEOUT).pod_resources == {}
+    assert plugin.allocate(request(), timeout=TIMEOUT).HasField("allocation_result")
 
 
 def test_calls_at_once_never_give_the_same_memory_twice(plugin: Any) -> None:
     def allocate(number: int) -> bool:
         hint = pb.TopologyHint(nodes=[number % 4])
         try:
-            plugin.allocate(request(f"u{number}", size=3 * GIB, annotations=BOUND, hint=hint), timeout=WAIT)
+            plugin.allocate(request(f"u{number}", size=3 * GIB, annotations=BOUND, hint=hint), timeout=TIMEOUT)
         except grpc.RpcError as error:
             assert error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED  # noqa: PT017 - most calls do not raise
             return False

@@ -12,8 +12,7 @@ from pysedna.localcluster import LocalCluster
 from pysedna.sedna.demo import StepFailed
 from pysedna.sedna.demo.history import History
 from pysedna.sedna.demo.recorder import Recorder
-
-PATIENCE = 20.0
+from tests.support.waiting import TIMEOUT
 
 
 @pytest.fixture
@@ -47,7 +46,7 @@ def make(client: Client, name: str, worker: str = "trainer-0") -> None:
 
 def test_a_wait_ends_with_the_event_and_returns_the_answer(cluster: LocalCluster, recorder: Recorder) -> None:
     make(cluster.client, "a")
-    pod = recorder.wait_for("pod a", lambda seen: seen.get("Pod", "a"), PATIENCE)
+    pod = recorder.wait_for("pod a", lambda seen: seen.get("Pod", "a"), TIMEOUT)
     assert pod is not None
     assert pod.name == "a"
 
@@ -56,7 +55,7 @@ def test_a_wait_that_times_out_reports_the_expected_and_the_found_objects(
     cluster: LocalCluster, recorder: Recorder
 ) -> None:
     make(cluster.client, "a")
-    recorder.wait_for("pod a", lambda seen: seen.get("Pod", "a"), PATIENCE)
+    recorder.wait_for("pod a", lambda seen: seen.get("Pod", "a"), TIMEOUT)
     with pytest.raises(StepFailed, match=r"waited 0 s for pod b; found: a Pending"):
         recorder.wait_for("pod b", lambda seen: seen.get("Pod", "b"), 0)
 
@@ -65,7 +64,7 @@ def test_a_surplus_worker_is_noticed_although_it_is_deleted_at_once(cluster: Loc
     make(cluster.client, "a")
     make(cluster.client, "surplus")
     cluster.client.resource("v1", "Pod").delete("default/surplus", grace_period=0)
-    recorder.wait_for("the delete", lambda seen: len(seen.events) >= 3, PATIENCE)
+    recorder.wait_for("the delete", lambda seen: len(seen.events) >= 3, TIMEOUT)
     assert len(recorder.query(lambda seen: seen.duplicates)) == 1
 
 
@@ -74,23 +73,23 @@ def test_no_event_is_lost_or_seen_twice_when_watches_break(cluster: LocalCluster
         make(cluster.client, f"pod-{number}", worker=f"worker-{number}")
         if number % 5 == 0:
             cluster.drop_watches()
-    recorder.wait_for("all pods", lambda seen: len(seen.live("Pod")) == 20, PATIENCE)
+    recorder.wait_for("all pods", lambda seen: len(seen.live("Pod")) == 20, TIMEOUT)
     assert [event.type for event in recorder.query(lambda seen: list(seen.events))] == ["ADDED"] * 20
     assert recorder.query(lambda seen: seen.gaps) == 0
 
 
 def test_a_gap_in_the_history_is_counted_and_bridged_by_a_list(cluster: LocalCluster, recorder: Recorder) -> None:
     make(cluster.client, "a")
-    recorder.wait_for("pod a", lambda seen: seen.get("Pod", "a"), PATIENCE)
+    recorder.wait_for("pod a", lambda seen: seen.get("Pod", "a"), TIMEOUT)
     # Versions move on by another kind; a watch that resumes from before the compaction is refused.
     config_maps = cluster.client.resource("v1", "ConfigMap")
     for number in range(3):
         config_maps.create({"metadata": {"name": f"c{number}", "namespace": "default"}})
-    recorder.wait_for("config maps", lambda seen: len(seen.live("ConfigMap")) == 3, PATIENCE)
+    recorder.wait_for("config maps", lambda seen: len(seen.live("ConfigMap")) == 3, TIMEOUT)
     cluster.compact()
     cluster.drop_watches()
     make(cluster.client, "b", worker="trainer-1")
-    recorder.wait_for("pod b", lambda seen: seen.get("Pod", "b"), PATIENCE)
+    recorder.wait_for("pod b", lambda seen: seen.get("Pod", "b"), TIMEOUT)
     assert recorder.query(lambda seen: seen.gaps) >= 1
     assert [pod.name for pod in recorder.query(lambda seen: seen.live("Pod"))] == ["a", "b"]
 
@@ -104,10 +103,10 @@ def test_give_up_interrupts_current_and_later_waits(recorder: Recorder) -> None:
 
     with ThreadPoolExecutor(1) as pool:
         wait = pool.submit(recorder.wait_for, "what never comes", question, 60)
-        assert waiting.wait(PATIENCE)
+        assert waiting.wait(TIMEOUT)
         recorder.give_up()
         with pytest.raises(StepFailed, match="interrupted"):
-            wait.result(PATIENCE)
+            wait.result(TIMEOUT)
     with pytest.raises(StepFailed, match="interrupted"):
         recorder.wait_for("more", question, 60)
     assert recorder.wait_for("what is there", lambda seen: True, 0)

@@ -19,7 +19,7 @@ from pysedna.sedna.status.manager_view import ManagerView
 from tests.kube import all_kinds
 from tests.sedna.jobs import make
 from tests.support.managers import RunningManager
-from tests.support.waiting import eventually
+from tests.support.waiting import TIMEOUT, eventually
 
 MANIFEST = Path(__file__).parents[3] / "deploy" / "rbac.yaml"
 SEDNA = "sedna.io/v1alpha1"
@@ -27,7 +27,6 @@ FL, JI = (SEDNA, "FederatedLearningJob"), (SEDNA, "JointInferenceService")
 POD, SERVICE, DEPLOYMENT = ("v1", "Pod"), ("v1", "Service"), ("apps/v1", "Deployment")
 AUTOSCALER = ("autoscaling/v2", "HorizontalPodAutoscaler")
 LEASE = ObjectKey("default", "pysedna-manager")
-PATIENCE = 30.0
 
 Use = tuple[str, str, str]
 """Verb, API group, resource (with its subresource)."""
@@ -80,7 +79,7 @@ class Story:
         self.client.resource(manifest["apiVersion"], manifest["kind"]).create({**manifest, **named})
 
     def eventually(self, condition: Callable[[], Any], what: str) -> None:
-        eventually(condition, what, timeout=PATIENCE, retry_on=(InformersError, KeyError))
+        eventually(condition, what, timeout=TIMEOUT, retry_on=(InformersError, KeyError))
 
     def find(self, kind: tuple[str, str], name: str) -> dict[str, Any]:
         return self.client.resource(kind).get(ObjectKey("default", name)).to_dict()
@@ -153,7 +152,7 @@ def used() -> Iterator[set[Use]]:
             story.patch(("coordination.k8s.io/v1", "Lease"), LEASE.name, {"spec": {"holderIdentity": ""}})
             story.tell()
             story.eventually(lambda: view.snapshot().nodes, "the status page shows the nodes")
-            all_kinds.play(cluster.client, "default", PATIENCE)
+            all_kinds.play(cluster.client, "default", TIMEOUT)
         yield uses
 
 
