@@ -22,7 +22,7 @@ from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache, get_live
-from pysedna.controller.reconcile.result import Requeue, Result, Verdict, decide
+from pysedna.controller.reconcile.result import Ending, Requeue, Result, decide
 from pysedna.controller.reconcile.runtime import Runtime
 from workqueue.rate_limiters import exponential_delay
 
@@ -157,7 +157,7 @@ class ObjectTasks:
         if (error := task.ended.result()) is None or (task.stopped_at is not None and not isinstance(error, Exception)):
             return
         decision = decide(error if isinstance(error, Exception) else RuntimeError())
-        if task.stopped_at is not None and decision.verdict is Verdict.ABANDONED:
+        if task.stopped_at is not None and decision.ending is Ending.ABANDONED:
             return
         failures = 0 if now - task.started_at > _LONGEST_DELAY else task.failures
         delay = (

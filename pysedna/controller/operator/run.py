@@ -242,7 +242,7 @@ class Run:
     def _report(self, error: Exception) -> None:
         obj = self._draft.obj
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict")
-        if stale or results.decide(error).verdict is results.Verdict.ABANDONED:
+        if stale or results.decide(error).ending is results.Ending.ABANDONED:
             self._try(self._save_changes)
             return
         self._attempt.seen_secrets.add((obj.api_version, obj.kind), obj)

@@ -48,7 +48,7 @@ from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
-from pysedna.controller.reconcile.result import Decision, Requeue, Result, Verdict, decide
+from pysedna.controller.reconcile.result import Decision, Ending, Requeue, Result, decide
 from pysedna.controller.reconcile.runtime import Runtime
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
@@ -60,7 +60,7 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 _CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last writes, and when it tries again
 _SYNC_SECONDS = 10.0  # how long a reconcile waits for the first list of a cache that the controller does not watch
-_ABANDONED = Decision(Verdict.ABANDONED)
+_ABANDONED = Decision(Ending.ABANDONED)
 _TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
 _FAILURES = 10_000  # how many keys it remembers the last failure of
 _REMINDER_SECONDS = 600.0  # until the same failure is logged again
@@ -399,7 +399,7 @@ class Controller:
         return self._runtime.loop().run(result, attempt)
 
     def _report(self, key: ObjectKey, attempt: Attempt, error: Exception, decision: Decision) -> None:
-        if decision.verdict is Verdict.ABANDONED:
+        if decision.ending is Ending.ABANDONED:
             attempt.log.info("reconcile interrupted: %s", error)
             return
         secrets = attempt.seen_secrets.values()

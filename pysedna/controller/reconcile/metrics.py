@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from prometheus_client import REGISTRY, CollectorRegistry, Counter, Gauge, Histogram, Metric
 from prometheus_client.exposition import choose_encoder
 
-from pysedna.controller.reconcile.result import Decision, Verdict
+from pysedna.controller.reconcile.result import Decision, Ending
 
 __all__ = ["CollectorRegistry", "ControllerMetrics", "ProcessRegistry", "RunMetrics", "exposition"]
 
@@ -76,9 +76,9 @@ class ControllerMetrics:
         """Export the metrics of a controller, starting at 0. `active` returns how many workers are reconciling."""
         self._workers.labels(controller).set(workers)
         self._active.labels(controller).set_function(active)
-        counted = [verdict for verdict in Verdict if verdict is not Verdict.ABANDONED]
+        counted = [ending for ending in Ending if ending is not Ending.ABANDONED]
         return RunMetrics(
-            total={verdict: self._total.labels(controller, verdict.value) for verdict in counted},
+            total={ending: self._total.labels(controller, ending.value) for ending in counted},
             errors=self._errors.labels(controller),
             terminal=self._terminal.labels(controller),
             panics=self._panics.labels(controller),
@@ -91,7 +91,7 @@ class ControllerMetrics:
 class RunMetrics:
     """The metrics of one controller. Looking them up by their labels would take longer than counting."""
 
-    total: dict[Verdict, Counter]
+    total: dict[Ending, Counter]
     errors: Counter
     terminal: Counter
     panics: Counter
@@ -103,10 +103,10 @@ class RunMetrics:
         self.observe_seconds(seconds)
         if timed_out:
             self.timeouts.inc()
-        if decision.verdict is Verdict.ABANDONED:
+        if decision.ending is Ending.ABANDONED:
             return
-        self.total[decision.verdict].inc()
-        if decision.verdict is Verdict.ERROR:
+        self.total[decision.ending].inc()
+        if decision.ending is Ending.ERROR:
             self.errors.inc()
         if decision.terminal:
             self.terminal.inc()

@@ -46,7 +46,7 @@ class Result:
             raise ValueError(f"requeue_after must be at least 0 seconds and finite, not {self.requeue_after!r}")
 
 
-class Verdict(enum.Enum):
+class Ending(enum.Enum):
     """How a reconcile ended; the value is the `result` label of controller_runtime_reconcile_total."""
 
     SUCCESS = "success"
@@ -68,7 +68,7 @@ class Requeue(enum.Enum):
 class Decision:
     """Whether and when to queue the key again, whether to forget its failures, and how to count the reconcile."""
 
-    verdict: Verdict
+    ending: Ending
     requeue: Requeue = Requeue.NO
     delay: float = 0.0
     priority: int | None = None
@@ -79,13 +79,13 @@ class Decision:
 
     def __str__(self) -> str:
         if self.requeue is Requeue.AFTER:
-            return f"{self.verdict.value}, next reconcile in {self.delay:g} s"
+            return f"{self.ending.value}, next reconcile in {self.delay:g} s"
         if self.requeue is Requeue.RATE_LIMITED:
-            return f"{self.verdict.value}, next reconcile after the backoff"
-        return self.verdict.value
+            return f"{self.ending.value}, next reconcile after the backoff"
+        return self.ending.value
 
 
-_SUCCESS = Decision(Verdict.SUCCESS, forget=True)
+_SUCCESS = Decision(Ending.SUCCESS, forget=True)
 
 
 def decide(outcome: Result | Exception | None) -> Decision:
@@ -102,18 +102,18 @@ def decide(outcome: Result | Exception | None) -> Decision:
         return _after_error(outcome)
     if outcome is None or outcome.requeue_after is None:
         return _SUCCESS
-    verdict = Verdict.REQUEUE_AFTER if outcome.requeue_after > 0 else Verdict.REQUEUE
-    return Decision(verdict, Requeue.AFTER, outcome.requeue_after, outcome.priority, forget=True)
+    ending = Ending.REQUEUE_AFTER if outcome.requeue_after > 0 else Ending.REQUEUE
+    return Decision(ending, Requeue.AFTER, outcome.requeue_after, outcome.priority, forget=True)
 
 
 def _after_error(error: Exception) -> Decision:
     if isinstance(error, TerminalError):
-        return Decision(Verdict.ERROR, forget=True, terminal=True)
+        return Decision(Ending.ERROR, forget=True, terminal=True)
     if isinstance(error, TemporaryError) and error.delay is not None:
-        return Decision(Verdict.ERROR, Requeue.AFTER, error.delay)
+        return Decision(Ending.ERROR, Requeue.AFTER, error.delay)
     if isinstance(error, NotLeading) or (isinstance(error, Cancelled) and not error.timed_out):
-        return Decision(Verdict.ABANDONED, Requeue.RATE_LIMITED)
+        return Decision(Ending.ABANDONED, Requeue.RATE_LIMITED)
     timed_out = isinstance(error, Cancelled)
     return Decision(
-        Verdict.ERROR, Requeue.RATE_LIMITED, panic=isinstance(error, PROGRAMMING_ERRORS), timed_out=timed_out
+        Ending.ERROR, Requeue.RATE_LIMITED, panic=isinstance(error, PROGRAMMING_ERRORS), timed_out=timed_out
     )

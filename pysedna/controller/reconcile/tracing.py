@@ -14,20 +14,18 @@ from informers import ObjectKey
 from informers.errors import describe_exception
 from informers.redaction import redact
 from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.result import Result, Verdict, decide
-
-Outcome = Result | Exception | None
+from pysedna.controller.reconcile.result import Ending, Result, decide
 
 
 def traced(
     tracer: Tracer,
-    reconcile: Callable[[ObjectKey, Attempt], Outcome],
+    reconcile: Callable[[ObjectKey, Attempt], Result | Exception | None],
     key: ObjectKey,
     attempt: Attempt,
     *,
     controller: str,
     kind: str,
-) -> Outcome:
+) -> Result | Exception | None:
     """Call `reconcile` in a new trace, and record its outcome."""
     attributes = {
         "pysedna.controller": controller,
@@ -44,9 +42,9 @@ def traced(
         set_status_on_exception=False,
     ) as span:
         outcome = reconcile(key, attempt)
-        verdict = decide(outcome).verdict
-        span.set_attribute("pysedna.reconcile.result", verdict.value)
-        if isinstance(outcome, Exception) and verdict is Verdict.ERROR and span.is_recording():
+        ending = decide(outcome).ending
+        span.set_attribute("pysedna.reconcile.result", ending.value)
+        if isinstance(outcome, Exception) and ending is Ending.ERROR and span.is_recording():
             _record(span, outcome, attempt)
     return outcome
 

@@ -21,7 +21,7 @@ from pysedna.controller.reconcile.predicates import api_group
 T = TypeVar("T")
 
 _RETRIES = 3
-Outcome = Literal["created", "updated", "unchanged"]
+OperationResult = Literal["created", "updated", "unchanged"]
 
 
 def owner_reference(owner: Object, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
@@ -105,7 +105,7 @@ def create_or_update(
     *,
     owner: Object | None = None,
     adopt: bool = False,
-) -> tuple[Object, Outcome]:
+) -> tuple[Object, OperationResult]:
     """Create an object or update the existing one; returns the stored object and what was done.
 
     A resource of `Context.client` is read from the controller's cache if possible, see `Context.get`; if that turns
@@ -153,7 +153,7 @@ def _write(
     *,
     owner: Object | None,
     adopt: bool,
-) -> tuple[Object, Outcome]:
+) -> tuple[Object, OperationResult]:
     if current is not None and owner is not None:
         _check_owner(current, owner_reference(owner), adopt=adopt)
     draft = (template if current is None else current).to_dict()

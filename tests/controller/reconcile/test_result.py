@@ -6,49 +6,49 @@ import pytest
 
 from informers.errors import ConflictError
 from pysedna.controller import Cancelled, NotLeading, Result, TemporaryError, TerminalError
-from pysedna.controller.reconcile.result import Decision, Requeue, Verdict, decide
+from pysedna.controller.reconcile.result import Decision, Ending, Requeue, decide
 
 MATRIX = [
-    ("nothing to do: failures forgotten, not back", None, Decision(Verdict.SUCCESS, forget=True)),
-    ("an empty result is nothing", Result(), Decision(Verdict.SUCCESS, forget=True)),
-    ("a priority alone asks for no run", Result(priority=5), Decision(Verdict.SUCCESS, forget=True)),
+    ("nothing to do: failures forgotten, not back", None, Decision(Ending.SUCCESS, forget=True)),
+    ("an empty result is nothing", Result(), Decision(Ending.SUCCESS, forget=True)),
+    ("a priority alone asks for no run", Result(priority=5), Decision(Ending.SUCCESS, forget=True)),
     (
         "requeue_after forgets failures and keeps the priority",
         Result(requeue_after=2.5),
-        Decision(Verdict.REQUEUE_AFTER, Requeue.AFTER, 2.5, None, forget=True),
+        Decision(Ending.REQUEUE_AFTER, Requeue.AFTER, 2.5, None, forget=True),
     ),
     (
         "requeue_after with a priority of its own",
         Result(requeue_after=2.5, priority=-7),
-        Decision(Verdict.REQUEUE_AFTER, Requeue.AFTER, 2.5, -7, forget=True),
+        Decision(Ending.REQUEUE_AFTER, Requeue.AFTER, 2.5, -7, forget=True),
     ),
     (
         "requeue_after 0 is at once, not never",
         Result(requeue_after=0),
-        Decision(Verdict.REQUEUE, Requeue.AFTER, 0, None, forget=True),
+        Decision(Ending.REQUEUE, Requeue.AFTER, 0, None, forget=True),
     ),
     (
         "an error backs off and keeps counting",
         ConflictError("changed meanwhile"),
-        Decision(Verdict.ERROR, Requeue.RATE_LIMITED),
+        Decision(Ending.ERROR, Requeue.RATE_LIMITED),
     ),
     (
         "an error of the program is one too, and counted apart",
         KeyError("spec"),
-        Decision(Verdict.ERROR, Requeue.RATE_LIMITED, panic=True),
+        Decision(Ending.ERROR, Requeue.RATE_LIMITED, panic=True),
     ),
     (
         "a terminal error does not come back",
         TerminalError("no such image"),
-        Decision(Verdict.ERROR, forget=True, terminal=True),
+        Decision(Ending.ERROR, forget=True, terminal=True),
     ),
     (
         "time up is an error",
         Cancelled("time is up", timed_out=True),
-        Decision(Verdict.ERROR, Requeue.RATE_LIMITED, timed_out=True),
+        Decision(Ending.ERROR, Requeue.RATE_LIMITED, timed_out=True),
     ),
-    ("cut short by a stop: not counted", Cancelled("stopping"), Decision(Verdict.ABANDONED, Requeue.RATE_LIMITED)),
-    ("not leading: not counted", NotLeading("lost"), Decision(Verdict.ABANDONED, Requeue.RATE_LIMITED)),
+    ("cut short by a stop: not counted", Cancelled("stopping"), Decision(Ending.ABANDONED, Requeue.RATE_LIMITED)),
+    ("not leading: not counted", NotLeading("lost"), Decision(Ending.ABANDONED, Requeue.RATE_LIMITED)),
 ]
 
 
