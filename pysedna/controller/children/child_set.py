@@ -76,7 +76,7 @@ class ChildSet:
             )
         self.is_applied, self._has_final_call, self.writer.check = True, prune, check
         given = self._serialize(stages)
-        outcomes = self._apply_one(given[0]) if len(given) == 1 and not self.outcomes else self._apply_all(given)
+        outcomes = self._apply_all(given)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
         if not check:
@@ -172,17 +172,6 @@ class ChildSet:
         return read
 
     # Writing
-
-    def _apply_one(self, stage: Given) -> list[Outcome]:
-        """Like `_apply_all`, with a shortcut for the reconcile after the one that has created all children."""
-        created, manifests = self._engine.created, [data for _, data in stage]
-        if (outcomes := created.take(self.owner.obj, manifests, self._engine.kinds)) is not None:
-            self.outcomes = {outcome.id: outcome for outcome in outcomes}
-            return outcomes
-        outcomes = self._apply_all([stage])
-        if outcomes and all(outcome.is_new for outcome in outcomes) and not self._definitions:
-            created.add(self.owner.obj, manifests, outcomes)
-        return outcomes
 
     def _apply_all(self, given: Sequence[Given]) -> list[Outcome]:
         named, blocked = self._name(given), ""

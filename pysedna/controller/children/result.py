@@ -34,7 +34,6 @@ class Outcome:
     :param stored: None if it does not exist, or has another owner
     :param waiting: why it has not been written yet
     :param error: why it could not be written
-    :param is_new: whether this reconcile has created it
     :param is_slowed: whether it waits because it has been written too often
     """
 
@@ -43,7 +42,6 @@ class Outcome:
     stored: Object | None = None
     waiting: str = ""
     error: Exception | None = None
-    is_new: bool = False
     is_slowed: bool = False
 
     def readiness(self) -> Readiness:

@@ -9,7 +9,7 @@ import logging
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 from informers import (
@@ -26,7 +26,6 @@ from informers import (
 )
 from informers.objects.views import Json
 from pysedna.controller.children import fights, marks, plan
-from pysedna.controller.children.created import JustCreated
 from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation
 from pysedna.controller.children.owned import OwnedKinds
@@ -57,7 +56,6 @@ class Engine:
     fights: Fights
     retries: Retries
     shard: Shard | None = None
-    created: JustCreated = field(default_factory=JustCreated)
 
     @property
     def finalizer(self) -> str:
@@ -137,7 +135,6 @@ class ChildWriter:
                 self._engine.fights.rest(self.owner, wanted.id)  # the server only spells the value differently
             elif first:
                 self._count(wanted.id, write)
-            outcome.is_new = first and sent.cause == plan.MISSING
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
             first = False
