@@ -13,6 +13,7 @@ from informers.objects.views import Json
 from pysedna.controller.arguments import expect
 from pysedna.controller.children import jobs, marks, plan, retention
 from pysedna.controller.children.marks import ChildId, Owner, Relation
+from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
@@ -34,8 +35,8 @@ _DISCOVERY_SECONDS = 0.5  # until a kind whose CRD is established is served
 class ChildSet:
     """See the methods of `Context` of the same purpose. `outcomes` has an entry for each child that was named."""
 
-    def __init__(self, engine: Engine, owner: Object, attempt: Attempt) -> None:
-        self.writer = ChildWriter(engine, owner, attempt)
+    def __init__(self, engine: Engine, owner: Object, memory: Memory, attempt: Attempt) -> None:
+        self.writer = ChildWriter(engine, owner, memory, attempt)
         self.pruner = Pruner(engine, self.writer, attempt)
         self.outcomes: dict[ChildId, Outcome] = {}
         self.is_applied = False
@@ -98,7 +99,9 @@ class ChildSet:
         """Return what an earlier reconcile could not prune. This one will try only after the function has returned."""
         stored = self._engine.kinds.stored(self.owner, self.writer.resource, known=self.outcomes)
         ids = sorted(each.id for each in stored if each.id not in self.outcomes and not each.obj.deletion_timestamp)
-        return [refusal for each in ids if (refusal := self._engine.retries.refusal(self.owner, ("delete", each)))]
+        return [
+            refusal for each in ids if (refusal := self.writer.memory.retries.refusal(self.owner, ("delete", each)))
+        ]
 
     def _hand_out(self, children: Sequence[Object]) -> None:
         for child in children:
@@ -234,7 +237,7 @@ class ChildSet:
         except OwnershipConflict:
             return True  # the cache may be stale
         if is_current and not lacks_finalizer:
-            self._engine.fights.rest(owner, child.id)
+            self.writer.memory.fights.rest(owner, child.id)
             return False
         # A pod must not mount the Secret that has just turned out to be another owner's.
         for other in unwritten:

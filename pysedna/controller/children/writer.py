@@ -26,12 +26,12 @@ from informers import (
 )
 from informers.objects.views import Json
 from pysedna.controller.children import fights, marks, plan
-from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation
+from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
-from pysedna.controller.children.retries import Refusal, Request, Retries
+from pysedna.controller.children.retries import Refusal, Request
 from pysedna.controller.children.wanted import Wanted
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
@@ -53,8 +53,6 @@ class Engine:
     name: str
     adopt: Adopt
     kinds: OwnedKinds
-    fights: Fights
-    retries: Retries
     shard: Shard | None = None
 
     @property
@@ -66,7 +64,7 @@ class Engine:
 class ChildWriter:
     """Writes the children of one owner during one reconcile. Different children may be written at the same time."""
 
-    def __init__(self, engine: Engine, owner: Object, attempt: Attempt) -> None:
+    def __init__(self, engine: Engine, owner: Object, memory: Memory, attempt: Attempt) -> None:
         self.owner = Owner(owner, engine.name, engine.adopt)
         """Replaced when it is patched."""
         self.delays: list[float] = []
@@ -75,6 +73,7 @@ class ChildWriter:
         """The option of `Context.apply_children`."""
         self.errors: list[Exception] = []
         """What the writes of `with_backoff` have raised in this reconcile."""
+        self.memory = memory
         self._engine, self._attempt = engine, attempt
         self._resources: dict[tuple[str, str], Resource] = {}
         self._lock = threading.Lock()
@@ -90,7 +89,7 @@ class ChildWriter:
 
         :param check: raise the error of a write that fails now
         """
-        retries = self._engine.retries
+        retries = self.memory.retries
         errors = retries.send(self.owner, writes, self._attempt.run_all)
         if errors and check:
             raise errors[0]
@@ -107,7 +106,7 @@ class ChildWriter:
         for _ in range(_WRITES):
             if (write := plan.next_write(self.owner, wanted, outcome.stored)) is None:
                 return
-            if first and (delay := self._engine.fights.delay(self.owner, wanted.id, write)):
+            if first and (delay := self.memory.fights.delay(self.owner, wanted.id, write)):
                 self.delays.append(delay)
                 outcome.waiting, outcome.is_slowed = fights.describe(wanted.id, write), True
                 return
@@ -132,7 +131,7 @@ class ChildWriter:
                 and outcome.stored is not None
                 and before.resource_version == outcome.stored.resource_version
             ):
-                self._engine.fights.rest(self.owner, wanted.id)  # the server only spells the value differently
+                self.memory.fights.rest(self.owner, wanted.id)  # the server only spells the value differently
             elif first:
                 self._count(wanted.id, write)
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
@@ -266,7 +265,7 @@ class ChildWriter:
             self._attempt.recorder.event(self.owner.obj, "Normal", "ChildDeleted", f"deleted {child} ({write.cause})")
 
     def _count(self, child: ChildId, write: Write) -> None:
-        if self._engine.fights.count(self.owner, child, write):
+        if self.memory.fights.count(self.owner, child, write):
             self.warn("ChildKeepsChanging", fights.describe(child, write))
 
     def warn(self, reason: str, message: str) -> None:

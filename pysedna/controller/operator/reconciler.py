@@ -15,9 +15,8 @@ from cachetools import LRUCache
 from informers import Event, Object, ObjectKey, Reason
 from informers.objects.views import Json
 from pysedna.controller.children.child_set import ChildSet
-from pysedna.controller.children.fights import Fights
+from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owned import OwnedKinds
-from pysedna.controller.children.retries import Retries
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.operator import status
 from pysedna.controller.operator.run import Run, Shared
@@ -62,12 +61,14 @@ class ObjectReconciler:
         kinds = OwnedKinds(spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of)
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
         statuses = StatusWriter(spec.name, fields, custom=is_custom(spec.kind), shard=shard)
-        engine = Engine(spec.name, spec.adopt, kinds, Fights(clock), Retries(clock), shard)
+        engine = Engine(spec.name, spec.adopt, kinds, shard)
         verdicts.selects[spec.name] = self._cache.selects
         self._shared = Shared(spec, engine, statuses, verdicts)
         self.status_events = statuses.events
         predicates = [statuses.should_reconcile, self._is_not_own_finalizer_update, *own.predicates]
         self.watches = [replace(own, predicates=predicates, observers=[self._observe]), *kinds.watches]
+        self._clock = clock
+        self._memories: dict[ObjectKey, Memory] = {}
         self._lock = threading.Lock()
         self._finalized: LRUCache[ObjectKey, Object] = LRUCache(_FINALIZED_LIMIT)
         self._orphaning: dict[str, bool] = {}  # by the uid of an object that is being deleted: do its children stay?
@@ -81,19 +82,22 @@ class ObjectReconciler:
             obj = get_live(attempt.client.resource(cache.kind), key)  # the function expects all of it
         self._delete_late_children(key, obj, attempt)
         if obj is None or (self._shard is not None and not self._shard.has(obj)):
+            self._memories.pop(key, None)
             if self.spec.forget is not None:
                 self.spec.forget(key)
             return None
+        if (memory := self._memories.get(key)) is None or memory.uid != obj.uid:
+            memory = self._memories[key] = Memory(obj.uid, self._clock)
         if self._missed_changes:
             engine.kinds.search(attempt.unguarded)
         if obj.deletion_timestamp is None:
-            return Run(self._shared, obj, attempt).reconcile()
+            return Run(self._shared, obj, memory, attempt).reconcile()
         if self._finalizers().isdisjoint(obj.finalizers):
             return None
         # The cache may be ahead of its events, and only the first event of a deletion is sure to show its kind.
         if (orphaning := self._orphaning.get(obj.uid)) is None or engine.kinds.is_loading():
             return _LOADING
-        run = Run(self._shared, obj, attempt)
+        run = Run(self._shared, obj, memory, attempt)
         result = run.finalize(orphaning=orphaning or _ORPHAN in obj.finalizers)
         if run.has_deleted_children:
             with self._lock:
@@ -151,4 +155,4 @@ class ObjectReconciler:
         with self._lock:
             owner = self._finalized.get(key)
         if owner is not None and (current is None or current.uid != owner.uid):
-            ChildSet(self._shared.engine, owner, attempt).pruner.delete_late_children()
+            ChildSet(self._shared.engine, owner, Memory(owner.uid, self._clock), attempt).pruner.delete_late_children()

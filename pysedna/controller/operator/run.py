@@ -15,6 +15,7 @@ from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.result import first_unready
 from pysedna.controller.children.writer import Engine
@@ -55,12 +56,12 @@ class Shared:
 class Run:
     """One call of `reconcile` or `finalize`. Whatever it raises is reported in an event and in the status first."""
 
-    def __init__(self, shared: Shared, obj: Object, attempt: Attempt) -> None:
+    def __init__(self, shared: Shared, obj: Object, memory: Memory, attempt: Attempt) -> None:
         self.has_deleted_children = False
         """Whether `finalize` has got as far as that."""
         self._shared, self._spec, self._attempt = shared, shared.spec, attempt
         obj = shared.statuses.flush(obj, attempt.client)
-        self._children = ChildSet(shared.engine, obj, attempt)
+        self._children = ChildSet(shared.engine, obj, memory, attempt)
         self._subject: Subject | None = None
         self._draft = Draft(obj, obj, stored := status_of(obj), stored)
 

@@ -9,11 +9,10 @@ from informers import LabelSelector, Object, SharedInformerFactory
 from informers.objects.models import kind_of
 from pysedna.controller import Cancelled, Manager, OwnershipConflict, Owns, Watch
 from pysedna.controller.children.child_set import ChildSet
-from pysedna.controller.children.fights import Fights
+from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.plan import body_of
 from pysedna.controller.children.retention import Stored, deletion_order, to_finalize
-from pysedna.controller.children.retries import Retries
 from pysedna.controller.children.wanted import wanted
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.reconcile.attempt import Attempt
@@ -39,9 +38,7 @@ def snapshot(client: FakeClient, owner: Object, shard: Shard | None = None) -> C
 
         kinds = OwnedKinds("test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, cache_of=cache_of)
         factory.wait_for_sync(timeout=TIMEOUT)
-    return ChildSet(
-        Engine("test", False, kinds, Fights(FakeClock()), Retries(FakeClock()), shard), owner, Attempt(client)
-    )
+    return ChildSet(Engine("test", False, kinds, shard), owner, Memory(owner.uid, FakeClock()), Attempt(client))
 
 
 @pytest.fixture

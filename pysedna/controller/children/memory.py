@@ -1,0 +1,20 @@
+"""`Memory`: all that a reconciler remembers of one object between its reconciles.
+
+It only delays writes and keeps messages from being repeated, so losing it in a restart is safe. Only the reconcile of
+the object's key changes it, and the reconcile that finds the object gone drops it.
+"""
+
+from __future__ import annotations
+
+from pysedna.controller.children.fights import Fights
+from pysedna.controller.children.retries import Retries
+from workqueue import Clock
+
+
+class Memory:
+    """The memory for the object with this uid."""
+
+    def __init__(self, uid: str, clock: Clock) -> None:
+        self.uid = uid
+        self.fights = Fights(clock)
+        self.retries = Retries(clock)
