@@ -116,6 +116,8 @@ class DeltaFIFO:
         self._processing = False
         self._interrupted = False
         self._closed = False
+        self.overflows = 0
+        """How often a key had so many deltas that intermediate ones could be dropped."""
 
     # ---- writing
 
@@ -342,6 +344,7 @@ class DeltaFIFO:
         elif isinstance(queued[-1].object, Tombstone):
             queued[-1] = delta  # an observed delete has the final state, a tombstone may not
         if len(queued) > _MOST_DELTAS:
+            self.overflows += 1
             _shorten(queued)
 
     def _missing(self, listed: _Entries, kept: set[ObjectKey], namespace: str | None) -> list[Tombstone]:

@@ -47,6 +47,7 @@ class EventHandler:
     on_delete: OnDelete | None = None
     on_event: OnEvent | None = None
     filter: Filter | None = None
+    on_gap: Callable[[], object] | None = None
 
     @property
     def name(self) -> str:
@@ -197,6 +198,7 @@ class Delivery:
         self._thread: threading.Thread | None = None
         self._in_flight = 0
         self._synced = False
+        self._has_gap = False
         self._stop_reason = ""
         self._delivered = 0
         self._failed = 0
@@ -243,8 +245,16 @@ class Delivery:
         """
         with self._condition:
             if not self._stop_reason:
+                coalesced = self._pending.coalesced
                 self._pending.extend(batch)
+                self._has_gap |= self._pending.coalesced != coalesced
                 self._condition.notify_all()
+
+    def mark_gap(self) -> None:
+        """Record that changes may have happened for which there will be no event."""
+        with self._condition:
+            self._has_gap = True
+            self._condition.notify_all()
 
     def mark_synced(self) -> None:
         """Record that all initial events are queued; the handler has synced when it has processed them."""
@@ -308,7 +318,7 @@ class Delivery:
         while True:
             with self._condition:
                 self._in_flight = 0
-                while not self._pending and not self._stop_reason:
+                while not (self._pending or self._has_gap or self._stop_reason):
                     if not block:
                         return
                     self._condition.wait()
@@ -316,6 +326,8 @@ class Delivery:
                     return
                 events = self._pending.take(self._chunk)
                 self._in_flight = len(events)
+                if reports_gap := self._has_gap and not self._pending:  # once per backlog, not once per merge
+                    self._has_gap = False
             for event in events:
                 if self._stop_reason:
                     return  # type: ignore[unreachable]  # another thread sets it
@@ -325,13 +337,19 @@ class Delivery:
                     self._delivered += 1
                     self._handler.deliver(event, self._count_failure)
                 self._in_flight -= 1
+            if reports_gap and self._handler.on_gap is not None:
+                try:
+                    self._handler.on_gap()
+                except BaseException as error:  # noqa: BLE001 - user code; the next event must still be delivered
+                    self._count_failure(None, error)
 
-    def _count_failure(self, event: Event, error: BaseException) -> None:
-        key = event.object.key
+    def _count_failure(self, event: Event | None, error: BaseException) -> None:
+        what = "on_gap" if event is None else f"{event.type.value} {event.object.key}"
         with self._condition:
             self._failed += 1
-            self._last_error = f"{event.type.value} {key}: {describe_exception(error)}"
-        _log.exception("handler %s raised an exception for the %s event of %s", self.name, event.type.value, key)
+            self._last_error = f"{what}: {describe_exception(error)}"
+        where = "in on_gap" if event is None else f"for the {event.type.value} event of {event.object.key}"
+        _log.exception("handler %s raised an exception %s", self.name, where)
 
     def _set_synced(self) -> None:
         with self._condition:

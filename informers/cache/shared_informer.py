@@ -155,6 +155,7 @@ class SharedInformer:
         self._synced_namespaces: set[str | None] = set()
         self._behind: frozenset[str | None] = frozenset()  # the sources that are catching up
         self._behind_since = -math.inf
+        self._last_gap: object = ({}, 0)  # the lists and overflows that the handlers have been told of
         self.lister = Lister(self._indexer, self._before_read)
         # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
         # Re-entrant, because index functions run while it is held and may call `status`.
@@ -225,6 +226,7 @@ class SharedInformer:
         on_update: OnUpdate | None = None,
         on_delete: OnDelete | None = None,
         on_event: OnEvent | None = None,
+        on_gap: Callable[[], object] | None = None,
         filter: Filter | None = None,
         resync: float | None = None,
         max_pending: int | None = 1024,
@@ -238,6 +240,8 @@ class SharedInformer:
         :param on_update: called as ``on_update(old, new)``
         :param on_delete: called as ``on_delete(obj, final_state_unknown)``
         :param on_event: called with the `Event` of every change, after the other functions
+        :param on_gap: called after the informer has listed or events were merged, once no events are waiting. An object
+            may have had states that no event shows, or may have been created and deleted without any event
         :param filter: selects the objects to deliver: one that starts to match is an add, one that no longer matches a
             delete
         :param resync: seconds between resyncs, raised to at least 1; 0 for never, None for the informer's period
@@ -245,7 +249,7 @@ class SharedInformer:
         :raises ValueError: no function is given, or a number is out of range
         :raises InformerStopped: the informer was stopped
         """
-        handler = EventHandler(on_add, on_update, on_delete, on_event, filter)
+        handler = EventHandler(on_add, on_update, on_delete, on_event, filter, on_gap)
         if not handler.name:
             raise ValueError("a handler needs at least one of on_add, on_update, on_delete and on_event")
         delivery = Delivery(
@@ -641,15 +645,22 @@ class SharedInformer:
                 for delivery in self._deliveries:
                     delivery.offer(shared)
 
-    def _check_caught_up(self) -> None:
-        listed = {namespace: reflector.listed_as_of for namespace, reflector in self._reflectors.items()}
-        if not len(self._fifo):  # in this order: their lists were queued before the queue was empty
-            with self._lock:
-                self._behind -= {namespace for namespace, moment in listed.items() if moment >= self._behind_since}
+    def _check_gaps(self) -> None:
+        """Once a list or a shortened series of deltas is in the cache, tell the handlers. A list ends `catch_up`."""
+        reflectors = self._reflectors.items()
+        listed = {namespace: each.listed_as_of for namespace, each in reflectors if each.listed_as_of > -math.inf}
+        gap = listed, self._fifo.overflows
+        if (gap == self._last_gap and not self._behind) or len(self._fifo):
+            return  # checked in this order: the changes were queued before the queue was empty
+        with self._lock:
+            if gap != self._last_gap:
+                self._last_gap = gap
+                for delivery in self._deliveries:
+                    delivery.mark_gap()
+            self._behind -= {namespace for namespace, moment in listed.items() if moment >= self._behind_since}
 
     def _check_synced(self) -> None:
-        if self._behind:
-            self._check_caught_up()
+        self._check_gaps()
         if self._synced:
             return
         if not self._fifo.has_synced():

@@ -61,7 +61,7 @@ from pysedna.controller.reconcile.references import NamedBy
 from pysedna.controller.reconcile.request_pool import RequestPool
 from pysedna.controller.reconcile.runtime import Lifespan, Runtime, Values, value_of
 from pysedna.controller.reconcile.shard import Shard, shard_name
-from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, every_object, own_key
+from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, every_object, own_key, to_all_keys
 from pysedna.controller.reconciler import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
 from pysedna.controller.tasks import ObjectTasks, TaskContext
 from pysedna.controller.webhooks.conversion import Conversion
@@ -141,10 +141,13 @@ class Manager:
     :param leader_election: without it, the manager acts at once
     :param http: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables them
     :param graceful_timeout: seconds to wait for runnables on shutdown; 0 does not wait, a negative number has no limit
+    :param resync: seconds after which an object is reconciled again if nothing has happened to it, give or take 10%; 0
+        for never. It is a safety net, like ``SyncPeriod`` of controller-runtime; to poll, return a ``requeue_after``
     :param registry: for Prometheus metrics, by default a new one; two managers cannot share one
     :param reflector_config: how the caches list, watch and retry
     :param clock: for queues and the deadlines of reconciles; monotonic time by default
     :raises SelectorError: `selector` is invalid
+    :raises ValueError: `resync` is negative
     """
 
     def __init__(
@@ -157,6 +160,7 @@ class Manager:
         leader_election: LeaderElection | None = None,
         http: str | None = "127.0.0.1:0",
         graceful_timeout: float = 30.0,
+        resync: float = 36_000.0,
         registry: CollectorRegistry | None = None,
         reflector_config: ReflectorConfig | None = None,
         clock: Clock | None = None,
@@ -167,6 +171,9 @@ class Manager:
         expect(http is None or isinstance(http, str), "http", "'host:port' or None", http)
         expect(isinstance(graceful_timeout, int | float), "graceful_timeout", "a number of seconds", graceful_timeout)
         expect(isinstance(selector, LabelSelector | str | None), "selector", 'a selector such as "a=b"', selector)
+        expect(isinstance(resync, int | float), "resync", "a number of seconds", resync)
+        if not resync >= 0:
+            raise ValueError(f"resync must be at least 0 seconds, not {resync}")
         parsed = LabelSelector.parse(str(selector or ""))
         self._shard = None if parsed.empty else Shard(parsed)
         if self._shard is not None and leader_election is not None:
@@ -185,7 +192,7 @@ class Manager:
         self._declarations = Declarations(name, namespaces)
         self._verdicts = Verdicts()
         self._requests = RequestPool(name)
-        self._graceful_timeout = graceful_timeout
+        self._graceful_timeout, self._resync = graceful_timeout, resync
         self._inbox: SimpleQueue[str | BaseException] = SimpleQueue()
         self._lock = threading.Lock()
         self._controllers: dict[str, Controller] = {}
@@ -415,11 +422,9 @@ class Manager:
 
         def reconcile(key: ObjectKey) -> None:
             for controller in self.controllers():
-                if controller.kind != kind_of(kind) or isinstance(controller.reconciler, ObjectTasks):
-                    continue
-                # Reading a cache that is behind would block the event loop. Its keys are reconciled once it is current.
-                informer = controller.cache.informer
-                if informer.is_current(key.namespace) and key in informer.lister:
+                is_task = isinstance(controller.reconciler, ObjectTasks)
+                # If a cache lacks the object only because it is behind, the object's own event will queue the key.
+                if controller.kind == kind_of(kind) and not is_task and controller.cache.has(key):
                     controller.enqueue(key)
 
         with self._adding(name, (), {}):
@@ -496,6 +501,8 @@ class Manager:
             metrics=self._metrics,
             runtime=self._runtime,
             recorder=self.recorder(name),
+            resync=self._resync,
+            selected_only=isinstance(handler, KeyReconciler),
             run_all=self._requests.run_all,
             reconciler=reconciler,
             **keywords,
@@ -917,8 +924,7 @@ class Manager:
 
     def _bind(self, watch: Watch, own: Watch) -> Watch:
         if watch.map is every_object:
-            lister = self._informer(own).lister
-            return replace(watch, map=lambda obj: lister.keys())
+            return to_all_keys(watch, self._informer(own).lister.keys)
         if not isinstance(watch.map, NamedBy):
             return watch
         via = watch.map.via and self._bind(watch.map.via, own)

@@ -6,6 +6,7 @@ other namespaces, or could not read some object. The server has to be asked then
 
 from __future__ import annotations
 
+import contextvars
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -56,6 +57,10 @@ class Cache:
     def holds_back(self, key: ObjectKey) -> bool:
         """Whether `key` has to wait for this cache: for its own namespace if that is cached, or else for all."""
         return not (self.informer.is_current() or self.informer.is_current(key.namespace) or self.is_absent())
+
+    def has(self, key: ObjectKey) -> bool:
+        """Whether the object is cached right now. Unlike a read in a reconcile, it does not wait for a sync."""
+        return contextvars.Context().run(lambda: key in self.informer.lister)
 
     def covers(self, key: ObjectKey) -> bool:
         """Whether `key` is in one of the namespaces of the cache, or is cluster-scoped."""

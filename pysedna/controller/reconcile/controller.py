@@ -17,7 +17,7 @@ import traceback
 import uuid
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -49,6 +49,7 @@ from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
 from pysedna.controller.reconcile.result import Decision, Ending, Requeue, Result, decide
+from pysedna.controller.reconcile.resync import Resync
 from pysedna.controller.reconcile.runtime import Runtime
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key, priority
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
@@ -104,6 +105,8 @@ class Controller:
     :param timeout: seconds that a reconcile may take; None means no limit
     :param min_interval: the least seconds between the starts of two reconciles of a key
     :param event_delay: returns the seconds that a key may wait after an event
+    :param resync: seconds after which a key at rest is reconciled again; 0 for never
+    :param selected_only: drop mapped keys that the selectors of its own cache exclude, which would look deleted
     :param run_all: sends the independent requests of a reconcile
     :param reconciler: what `handler` stands for; kept as an attribute
     :param needs_leadership: whether the manager runs it only on the leader; kept as an attribute
@@ -127,6 +130,8 @@ class Controller:
         timeout: float | None = None,
         min_interval: float = 0.0,
         event_delay: Callable[[ObjectKey, Event], float] | None = None,
+        resync: float = 0.0,
+        selected_only: bool = False,
         run_all: RunAll = one_by_one,
         reconciler: object = None,
         needs_leadership: bool = True,
@@ -160,7 +165,10 @@ class Controller:
         self._timeout = timeout
         self._throttle = Throttle(min_interval, clock.now) if min_interval else None
         self._event_delay = event_delay
+        self._selected_only = selected_only and bool(self.cache.options.labels or self.cache.options.fields)
         self._own_writes = OwnWrites(self.caches)
+        self._resync = Resync(resync, clock.now)
+        self._missing: set[tuple[str, str]] = set()  # the optional kinds that are not served
         self._lock = threading.Lock()
         self._active = self._runs = self._failures = 0
         self._seconds = 0.0
@@ -219,7 +227,7 @@ class Controller:
         try:
             if not _poll_until(self.is_ready, stop):
                 return
-            missing = self._missing_kinds()
+            tick(self)
             initial = []
             for watch, informer in self._sources:
                 registrations.append(self._register(watch, informer))
@@ -232,13 +240,7 @@ class Controller:
                 if self._fatal is not None:
                     stop.set()  # a failure stops the manager anyway, and the other reconciles must end first
                     raise self._fatal
-                before, missing = missing, self._missing_kinds()
-                if before != missing:  # no event tells of a kind without objects
-                    keys = self.cache.informer.lister.keys()
-                    for key in keys:
-                        self.enqueue(key, priority=LOW_PRIORITY)
-                for key in self._own_writes.vanished():
-                    self.enqueue(key)
+                tick(self)
         finally:
             for registration in registrations:
                 registration.remove()
@@ -246,27 +248,36 @@ class Controller:
             for worker in workers:
                 worker.join()
 
-    def _missing_kinds(self) -> set[tuple[str, str]]:
-        optional = [cache for cache in self.caches if cache.options.optional]
-        return {cache.kind for cache in optional if cache.is_absent() or not cache.is_ready()}
-
     def _require_sync(self, informer: SharedInformer) -> None:
         """Keep a reconcile from reading a cache that has not synced, such as that of another controller."""
         if not any(cache.informer is informer and cache.is_absent() for cache in self.caches):
             informer.wait_for_sync(min(_SYNC_SECONDS, self._timeout or math.inf), fail_fast=True)
 
     def _register(self, watch: Watch, informer: SharedInformer) -> Registration:
-        # Merged events would hide a state that a reconcile has seen, such as a child that was created and deleted.
-        return informer.add_event_handler(on_event=self._handler(watch), max_pending=None)
+        return informer.add_event_handler(on_event=self._handler(watch), on_gap=self._requeue_all)
+
+    def _requeue_all(self) -> None:
+        """Queue all keys after events were lost. Nothing tells which keys they would have been mapped to."""
+        self._resync_keys(self._resync.keys(), "events may have been lost")
+
+    def _resync_keys(self, keys: Sequence[ObjectKey], reason: str) -> None:
+        for key in keys:
+            _log.debug("%s %s: queued because %s", self.name, key, reason)
+            self.queue.add(key, priority=LOW_PRIORITY)
+
+    def _forget_if_gone(self, key: ObjectKey) -> None:
+        with self._lock:
+            if not self.cache.has(key):
+                self._resync.forget(key)
+                self._logged.pop(key, None)
 
     def _handler(self, watch: Watch) -> Callable[[Event], None]:
-        own = self.cache
-        # An object that the controller does not select is not its business, even if a child of it changes.
-        mapped = watch.map is not own_key
-        selective = own.options.labels or own.options.fields or own.options.namespaces
+        if not (mapped := watch.map is not own_key):
+            watch = replace(watch, observers=[*watch.observers, self._observe])
 
         def enqueue(key: ObjectKey, event: Event) -> None:
-            if mapped and not (key in own.informer.lister if selective else own.covers(key)):
+            # If the cache lacks the object only because it is behind, the object's own event will queue the key.
+            if mapped and not (self.cache.has(key) if self._selected_only else self.cache.covers(key)):
                 return
             if _log.isEnabledFor(logging.DEBUG):
                 _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
@@ -276,6 +287,10 @@ class Controller:
                 self.queue.add(key, priority=priority(event))
 
         return event_handler(watch, enqueue)
+
+    def _observe(self, event: Event) -> None:
+        if event.new is None:  # a predicate may drop the event, so that no reconcile follows
+            self._forget_if_gone(event.object.key)
 
     def _worker(self, number: int, stop: threading.Event) -> threading.Thread:
         # A daemon: a reconcile that hangs is reported by the manager and must not keep the process from ending.
@@ -304,6 +319,7 @@ class Controller:
         with self._lock:
             self._active += 1
             number = self._runs + self._active
+            self._resync.suspend(key)
         attempt = self._attempt(key, stop, f"{self._id_prefix}{number:012x}")
         if (tracer := configured_tracer()) is None:
             return self._run_and_requeue(key, attempt)
@@ -314,7 +330,7 @@ class Controller:
     def _run_and_requeue(self, key: ObjectKey, attempt: Attempt) -> Result | Exception | None:
         if debug := _log.isEnabledFor(logging.DEBUG):
             attempt.log.debug("reconcile started")
-        began = self._clock.now()
+        began, existed = self._clock.now(), self.cache.has(key)
         decision = _ABANDONED
         try:
             outcome = self._call(key, attempt)
@@ -338,6 +354,8 @@ class Controller:
         if debug:
             attempt.log.debug("reconcile took %.3f s: %s", took, decision)
         self._requeue(key, decision)
+        if not existed and decision.requeue is Requeue.NO:
+            self._forget_if_gone(key)
         return outcome
 
     def _may_start(self, key: ObjectKey) -> bool:
@@ -430,6 +448,18 @@ class Controller:
             self.queue.add_rate_limited(key)
         elif decision.requeue is Requeue.AFTER:
             self.queue.add_after(key, decision.delay, priority=decision.priority)
+        elif not decision.terminal:
+            self._resync.schedule(key)
+
+
+def tick(controller: Controller) -> None:
+    """Do the periodic work of a controller. `Controller.run` calls this four times per second."""
+    missing = {cache.kind for cache in controller.caches if cache.is_absent()}
+    if missing - controller._missing:  # no event tells that a kind without objects was removed
+        controller._requeue_all()
+    controller._missing = missing
+    controller._resync_keys(controller._resync.take_due(), "its resync is due")
+    controller._own_writes.prune()
 
 
 def run_once(controller: Controller, key: ObjectKey) -> Result | None:
@@ -455,7 +485,7 @@ def run_once(controller: Controller, key: ObjectKey) -> Result | None:
 def stepping(
     controller: Controller, run_all: RunAll = one_by_one
 ) -> Iterator[Callable[[ObjectKey], Result | Exception | None]]:
-    """Let `controller` watch without workers. For simulations, which also call `SharedInformer.step`.
+    """Let `controller` watch without workers. For simulations, which also call `SharedInformer.step` and `tick`.
 
     Yields a function that processes a key from its queue as a worker does, and returns the outcome of the reconcile.
     It does not wait for caches, and the requests of a coroutine are sent one at a time.

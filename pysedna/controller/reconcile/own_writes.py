@@ -12,8 +12,6 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
-from itertools import islice
-from typing import NamedTuple
 
 from informers import InformerStopped, Object, ObjectKey, SharedInformer, Timeout
 from informers.objects.resource_version import is_number
@@ -21,26 +19,20 @@ from pysedna.controller.reconcile.caches import Cache
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
-RECENT = 16  # how many keys `record` leaves alone, because their events are probably still on the way
 Kind = tuple[str, str]
 Wait = Callable[[float], None]
-
-
-class _Write(NamedTuple):
-    wait: Wait
-    has_vanished: Callable[[], bool] = lambda: False
 
 
 class OwnWrites:
     """The writes for each key that the caches may not show yet. Thread-safe.
 
-    `wait` forgets the writes for a key once it has seen them, `record` those for keys that are not reconciled again.
+    `wait` forgets the writes for a key once it has seen them, `prune` those for keys that are not reconciled again.
     """
 
     def __init__(self, caches: Iterable[Cache]) -> None:
         self._caches = {cache.informer: cache for cache in caches}.values()
         self._lock = threading.Lock()
-        self._waits: dict[ObjectKey, list[_Write]] = {}  # those of the oldest key come first
+        self._waits: dict[ObjectKey, list[Wait]] = {}  # those of the oldest key come first
         self._late: set[ObjectKey] = set()  # the keys whose waits have timed out since a cache last caught up
         after_fork(self, OwnWrites._after_fork)
 
@@ -61,24 +53,15 @@ class OwnWrites:
         if not waits:
             return
         with self._lock:
-            oldest = list(islice(self._waits, 2)) if key not in self._waits and len(self._waits) >= RECENT else []
             self._waits.setdefault(key, []).extend(waits)
-        for other in oldest:
-            if not self._has_vanished(other):
-                with suppress(Timeout, InformerStopped):
-                    self._wait_for_caches(other, 0.0)
 
-    def vanished(self) -> list[ObjectKey]:
-        """Return the keys that have written an object which a later list lacks.
-
-        If it was created and deleted while the watch was down, no event tells of it.
-        """
+    def prune(self) -> None:
+        """Forget the writes that the caches show, up to the oldest one that they do not. Does not block."""
         with self._lock:
             keys = [*self._waits]
-        return [*filter(self._has_vanished, keys)]
-
-    def _has_vanished(self, key: ObjectKey) -> bool:
-        return any(write.has_vanished() for write in self._waits.get(key, ()))
+        with suppress(Timeout, InformerStopped):
+            for key in keys:
+                self._wait_for_caches(key, 0.0)
 
     def wait(self, key: ObjectKey, timeout: float) -> None:
         """Block until the caches show all writes for `key`; raises informers.Timeout, or InformerStopped.
@@ -99,37 +82,30 @@ class OwnWrites:
     def _wait_for_caches(self, key: ObjectKey, timeout: float) -> None:
         with self._lock:
             waits = list(self._waits.get(key, ()))
-        if not waits:
-            return
-        for write in waits:
-            write.wait(timeout)
+        for wait in waits:
+            wait(timeout)
         if key in self._late:
             self._late.clear()
         with self._lock:
-            left = [wait for wait in self._waits.pop(key, ()) if wait not in waits]
-            if left:
+            if left := [wait for wait in self._waits.pop(key, ()) if wait not in waits]:
                 self._waits[key] = left
 
 
-def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) -> _Write | None:
+def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) -> Wait | None:
     """Return how to wait until `cache` shows a write; None if there is nothing to wait for."""
     informer = cache.informer
     is_listed = partial(informer.has_listed_since, time.monotonic(), target.namespace)
     if stored is None:
         cached = informer.lister.get(target) if informer.has_synced(target.namespace) else None
         gone = uid or (cached.uid if cached is not None else "")
-        return _Write(_until(is_listed, partial(informer.wait_for_deletion, target, gone))) if gone else None
+        return _until(is_listed, partial(informer.wait_for_deletion, target, gone)) if gone else None
     if not is_number(stored.resource_version):
         return None  # such versions cannot be compared, so the wait might never end
     if informer.namespaces and target.namespace not in informer.namespaces:
         return None
     if not cache.selects(stored):
-        return _Write(_until(is_listed, partial(_wait_if_cached, informer, stored)))
-
-    def has_vanished() -> bool:  # reading a cache that is not current would block a reconcile
-        return is_listed() and informer.is_current(target.namespace) and informer.lister.get(target) is None
-
-    return _Write(_until(is_listed, partial(informer.wait_for, stored)), has_vanished)
+        return _until(is_listed, partial(_wait_if_cached, informer, stored))
+    return _until(is_listed, partial(informer.wait_for, stored))
 
 
 def _wait_if_cached(informer: SharedInformer, stored: Object, timeout: float) -> None:

@@ -7,7 +7,7 @@ does not delay the object that has just changed.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, cast
 
 from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
@@ -141,6 +141,16 @@ def every_object(obj: Object) -> Iterable[ObjectKey]:
     :raises TypeError: it is called directly; only the manager knows the objects
     """
     raise TypeError("pass every_object itself to Watch, without calling it")
+
+
+def to_all_keys(watch: Watch, keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
+    """Return a watch of `every_object` with its real mapping.
+
+    It drops initial events, each of which would queue all keys. A controller does that once anyway, when it starts and
+    when a cache syncs later.
+    """
+    predicates = [lambda event: event.reason is not Reason.INITIAL, *watch.predicates]
+    return replace(watch, map=lambda obj: keys(), predicates=predicates)
 
 
 def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event], None]) -> Callable[[Event], None]:

@@ -21,7 +21,7 @@ from pysedna.controller import Controller, Manager
 from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.reconcile.async_client import awaiting_stack
-from pysedna.controller.reconcile.controller import stepping
+from pysedna.controller.reconcile.controller import stepping, tick
 from pysedna.controller.reconcile.request_pool import RunAll
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.convergence.scenario import Scenario, Violation
@@ -91,7 +91,8 @@ class Process:
         """By controller and key, what the last reconcile has raised."""
         self._delivered: object = None
         client = Client(cast(Backend, connection), compress=False)
-        self._manager = Manager(scenario.accesses.observe(client), name=name, http=None, clock=clock)
+        # A resync would repair the effect of a missing watch, and so hide it.
+        self._manager = Manager(scenario.accesses.observe(client), name=name, http=None, clock=clock, resync=0)
         scenario.setup(self._manager)
         use_stand_ins(self._manager, scenario.lifespans)
         controllers = self._manager.controllers()
@@ -113,6 +114,7 @@ class Process:
             self._delivered = available
             self._deliver()
         for controller in self.controllers:
+            tick(controller)
             if len(controller.queue):
                 self.controllers.remove(controller)
                 self.controllers.append(controller)

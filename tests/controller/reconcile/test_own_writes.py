@@ -12,7 +12,7 @@ from informers import GroupVersionKind, Indexer, InformerStopped, Object, Object
 from pysedna.controller import CacheOptions, Cancelled, Context, Manager, Result, owner_reference
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.own_writes import RECENT, OwnWrites
+from pysedna.controller.reconcile.own_writes import OwnWrites
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
 from tests.support.managers import RunManager
@@ -187,7 +187,9 @@ def test_writes_for_keys_that_never_run_again_are_forgotten() -> None:
         obj = make_object(f"pod-{number}", rv="5")
         world.writes.record(ObjectKey("ns", f"owner-{number}"), POD, obj.key, obj)
         world.cache.indexer.replace([*world.cache.indexer.list(), obj])
-    assert len(world.writes) <= RECENT
+    world.writes.record(KEY, POD, ObjectKey("ns", "a"), make_object("a", rv="5"))
+    world.writes.prune()
+    assert len(world.writes) == 1
 
 
 def test_a_reconcile_sees_the_writes_of_the_previous_one(run: RunManager) -> None:
@@ -238,19 +240,6 @@ def test_a_key_is_reconciled_if_a_list_lacks_the_child_that_it_has_created(run: 
     client.resource("v1", "Secret").delete("ns/a")
     manager.informers.informer("v1", "Secret").catch_up()
     assert created.acquire(timeout=TIMEOUT)
-
-
-def test_a_key_whose_object_has_vanished_is_kept_until_it_runs() -> None:
-    world = World()
-    world.writes.record(KEY, POD, ObjectKey("ns", "a"), make_object("a", rv="5"))
-    assert world.writes.vanished() == []
-    world.cache.listed_again = True
-    for number in range(100):
-        world.cache.indexer.add(obj := make_object(f"pod-{number}", rv="5"))
-        world.writes.record(ObjectKey("ns", f"owner-{number}"), POD, obj.key, obj)
-    assert world.writes.vanished() == [KEY]
-    assert world.is_shown()
-    assert world.writes.vanished() == []
 
 
 def test_a_cache_that_has_stopped_ends_the_wait() -> None:

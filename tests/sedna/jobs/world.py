@@ -233,6 +233,7 @@ class HandInformer:
         self.lister = Lister(self.indexer)
         self.add_index = self.indexer.add_index
         self.handlers: list[Callable[[Event], None]] = []
+        self._on_gap: list[Callable[[], None]] = []
         self._version = ""
         self.relist()
 
@@ -245,8 +246,9 @@ class HandInformer:
         failure = FailureKind.NOT_FOUND.value if self._kind in self._unserved else ""
         return SimpleNamespace(sources=[SimpleNamespace(failure=failure)], unreadable=0)
 
-    def add_event_handler(self, *, on_event: Callable[[Event], None], max_pending: None) -> Any:
+    def add_event_handler(self, *, on_event: Callable[[Event], None], on_gap: Callable[[], None]) -> Any:
         self.handlers.append(on_event)
+        self._on_gap.append(on_gap)
         for obj in self.indexer.list():
             on_event(Event(EventType.ADD, None, obj, Reason.INITIAL))
         return SimpleNamespace(remove=lambda: None)
@@ -262,6 +264,8 @@ class HandInformer:
             old, new = held.get(key), fresh.get(key)
             if old is None or new is None or old != new:
                 self._tell(old, new, Reason.RELIST)
+        for on_gap in self._on_gap:
+            on_gap()
 
     def pull(self, limit: int | None = None) -> bool:
         """Deliver the next events of the watch. True if there were any."""

@@ -1,0 +1,63 @@
+"""`Resync`: the keys that a controller may have to reconcile again although no event asks for it.
+
+A reconcile may have seen a state that no event will ever show, such as a child that was created and deleted while the
+watch was down. So all keys are queued again when events were lost. As a safety net, a key is also queued when it has
+been at rest for a whole period. Only keys that were reconciled before count: the predicates may exclude the others.
+"""
+
+from __future__ import annotations
+
+import math
+import random
+import threading
+from collections.abc import Callable
+
+from informers import ObjectKey
+
+_JITTER = 0.1  # as in controller-runtime
+_SCANS = 500  # per period
+
+
+class Resync:
+    """When each key is due. Thread-safe.
+
+    :param period: seconds; 0 for never
+    """
+
+    def __init__(self, period: float, now: Callable[[], float]) -> None:
+        self._period, self._now = period or math.inf, now
+        self._lock = threading.Lock()
+        self._due: dict[ObjectKey, float] = {}
+        self._next_scan = -math.inf
+        self._random = random.Random()
+
+    def suspend(self, key: ObjectKey) -> None:
+        """Remember a key whose reconcile begins. It is not due before `schedule` is called."""
+        with self._lock:
+            self._due[key] = math.inf
+
+    def schedule(self, key: ObjectKey) -> None:
+        """Make a key due in about one period, unless it has been forgotten meanwhile."""
+        with self._lock:
+            if key in self._due:
+                self._due[key] = self._now() + self._period * self._random.uniform(1 - _JITTER, 1 + _JITTER)
+
+    def forget(self, key: ObjectKey) -> None:
+        """Drop the key of an object that is gone."""
+        with self._lock:
+            self._due.pop(key, None)
+
+    def keys(self) -> list[ObjectKey]:
+        """Return all keys, whether or not they are due."""
+        with self._lock:
+            return [*self._due]
+
+    def take_due(self) -> list[ObjectKey]:
+        """Return the keys that have become due since the last call."""
+        if (now := self._now()) < self._next_scan:
+            return []
+        self._next_scan = now + self._period / _SCANS
+        with self._lock:
+            keys = [key for key, due in self._due.items() if due <= now]
+            self._due.update(dict.fromkeys(keys, math.inf))
+        return keys
