@@ -26,6 +26,7 @@ from cachetools import FIFOCache, TTLCache
 from informers import (
     Event,
     EventType,
+    GroupVersionKind,
     InformersError,
     InformerStopped,
     ObjectKey,
@@ -168,7 +169,7 @@ class Controller:
         self._selected_only = selected_only and bool(self.cache.options.labels or self.cache.options.fields)
         self._own_writes = OwnWrites(self.caches)
         self._resync = Resync(resync, clock.now)
-        self._missing: set[tuple[str, str]] = set()  # the optional kinds that are not served
+        self._missing: set[GroupVersionKind] = set()  # the optional kinds that are not served
         self._lock = threading.Lock()
         self._active = self._runs = self._failures = 0
         self._seconds = 0.0
