@@ -19,7 +19,7 @@ from informers.objects.views import Json
 Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
 _BEFORE_FIRST_APPLY = "before-first-apply"  # the server's name for the writer of an object without managedFields
-_HEAD = ("apiVersion", "kind", "metadata")
+HEAD = ("apiVersion", "kind", "metadata")
 # The cluster fills these in. After a restore they look as if the writer of the manifest had set them.
 _NOT_INHERITED = (
     *("f:caBundle", "f:clusterIP", "f:clusterIPs", "f:finalizers", "f:healthCheckNodePort", "f:nodePort"),
@@ -31,6 +31,22 @@ def applied(stored: Json, manager: str) -> Json | None:
     """Return the fields that `manager` has applied and still manages, as FieldsV1; None if there are none."""
     entry = _apply_entry(_entries(stored), manager)
     return (entry.get("fieldsV1") or None) if entry else None
+
+
+def of_others(stored: Json, manager: str) -> Json:
+    """Return the fields of all other entries, as FieldsV1."""
+    ours, fields = _apply_entry(_entries(stored), manager), Json()
+    for entry in _entries(stored):
+        if entry is not ours:
+            _add(fields, entry.get("fieldsV1", {}))
+    return fields
+
+
+def members(value: Json | list[Any], fields: Json) -> list[tuple[Any, str]]:
+    """Return the keys of a map, or the indexes of a list's items in `fields`, each with its name in FieldsV1."""
+    if isinstance(value, dict):
+        return [(name, f"f:{name}") for name in value]
+    return [(value.index(item), member) for member in fields if (item := part_of(value, member)) is not None]
 
 
 def was_created_by(stored: Json, manager: str) -> bool:
@@ -60,9 +76,9 @@ def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path |
             return ()
         for member in members:
             if member.startswith("k:"):
-                if (item := _part(manifest, member)) is None:
+                if (item := part_of(manifest, member)) is None:
                     return ()
-                if (path := lost(item, fields[member], _part(stored or [], member))) is not None:
+                if (path := lost(item, fields[member], part_of(stored or [], member))) is not None:
                     return (member, *path)
     return None
 
@@ -84,7 +100,7 @@ def inherit(stored: Json, manifest: Json, manager: str, *, unnamed: bool) -> lis
     """
     entries = _entries(stored)
     ours = _apply_entry(entries, manager)
-    content = _content(manifest)
+    named = content(manifest) or {"metadata": manifest["metadata"]}
 
     def is_former(entry: Json) -> bool:
         if entry is ours or entry.get("subresource"):
@@ -93,7 +109,7 @@ def inherit(stored: Json, manifest: Json, manager: str, *, unnamed: bool) -> lis
             return unnamed and bool(entry.get("fieldsV1", {}).keys() - {"f:metadata"})
         if entry.get("manager") == _BEFORE_FIRST_APPLY:
             return True
-        return ours is None and _shares(content or {"metadata": manifest["metadata"]}, entry.get("fieldsV1", {}))
+        return ours is None and _shares(named, entry.get("fieldsV1", {}))
 
     if not (former := [*filter(is_former, entries)]):
         return None
@@ -119,6 +135,15 @@ def release_replicas(entries: Sequence[Json], manager: str) -> list[Json] | None
     return result
 
 
+def move_to_version(stored: Json, old: str, new: str) -> list[Json] | None:
+    """Return managedFields in which the entries of the API version `old` have `new`; None if there are none.
+
+    An apply converts the object to the version of each entry, and fails if its CRD no longer has one of them.
+    """
+    entries = [entry | {"apiVersion": new} if entry.get("apiVersion") == old else entry for entry in _entries(stored)]
+    return entries if entries != _entries(stored) else None
+
+
 def claim_obstacles(stored: Json, manifest: Json, manager: str, refused: Iterable[str]) -> list[Json] | None:
     """Return managedFields in which `manager` has what keeps a valid `manifest` from being applied; None if nothing.
 
@@ -134,10 +159,10 @@ def claim_obstacles(stored: Json, manifest: Json, manager: str, refused: Iterabl
     others = [entry.get("fieldsV1", {}) for entry in entries if entry is not ours and not entry.get("subresource")]
     for field in refused:
         if re.fullmatch(r"\w+(\.\w+)+", field):
-            _claim_unnamed(field.split("."), _content(manifest), stored, fields, others)
+            _claim_unnamed(field.split("."), content(manifest), stored, fields, others)
     if fields == before:
         for theirs in others:
-            _claim_replacements(_content(manifest), fields, theirs, stored)
+            _claim_replacements(content(manifest), fields, theirs, stored)
     return entries if fields != before else None
 
 
@@ -161,16 +186,16 @@ def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) ->
     if isinstance(manifest, dict) and isinstance(stored, dict):
         lacks = any(name not in stored and f"f:{name}" not in ours for name, value in manifest.items() if value != [])
     elif isinstance(manifest, list) and isinstance(stored, list):
-        lacks = sum(_part(manifest, member) is not None for member in ours) < len(manifest)
+        lacks = sum(part_of(manifest, member) is not None for member in ours) < len(manifest)
     else:
         return
     for member in theirs.keys() - {".", "f:metadata"}:
-        if (part := _part(manifest, member)) is not None:
+        if (part := part_of(manifest, member)) is not None:
             below = ours.get(member, {})
-            _claim_replacements(part, below, theirs[member], _part(stored, member))
+            _claim_replacements(part, below, theirs[member], part_of(stored, member))
             if below:
                 ours[member] = below
-        elif lacks and not _is_separate_item(_part(stored, member), manifest):
+        elif lacks and not _is_separate_item(part_of(stored, member), manifest):
             ours[member] = theirs.pop(member)
 
 
@@ -197,8 +222,9 @@ def _new_entry(manifest: Json, manager: str) -> Json:
     return {"manager": manager, "operation": "Apply", "apiVersion": manifest["apiVersion"], "fieldsType": "FieldsV1"}
 
 
-def _content(manifest: Json) -> Json:
-    return {name: value for name, value in manifest.items() if name not in _HEAD}
+def content(manifest: Json) -> Json:
+    """Return a manifest without its apiVersion, kind and metadata."""
+    return {name: value for name, value in manifest.items() if name not in HEAD}
 
 
 def _has(entry: Json, path: Path) -> bool:
@@ -211,7 +237,7 @@ def _has(entry: Json, path: Path) -> bool:
 def _shares(value: Any, fields: Json) -> bool:
     """Whether `fields` has a part of `value`, or the map that holds one."""
     for member, below in fields.items():
-        part = _part(value, member)
+        part = part_of(value, member)
         created = "." in below and member not in ("f:labels", "f:annotations")
         if part is not None and (not below or created or _shares(part, below)):
             return True
@@ -225,8 +251,8 @@ def _named(value: Any, fields: Json, stored: Any) -> Json:
     """
     result = {}
     for member, below in fields.items():
-        if (part := _part(value, member)) is not None:
-            present = _part(stored, member)
+        if (part := part_of(value, member)) is not None:
+            present = part_of(stored, member)
             inner = _named(part, below, present) | ({".": {}} if member.startswith("k:") else {})
             if inner or (not below and part == present):
                 result[member] = inner
@@ -256,7 +282,7 @@ def _item_name(member: str) -> str:
     return ",".join(map(str, msgspec.json.decode(member[2:]).values()))
 
 
-def _part(value: object, member: str) -> Any:
+def part_of(value: object, member: str) -> Any:
     """Return the field or item of `value` that a member of FieldsV1 names, or None."""
     prefix, _, text = member.partition(":")
     if isinstance(value, dict):

@@ -23,8 +23,9 @@ OWNER = "pysedna.io/owner"  # an annotation, because a key does not fit into a l
 OWNER_UID = "pysedna.io/owner-uid"
 WRITTEN_FOR = "pysedna.io/written-for"
 DIGEST = "pysedna.io/digest"
+PARTS = "pysedna.io/part-digests"  # see `changes`
 COMPLETED = "completed.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `jobs`
-_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST)
+_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS)
 
 
 class ChildId(NamedTuple):

@@ -14,7 +14,7 @@ from typing import Literal
 from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Object
 from informers.objects.quantity import exact_quantity
 from informers.objects.views import Json
-from pysedna.controller.children import fields, jobs, marks
+from pysedna.controller.children import changes, fields, jobs, marks
 from pysedna.controller.children.marks import Owner, Relation
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.children.wanted import Wanted
@@ -26,6 +26,7 @@ from pysedna.controller.util.ownership import owner_reference
 _ONLY_IF_ABSENT = {"resourceVersion": "1"}
 # The server has no code for it.
 _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
+_REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/version: ([\w./-]+)")
 _QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
 _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
 _FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")  # no field can be removed from them
@@ -63,7 +64,7 @@ def next_write(owner: Owner, wanted: Wanted, stored: Object | None) -> Write | N
             return None
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers:
             return None  # the garbage collector would delete it at once
-        return Write("apply", with_version(body_of(owner, wanted, None), _ONLY_IF_ABSENT), "created", MISSING)
+        return _apply(wanted, body_of(owner, wanted, None), _ONLY_IF_ABSENT, "created", MISSING)
     relation = marks.relation(stored, owner)
     if relation is Relation.FOREIGN:
         raise OwnershipConflict(marks.explain_foreign_child(stored, owner))
@@ -77,20 +78,33 @@ def next_write(owner: Owner, wanted: Wanted, stored: Object | None) -> Write | N
     return _release_ttl(owner, wanted, stored) if wanted.id[:2] == jobs.JOB else None
 
 
-def after_refusal(owner: Owner, wanted: Wanted, stored: Object, error: InvalidError) -> Write | None:
-    """Return the write that clears the way for an apply that was refused, if the manifest is valid by itself.
+def after_refusal(owner: Owner, wanted: Wanted, stored: Object, write: Write, error: ApiError) -> Write | None:
+    """Return the apply to send instead of one that was refused, or else the write that clears the way for it.
 
     :raises TemporaryError: an immutable field would change, and the child may not be replaced
     """
-    if _IMMUTABLE.search(str(error)):
-        if wanted.owns.replace:
-            return deletion(stored, "an immutable field has changed, so it is replaced", wait=True)
-        safe = wanted.id.kind in ("Job", "Pod")
-        advice = f", or let it be replaced with Owns({wanted.id.kind}, replace=True)" if safe else ""
-        raise TemporaryError(f"an immutable field of {wanted.id} would change: undo the change{advice}. {error}")
+    if removed := _REMOVED_VERSION.search(error.message):
+        entries = fields.move_to_version(stored.to_dict(), removed[1], wanted.kind.api_version)
+        return _manage(stored, entries, f"they were written in {removed[1]}, which is gone") if entries else None
+    if not isinstance(error, InvalidError):
+        return None
+    content = changes.with_admitted_values(wanted, stored, owner.reconciler)
+    if content != fields.content(write.body) and (content or not write.last):
+        return replace(write, body={name: write.body[name] for name in fields.HEAD} | content)
     refused = [cause.get("field", "") for cause in error.causes]
-    entries = fields.claim_obstacles(stored.to_dict(), body_of(owner, wanted, stored), owner.reconciler, refused)
-    return _manage(stored, entries, "fields that it does not name are in the way of its manifest") if entries else None
+    if not _IMMUTABLE.search(str(error)):
+        entries = fields.claim_obstacles(stored.to_dict(), body_of(owner, wanted, stored), owner.reconciler, refused)
+        return _manage(stored, entries, "other fields are in the way of its manifest") if entries else None
+    same = changes.unchanged(wanted, stored)
+    is_same = () in same or (refused and all(tuple(field.split(".")) in same for field in refused))
+    if is_same or marks.PARTS not in stored.annotations:  # nothing shows that its author has changed it
+        advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
+        raise TemporaryError(f"an immutable field of {wanted.id} differs from its manifest: {advice}. {error}")
+    if wanted.owns.replace:
+        return deletion(stored, "an immutable field has changed, so it is replaced", wait=True)
+    advice = f", or use Owns({wanted.id.kind}, replace=True), which deletes it even while it runs, and starts it again"
+    advice = advice if wanted.id.kind in ("Job", "Pod") else ""
+    raise TemporaryError(f"an immutable field of {wanted.id} would change: undo the change{advice}. {error}")
 
 
 def dry_run_body(owner: Owner, wanted: Wanted, stored: Object) -> Json:
@@ -183,7 +197,8 @@ def _mark(owner: Owner, wanted: Wanted, stored: Object, relation: Relation) -> W
     if stored.labels.get(marks.CONTROLLER) != owner.reconciler:
         patch["labels"] = {marks.CONTROLLER: owner.reconciler}
     if _is_referenced(owner, wanted, stored):
-        if stored.controller is None:
+        # The garbage collector cannot find an owner in an API version that has been removed.
+        if stored.controller is None or stored.controller.api_version != owner.obj.api_version:
             patch["ownerReferences"] = [*_other_references(owner, stored), owner_reference(owner.obj)]
     elif not patch:
         return release(owner, stored)
@@ -218,7 +233,12 @@ def _update(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:
         verb, cause = "updated", CHANGED
     else:
         return None
-    return Write("apply", with_version(body, _version(stored)), verb, cause)
+    return _apply(wanted, body, _version(stored), verb, cause)
+
+
+def _apply(wanted: Wanted, body: Json, version: dict[str, str], verb: str, cause: str) -> Write:
+    body["metadata"]["annotations"][marks.PARTS] = changes.record(wanted)
+    return Write("apply", with_version(body, version), verb, cause)
 
 
 def _edit(wanted: Wanted, mark: Write | None) -> Write | None:

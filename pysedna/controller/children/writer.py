@@ -17,7 +17,6 @@ from informers import (
     ApiError,
     ConflictError,
     ForbiddenError,
-    InvalidError,
     NotFoundError,
     Object,
     ObjectKey,
@@ -192,11 +191,15 @@ class ChildWriter:
             if stored is None and not wanted.owns.strict and "failed to create typed patch object" in error.message:
                 write = replace(write, method="create", body=plan.with_version(write.body, {"resourceVersion": ""}))
                 return write, self._send(wanted.kind, wanted.id, write)
-            if stored is None or write.method != "apply" or not isinstance(error, InvalidError):
+            if stored is None or write.method != "apply":
                 raise
-            remedy = plan.after_refusal(self.owner, wanted, stored, error)
+            remedy = plan.after_refusal(self.owner, wanted, stored, write, error)
             if remedy is None:
                 raise
+        if remedy.method == "apply":
+            return self._send_or_clear(wanted, stored, remedy)
+        if remedy.method == "delete":  # if admission changes an immutable field in every update, this is refused too
+            self.resource(wanted.kind).patch(stored.key, {}, dry_run=True)
         self._check_valid(wanted, stored)
         return remedy, self._send(wanted.kind, wanted.id, remedy)
 

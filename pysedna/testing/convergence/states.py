@@ -16,7 +16,7 @@ from typing import Any
 from unittest.mock import ANY
 
 from informers.objects.views import Json
-from pysedna.controller.children.marks import DIGEST
+from pysedna.controller.children.marks import DIGEST, PARTS
 from pysedna.controller.operator.status import CHILDREN_LEFT
 
 State = list[tuple[str, Any]]
@@ -63,7 +63,8 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
         if isinstance(value, Mapping):
             fields: Json = {}
             for key, item in value.items():
-                if key != DIGEST and not is_ignored(f"{path}.{key}", ignore):  # a digest tells how a child was written
+                # A digest tells how a child was written.
+                if key not in (DIGEST, PARTS) and not is_ignored(f"{path}.{key}", ignore):
                     name = normalize(str(key), "", None)
                     while name in fields:
                         name += "'"

@@ -1,0 +1,75 @@
+"""Tells what the author has changed in a manifest from what admission has changed in the child. Pure.
+
+An admission policy may point the image of a new Job at a mirror. The field is immutable, so the server refuses the same
+manifest from then on. Neither the child nor its managedFields show the value that was sent, so an annotation records a
+short digest of each part of the manifest.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections import deque
+from collections.abc import Iterator
+from itertools import islice
+from typing import Any
+
+import msgspec
+
+from informers import Object
+from informers.objects.views import Json
+from pysedna.controller.children import fields, marks
+from pysedna.controller.children.wanted import Wanted
+
+Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
+
+# Most kinds have their immutable fields right below the spec. In a pod they are mixed with mutable ones at any depth.
+_FEW_PARTS, _MANY_PARTS = 16, 512
+
+
+def record(wanted: Wanted) -> str:
+    """Return the value of the annotation `marks.PARTS`."""
+    limit = _MANY_PARTS if wanted.owns.replace or wanted.id.kind in ("Job", "Pod") else _FEW_PARTS
+    return " ".join(digest for _, digest in islice(_parts(wanted), limit))
+
+
+def unchanged(wanted: Wanted, stored: Object) -> set[Path]:
+    """Return the paths of the parts that are as in the manifest that was last applied. () is the whole content."""
+    digests, paths = set(stored.annotations.get(marks.PARTS, "").split()), set[Path]()
+    for path, digest in _parts(wanted):
+        if digest in digests or path[:-1] in paths:
+            paths.add(path)
+    return paths
+
+
+def with_admitted_values(wanted: Wanted, stored: Object, manager: str) -> Json:
+    """Return the content of the manifest, with the stored values for the parts that its author has not changed.
+
+    A value that another client has edited or removed is not among them: that is drift, and is repaired.
+    """
+
+    def merge(value: Any, present: Any, ours: Json | None, theirs: Json | None, path: Path) -> Any:
+        if not ours:  # a scalar, or a list or map that is replaced whole
+            is_drift = ours is None and (theirs is not None or present is None)
+            return present if path in same and value != {} and not is_drift else value
+        if not isinstance(value, dict | list):
+            return value
+        result = value.copy()
+        for step, member in fields.members(value, ours):
+            others = (theirs or {}).get(member)
+            result[step] = merge(value[step], fields.part_of(present, member), ours.get(member), others, (*path, step))
+        return result
+
+    same, child = unchanged(wanted, stored), stored.to_dict()
+    ours, theirs = fields.applied(child, manager), fields.of_others(child, manager)
+    return merge(fields.content(wanted.manifest), child, ours, theirs, ()) if ours else {}
+
+
+def _parts(wanted: Wanted) -> Iterator[tuple[Path, str]]:
+    """Yield the path and the digest of each part of the content, breadth first."""
+    queue = deque[tuple[Path, Any]]([((), fields.content(wanted.manifest))])
+    while queue:
+        path, value = queue.popleft()
+        if wanted.id[:2] != ("", "Secret") or path[:1] not in ((), ("data",)):  # readers could guess the values
+            yield path, hashlib.sha256(msgspec.json.encode([path, value], order="sorted")).hexdigest()[:8]
+        steps = sorted(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()
+        queue.extend(((*path, step), value[step]) for step in steps)
