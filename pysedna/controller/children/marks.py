@@ -139,13 +139,16 @@ def explain_foreign_child(child: Object, owner: Owner) -> str:
     if rival := other_reconciler_of(child, owner):
         return (
             f"{what} belongs to the reconciler {rival}: use another name. "
-            f"If that reconciler no longer exists, remove the label {CONTROLLER}"
+            f"If that reconciler no longer exists, remove the label {CONTROLLER}; the manifest then replaces its content"
         )
     start = f"{what} already exists and does not belong to {owner}"
     if controller is None:
         other = f" but to {named}" if (named := owner_key(child)) else ""
         also = "" if _written_for(child) == child.key else f" and without {WRITTEN_FOR}"
-        return f"{start}{other}: use another name, or hand it over with the annotation {OWNER}={owner.obj.key}{also}"
+        return (
+            f"{start}{other}: use another name, or hand it over with the annotation {OWNER}={owner.obj.key}{also}. "
+            "The manifest then replaces its content, other keys and fields are lost, and it is deleted with its owner"
+        )
     if (controller.kind, controller.name) == (owner.obj.kind, owner.obj.name):
         return f"{start} but to an earlier one of that name; the garbage collector is about to remove it"
     return f"{start} but to {controller.kind} {controller.name}: use another name"

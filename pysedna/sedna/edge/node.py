@@ -175,7 +175,9 @@ class EdgeNode:
     def withheld(self, key: Key) -> str | None:
         """Return why a wanted object cannot be sent, if the reason is the ledger."""
         if self._shares.is_waiting(key):
-            return f"namespace {key.namespace} has used up its share of the node's ledger; delete Datasets or jobs"
+            return (
+                f"namespace {key.namespace} has used up its share of the node's ledger; delete unused Datasets or jobs"
+            )
         if self._failure is not None and key not in self._saved:
             return f"the node's ledger cannot be written: {self._failure.reason}"
         return None

@@ -18,7 +18,7 @@ WARNING_GRACE = 60.0  # seconds for which warnings about a new pod are normal
 SEE_EVENTS = "Look at the job's events to find out more."
 _ADVICE = {
     "NameTaken": "Use another name for the job, or wait if an old worker is being deleted.",
-    "OldWorkersRunning": "Wait, or delete the old pods if their node does not come back.",
+    "OldWorkersRunning": "Wait, or delete the old pods if their node does not come back. Their unsaved work is lost.",
     "WorkerRejected": "Change what the API server objects to. The manager tries again within a minute.",
     "ServerError": "Check the API server. The manager tries again within a minute.",
     "AutoscalingUnavailable": "Remove hpa from the spec, or install the autoscaling API.",

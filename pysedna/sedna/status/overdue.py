@@ -194,8 +194,8 @@ def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wa
     if dataset.samples < training.used:
         message = f"{name} has {dataset.samples} samples, but earlier rounds have used {training.used}."
         advice = (
-            f"Only lines after the first {training.used} count as new. Restore the file and append to it, or delete "
-            "the Dataset and create it again to start from the first line."
+            f"Only lines after the first {training.used} count as new. Put the old lines back in front, or delete "
+            "the Dataset and create it again, which resets that count and starts from the first line."
         )
         yield wait(message, advice, since, 0.0)
         return

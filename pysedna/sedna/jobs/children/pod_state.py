@@ -112,10 +112,13 @@ def lingering_message(pod: Object) -> str:
     """Why an old pod that others wait for still exists, and what to do if it stays."""
     where = f" on node {node_name(pod)}" if node_name(pod) else ""
     if pod.deletion_timestamp is not None:
-        return f"pod {pod.name} is stopping{where} (if that node is lost: kubectl delete pod {pod.name} --force)"
+        advice = f"kubectl delete pod {pod.name} --force, which discards its logs but does not stop its containers"
+        return f"pod {pod.name} is stopping{where} (if that node is lost: {advice})"
     owner = pod.controller
     left = f"replicaset {owner.name}" if owner is not None and owner.kind == "ReplicaSet" else f"pod {pod.name}"
-    return f"pod {pod.name} is still running{where} (if nothing else deletes it: kubectl delete {left})"
+    return (
+        f"pod {pod.name} is still running{where} (if nothing else deletes it: kubectl delete {left}; its work is lost)"
+    )
 
 
 def failure_message(pod: Object) -> str:
