@@ -19,7 +19,7 @@ from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
 from pysedna.controller.children.retries import Refusal, Request
-from pysedna.controller.children.wanted import Wanted, refers_to, wanted
+from pysedna.controller.children.wanted import Address, Wanted, addresses, references, wanted
 from pysedna.controller.children.writer import ChildWriter, Engine
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
@@ -193,7 +193,8 @@ class ChildSet:
             self.outcomes[child.id].stored = self._cached(child)
         self._record_completed(stage)
         for wave in waves(stage, lambda child: child.id):
-            unwritten = [each for each in self.outcomes.values() if each.error is not None or each.waiting]
+            failed = [each.id for each in self.outcomes.values() if each.error or (each.waiting and not each.stored)]
+            unwritten = {address: child for child in failed for address in addresses(child)}
             due = [child for child in wave if self._is_due(child, unwritten)]
             if self.writer.check:
                 self._attempt.run_all([partial(self._converge, child) for child in due])
@@ -227,7 +228,7 @@ class ChildSet:
             return get_live(self.writer.resource(child.kind), child.id.key)
         return child.read if stored is None else stored
 
-    def _is_due(self, child: Wanted, unwritten: Sequence[Outcome]) -> bool:
+    def _is_due(self, child: Wanted, unwritten: Mapping[Address, ChildId]) -> bool:
         """Whether `child` needs a request, and can have it now."""
         outcome = self.outcomes[child.id]
         stored, owner = outcome.stored, self.owner
@@ -237,12 +238,11 @@ class ChildSet:
         except OwnershipConflict:
             return True  # the cache may be stale
         if is_current and not lacks_finalizer:
-            self.writer.memory.fights.rest(owner, child.id)
+            self.writer.memory.fights.rest(child.id)
             return False
         # A pod must not mount the Secret that has just turned out to be another owner's.
-        for other in unwritten:
-            if (other.error is not None or other.stored is None) and refers_to(child.manifest, other.id):
-                outcome.waiting = f"it depends on {other.id}"
+        if unwritten and (needed := [address for address in references(child.manifest) if address in unwritten]):
+            outcome.waiting = f"it depends on {unwritten[min(needed)]}"
         definition = self._definitions.get(child.id[:2])
         if definition and not ((crd := self.outcomes[definition.id].stored) and readiness(crd).ready):
             outcome.waiting = f"it waits for {definition.id}"
@@ -277,7 +277,7 @@ class ChildSet:
     def _record_completed(self, stage: Sequence[Wanted]) -> None:
         stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]
         if runs := {str(obj.key): run for child, obj in stored if (run := plan.new_run(self.owner, child, obj))}:
-            self._record(jobs.record(self.owner) | runs)
+            self._record({**jobs.record(self.owner), **runs})
 
     def _record(self, runs: dict[str, jobs.Run]) -> None:
         if runs != jobs.record(self.owner):

@@ -7,9 +7,8 @@ undoes our write, at once or an hour later.
 from __future__ import annotations
 
 import threading
+from collections.abc import Container
 from typing import NamedTuple
-
-from cachetools import TTLCache
 
 from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.plan import CHANGED, EDITED, MISSING, Write, with_version
@@ -18,24 +17,23 @@ from workqueue import Clock
 ROUNDS = 10  # writes for the same cause without a delay
 FIRST_DELAY, LONGEST_DELAY = 5.0, 300.0
 _RESET_AFTER = 7200.0  # seconds without a write, after which the count starts again
-_LIMIT = 2048
 
 
 class _Fight(NamedTuple):
     rounds: int
     time: float
-    spec: object  # of the owner, from the second round on. Without the subresource, a status is a new generation too
     edit: int
     was_stable: bool = False
 
 
 class Fights:
-    """Counts the writes of each child by their cause. A new spec of the owner starts at 0. Thread-safe."""
+    """Counts the writes of one owner's children by their cause. A new spec of the owner starts at 0. Thread-safe."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._lock = threading.Lock()
-        self._fights: TTLCache[tuple[str, ChildId, str], _Fight] = TTLCache(_LIMIT, _RESET_AFTER, clock.now)
+        self._fights: dict[tuple[ChildId, str], _Fight] = {}
+        self._version, self._spec = "", 0  # the resourceVersion of the owner, and a hash of its spec
 
     def delay(self, owner: Owner, child: ChildId, write: Write) -> float:
         """Return the seconds until `write` may be sent."""
@@ -50,27 +48,37 @@ class Fights:
         """Count a write. Return whether the delays begin now."""
         with self._lock:
             fight = self._continued(owner, child, write)
-            rounds, spec = (1, None) if fight is None else (fight.rounds + 1, owner.obj.get("spec"))
-            self._fights[owner.obj.uid, child, write.cause] = _Fight(rounds, self._clock.now(), spec, _edit(write))
+            rounds = 1 if fight is None else fight.rounds + 1
+            self._fights[child, write.cause] = _Fight(rounds, self._clock.now(), _edit(write))
         return rounds == ROUNDS
 
-    def rest(self, owner: Owner, child: ChildId) -> None:
+    def rest(self, child: ChildId) -> None:
         """Note that a child needs no write. Its manifest is stable then, but another controller may return.
 
         Pods end and are evicted, so creating one again does not count as a fight once it has been seen to exist.
         """
         with self._lock:
-            self._fights.pop((owner.obj.uid, child, CHANGED), None)
+            self._fights.pop((child, CHANGED), None)
             if child[:2] == ("", "Pod"):
-                self._fights.pop((owner.obj.uid, child, MISSING), None)
-            if (fight := self._fights.get(key := (owner.obj.uid, child, EDITED))) and not fight.was_stable:
+                self._fights.pop((child, MISSING), None)
+            if (fight := self._fights.get(key := (child, EDITED))) and not fight.was_stable:
                 self._fights[key] = fight._replace(was_stable=True)
 
+    def retain(self, children: Container[ChildId]) -> None:
+        """Forget all other children."""
+        with self._lock:
+            self._fights = {key: fight for key, fight in self._fights.items() if key[0] in children}
+
     def _continued(self, owner: Owner, child: ChildId, write: Write) -> _Fight | None:
-        fight = self._fights.get((owner.obj.uid, child, write.cause))
-        if fight is None or (fight.was_stable and fight.edit != _edit(write)):  # the same edit again has been undone
+        # The generation cannot tell: without the subresource, a status is a new generation too.
+        if owner.obj.resource_version != self._version:
+            self._version, spec = owner.obj.resource_version, hash(repr(owner.obj.to_dict().get("spec")))
+            if spec != self._spec:
+                self._fights, self._spec = {}, spec
+        fight = self._fights.get((child, write.cause))
+        if fight is None or self._clock.now() - fight.time >= _RESET_AFTER:
             return None
-        return fight if fight.rounds == 1 or fight.spec == owner.obj.get("spec") else None
+        return None if fight.was_stable and fight.edit != _edit(write) else fight  # the same edit again has been undone
 
 
 def describe(child: ChildId, write: Write) -> str:

@@ -8,7 +8,8 @@ the way to try again.
 from __future__ import annotations
 
 import hashlib
-from contextlib import suppress
+from collections.abc import Mapping
+from functools import lru_cache
 from typing import NamedTuple
 
 import msgspec
@@ -58,12 +59,17 @@ def annotation(owner: Owner) -> str:
     return COMPLETED + owner.reconciler
 
 
-def record(owner: Owner) -> dict[str, Run]:
+def record(owner: Owner) -> Mapping[str, Run]:
     """Return the completed Jobs of `owner`, by key."""
-    if text := owner.obj.annotations.get(annotation(owner)):
-        with suppress(msgspec.DecodeError):
-            return msgspec.json.decode(text, type=dict[str, Run])
-    return {}
+    return _decode(owner.obj.annotations.get(annotation(owner), "{}"))
+
+
+@lru_cache(maxsize=16)  # a reconcile asks for each of its Jobs
+def _decode(text: str) -> Mapping[str, Run]:
+    try:
+        return msgspec.json.decode(text, type=dict[str, Run])
+    except msgspec.DecodeError:
+        return {}
 
 
 def encode(runs: dict[str, Run]) -> str | None:

@@ -43,6 +43,9 @@ class Pruner:
         """
         owner = self._writer.owner
         stored = self._engine.kinds.stored(owner, self._writer.resource, known=named)
+        present = {ChildId.of(owner.obj), *named, *(child.id for child in stored)}  # a status write is retried too
+        self._writer.memory.fights.retain(present)
+        self._writer.memory.retries.retain(present)
         uids = {outcome.stored.uid for outcome in named.values() if outcome.stored is not None}
         unnamed = [child for child in stored if child.id not in named and child.obj.uid not in uids]
         unnamed = [child for child in unnamed if child.obj.uid in listed.get(child.id[:2], [child.obj.uid])]
@@ -53,12 +56,7 @@ class Pruner:
         unwritten = [
             Unwritten(each.id, each.stored, each.error) for each in named.values() if each.error or each.waiting
         ]
-        to_delete = [
-            child
-            for child in obsolete
-            if retention.blocks_wanted_child(child, unwritten)
-            or not (only_obstacles or retention.is_still_needed(child, unwritten))
-        ]
+        to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles)
         self.left = sorted(child.id for child in left)
         self._release(left)
         self._delete(to_delete, stored, _UNNAMED)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any, Protocol, TypeAlias, TypeVar, overload
 
 from informers import Object
@@ -118,10 +119,18 @@ class Children:
         :raises KeyError: several children match
         """
         wanted = kind_of(kind)
-        found = [obj for obj in self if (obj.api_version, obj.kind) == wanted and name in ("", obj.name, str(obj.key))]
+        found = self._index.get((*wanted, name), [])
         if len(found) > 1:
             what = f"{wanted.kind} {name}".rstrip()
             raise KeyError(f"expected one child {what}, found {len(found)}; select one with children[kind, name]")
         if not found:
             return None
         return from_object(found[0], kind) if isinstance(kind, type) else found[0]
+
+    @cached_property
+    def _index(self) -> dict[tuple[str, ...], list[Object]]:
+        index: dict[tuple[str, ...], list[Object]] = {}
+        for obj in self:
+            for name in {"", obj.name, str(obj.key)}:
+                index.setdefault((obj.api_version, obj.kind, name), []).append(obj)
+        return index

@@ -12,7 +12,7 @@ from informers import ApiError, Object
 from pysedna.controller.children import marks
 from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
-from pysedna.controller.children.wanted import Wanted, refers_to
+from pysedna.controller.children.wanted import Wanted, addresses, references
 from pysedna.controller.reconcile.watches import Owns
 
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
@@ -117,21 +117,25 @@ def prunable(owner: Owner, unnamed: Iterable[Stored], others: Iterable[Stored]) 
     return [child for child in delete if child not in occupied], [*left, *occupied]
 
 
-def blocks_wanted_child(child: Stored, unwritten: Iterable[Unwritten]) -> bool:
-    """Whether a wanted child was refused for something that `child`, which is no longer named, may be holding."""
-    errors = [each.error for each in unwritten if each.id[:2] == child.id[:2]]
-    return any(isinstance(error, ApiError) and not error.retriable and _TAKEN.search(error.message) for error in errors)
+def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Unwritten], *, only_obstacles: bool) -> list[Stored]:
+    """Return the children that are no longer named and need not wait for those that could not be written.
+
+    One waits if its successor could not be created, or a child that could not be updated still uses it. It does not if
+    it is an obstacle: a wanted child of its kind was refused for something that it may be holding.
+    """
+    blocked = {each.id[:2] for each in unwritten if _is_taken(each.error)}
+    missing = [each.id for each in unwritten if each.stored is None]
+    kinds, keys = {child[:2] for child in missing}, {child.key for child in missing}
+    used = {address for each in unwritten if each.stored is not None for address in references(each.stored.to_dict())}
+
+    def is_needed(child: ChildId) -> bool:
+        return child[:2] in kinds or child.key in keys or not used.isdisjoint(addresses(child))
+
+    return [child for child in obsolete if child.id[:2] in blocked or not (only_obstacles or is_needed(child.id))]
 
 
-def is_still_needed(child: Stored, unwritten: Iterable[Unwritten]) -> bool:
-    """Whether the successor of `child` could not be created, or a child that could not be updated still uses it."""
-    for each in unwritten:
-        if each.stored is None:
-            if each.id[:2] == child.id[:2] or each.id.key == child.id.key:
-                return True
-        elif refers_to(each.stored.to_dict(), child.id):
-            return True
-    return False
+def _is_taken(error: Exception | None) -> bool:
+    return isinstance(error, ApiError) and not error.retriable and bool(_TAKEN.search(error.message))
 
 
 def to_finalize(owner: Owner, children: Sequence[Stored]) -> list[Stored] | None:

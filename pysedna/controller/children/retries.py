@@ -9,13 +9,10 @@ from __future__ import annotations
 
 import math
 import re
-import threading
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Literal, NamedTuple
-
-from cachetools import TTLCache
 
 from informers import InformersError, ObjectKey
 from pysedna.controller.children.marks import ChildId, Owner
@@ -25,7 +22,7 @@ from workqueue import Clock
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0
 _SLOW = 1.0  # seconds. After a failure that took longer, the writes that have not begun would probably time out too
-_KEPT, _LIMIT = 3600.0, 16384
+_RESET_AFTER = 3600.0  # seconds without an attempt, after which a failure no longer counts
 
 Verb = Literal["create", "update", "delete"]
 Request = tuple[Verb, ChildId]
@@ -54,15 +51,15 @@ class _Failure(NamedTuple):
     tried: float = -math.inf
     due: float = -math.inf
     refusal: Refusal | None = None
+    generation: int = 0  # of the owner
 
 
 class Retries:
-    """The failed writes of one reconciler. A new spec of the owner starts without any. Thread-safe."""
+    """The failed writes of one owner. A new spec starts without any."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._lock = threading.Lock()
-        self._failures: TTLCache[tuple[str, int, Request], _Failure] = TTLCache(_LIMIT, _KEPT, clock.now)
+        self._failures: dict[Request, _Failure] = {}
 
     def send(self, owner: Owner, writes: Mapping[Request, Task], run_all: RunAll) -> list[Exception]:
         """Send the writes that do not have to wait, and return their errors. Those that fail are retried together."""
@@ -83,8 +80,7 @@ class Retries:
                 errors[request] = error.with_traceback(None)
                 slow.extend([error] if self._clock.now() - began > _SLOW else [])
             else:
-                with self._lock:
-                    self._failures.pop(_key(owner, request), None)
+                self._failures.pop(request, None)
 
         due = [request for request in writes if last[request].due <= self._clock.now()]
         run_all([partial(attempt, request) for request in sorted(due, key=lambda request: last[request][:2])])
@@ -96,8 +92,7 @@ class Retries:
             delay = min(2 * before.delay, LONGEST_DELAY) or FIRST_DELAY
             refusal = Refusal(verb, child.kind, child.key, error, bool(before.delay or slow))
             tried = now if request in errors else before.tried
-            with self._lock:
-                self._failures[_key(owner, request)] = _Failure(delay, tried, now + delay, refusal)
+            self._failures[request] = _Failure(delay, tried, now + delay, refusal, owner.obj.generation)
         return [*errors.values()]
 
     def refusal(self, owner: Owner, request: Request) -> Refusal | None:
@@ -108,13 +103,14 @@ class Retries:
         """Return the seconds until a write may be sent."""
         return max(0.0, self._last(owner, request).due - self._clock.now())
 
+    def retain(self, objects: Container[ChildId]) -> None:
+        """Forget the writes of all other objects."""
+        self._failures = {request: failure for request, failure in self._failures.items() if request[1] in objects}
+
     def _last(self, owner: Owner, request: Request) -> _Failure:
-        with self._lock:
-            return self._failures.get(_key(owner, request)) or _Failure()
-
-
-def _key(owner: Owner, request: Request) -> tuple[str, int, Request]:
-    return owner.obj.uid, owner.obj.generation, request
+        last = self._failures.get(request) or _Failure()
+        counts = last.generation == owner.obj.generation and self._clock.now() - last.due < _RESET_AFTER
+        return last if counts else _Failure()
 
 
 def _error_fingerprint(error: Exception) -> list[str]:

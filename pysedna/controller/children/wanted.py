@@ -17,6 +17,9 @@ from pysedna.controller.children.marks import ChildId, Owner, without_marks
 from pysedna.controller.children.order import CRD
 from pysedna.controller.reconcile.watches import Owns
 
+Address = tuple[str, str]  # where to look, usually a namespace, and a name
+_ANYWHERE, _NAMESPACES = "*", "/"
+
 _COPIED = ("labels", "annotations", "finalizers", "ownerReferences")
 _SET_BY_SERVER = (
     *("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "generation", "managedFields"),
@@ -72,7 +75,7 @@ def wanted(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable:
     metadata = manifest["metadata"] = {
         name: given[name] for name in _COPIED[: 2 if given.get("uid") else 4] if given.get(name)
     }
-    references = [other for other in metadata.pop("ownerReferences", ()) if other.get("uid") != owner.obj.uid]
+    owners = [other for other in metadata.pop("ownerReferences", ()) if other.get("uid") != owner.obj.uid]
     child_id = ChildId(manifest["apiVersion"].rpartition("/")[0], kind, key)
     if child_id[:2] == jobs.JOB:
         jobs.withhold_ttl(manifest)
@@ -86,18 +89,23 @@ def wanted(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable:
     metadata["name"] = key.name
     if namespaced:
         metadata["namespace"] = key.namespace
-    if references:
-        metadata["ownerReferences"] = references
+    if owners:
+        metadata["ownerReferences"] = owners
     return Wanted(child_id, manifest, digest, owns, scalable)
 
 
-def refers_to(obj: Json, other: ChildId) -> bool:
-    """Whether `obj` may depend on `other`: it is in that Namespace, or a field such as secretName has its name."""
+def references(obj: Json) -> set[Address]:
+    """Return the `addresses` of what `obj` may depend on: its Namespace, and the names in fields such as secretName."""
     namespace = obj["metadata"].get("namespace", "")
-    if other[:2] == ("", "Namespace"):
-        return bool(namespace == other.key.name)
-    nearby = not (namespace and other.key.namespace) or namespace == other.key.namespace
-    return nearby and any(other.key.name in _names(value) for name, value in obj.items() if name != "metadata")
+    names = {name for field, value in obj.items() if field != "metadata" for name in _names(value)}
+    places = (namespace, "") if namespace else (_ANYWHERE,)
+    return {(_NAMESPACES, namespace), *((place, name) for place in places for name in names)}
+
+
+def addresses(child: ChildId) -> list[Address]:
+    """Return the ways in which another object can refer to `child`."""
+    places = [_NAMESPACES] if child[:2] == ("", "Namespace") else [child.key.namespace, _ANYWHERE]
+    return [(place, child.key.name) for place in places]
 
 
 def _names(value: Any) -> Iterator[str]:

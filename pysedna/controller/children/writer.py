@@ -130,7 +130,7 @@ class ChildWriter:
                 and outcome.stored is not None
                 and before.resource_version == outcome.stored.resource_version
             ):
-                self.memory.fights.rest(self.owner, wanted.id)  # the server only spells the value differently
+                self.memory.fights.rest(wanted.id)  # the server only spells the value differently
             elif first:
                 self._count(wanted.id, write)
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):

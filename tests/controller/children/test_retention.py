@@ -108,4 +108,6 @@ def test_the_finalizer_deletes_what_the_garbage_collector_cannot(
     ],
 )
 def test_a_child_stays_while_one_that_was_refused_needs_it(other: Stored, stored: Object | None, needed: bool) -> None:
-    assert retention.is_still_needed(NEAR, [Unwritten(other.id, stored, None)]) is needed
+    assert retention.deletable_now([NEAR], [Unwritten(other.id, stored, None)], only_obstacles=False) == (
+        [] if needed else [NEAR]
+    )

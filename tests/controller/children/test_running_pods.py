@@ -73,7 +73,7 @@ def test_creating_a_pod_again_is_a_fight_only_if_it_never_lasts(kind: str, lasts
     for _ in range(ROUNDS):
         fights.count(owner, created, write)
         if lasts:
-            fights.rest(owner, created)
+            fights.rest(created)
     assert (fights.delay(owner, created, write) > 0) is is_slowed
 
 
