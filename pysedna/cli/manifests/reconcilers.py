@@ -36,7 +36,7 @@ def warnings(before: Mapping[str, str], after: Mapping[str, str]) -> Iterator[st
             yield (
                 f"warning: the reconciler {name} no longer owns {kind}. If the previous version is installed, the "
                 f"operator no longer updates or deletes its children of that kind. To get rid of them, keep the kind "
-                "in owns for one more release, in which reconcile no longer applies them. That deletes them with their data."
+                "in owns for one more release, in which reconcile no longer applies them. Their data is then lost."
             ) + _list_command_hint(name, [kind])
 
 

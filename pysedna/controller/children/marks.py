@@ -139,7 +139,7 @@ def explain_foreign_child(child: Object, owner: Owner) -> str:
     if rival := other_reconciler_of(child, owner):
         return (
             f"{what} belongs to the reconciler {rival}: use another name. "
-            f"If that reconciler no longer exists, remove the label {CONTROLLER}; the manifest then replaces its content"
+            f"If that reconciler no longer exists, remove the label {CONTROLLER}; the manifest then overwrites it"
         )
     start = f"{what} already exists and does not belong to {owner}"
     if controller is None:

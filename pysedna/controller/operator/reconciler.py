@@ -146,7 +146,7 @@ class ObjectReconciler:
         if others := [name for name in obj.finalizers if name not in (_ORPHAN, "foregroundDeletion")]:
             _log.warning(
                 "%s %s is being deleted, and waits for the finalizer %s. If that is from an earlier operator, pass it "
-                "to manager.reconciler as former_finalizers, so that finalize is called instead of that operator's cleanup",
+                "to manager.reconciler as former_finalizers, so that finalize is called in place of its cleanup",
                 *(obj.kind, obj.key, " and ".join(others)),
             )
 

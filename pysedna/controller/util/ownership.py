@@ -79,7 +79,7 @@ def _check_owner(child: Mapping[str, Any], wanted: Mapping[str, Any], *, adopt: 
     if not adopt and not any(_is_same_owner(other, wanted) for other in present):
         raise OwnershipConflict(
             f"{_describe(child)} already exists and does not belong to {owner}: "
-            "use another name, or pass adopt=True to take it over, so that it is overwritten, and deleted with its owner"
+            "use another name, or pass adopt=True to take it over, which overwrites it and deletes it with its owner"
         )
 
 
