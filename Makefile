@@ -17,6 +17,8 @@ LLVM_STRIP ?= llvm-strip-14
 BIN := $(VENV)/bin
 # Each target installs only the extra of setup.cfg that it needs.
 INSTALLED := $(VENV)/.installed-test
+# Nothing is downloaded if KUBEBUILDER_ASSETS has a whole control plane.
+CONTROL_PLANE := $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INSTALLED),kube)
 PIP := $(BIN)/python -m pip --disable-pip-version-check install --quiet --constraint constraints.txt
 MYPY_FOR = $(BIN)/mypy --platform $(1) --cache-dir .mypy_cache/$(1) --no-warn-unreachable --no-warn-unused-ignores
 PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal
@@ -42,17 +44,17 @@ test: $(INSTALLED)  ## run the tests, without those that take long or need a rea
 test-all: $(INSTALLED)  ## run every test that needs no real control plane
 	JOBS_EXAMPLES=15 $(PYTEST) --durations 20 -m "not kube" $(PYTEST_ARGS)
 
-soak: $(INSTALLED)  ## run the property tests with new seeds, then Sedna kinds and elections under faults (as root; SOAK_ARGS=1-1000)
+soak: $(CONTROL_PLANE)  ## run the property tests with new seeds, then Sedna kinds, reconcilers and elections under faults (as root; SOAK_ARGS=1-1000)
 	JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000 $(PYTEST) -m "(hypothesis or soak) and not kube" --hypothesis-profile random $(PYTEST_ARGS)
 	ALL_FAULTS=1 $(PYTEST) tests/examples/test_convergence.py tests/sedna/jobs/test_convergence.py $(PYTEST_ARGS)
+	$(BIN)/python -m tests.controller.histories $(SOAK_ARGS)
 	@$(BIN)/python -m tests.leaderelection.election_runs $(SOAK_ARGS)
 
 kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
 	@$(PIP) py-rattler
 	$(BIN)/pysedna install-kube
 
-# Nothing is downloaded if KUBEBUILDER_ASSETS has a whole control plane.
-test-kube: $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),$(INSTALLED),kube)  ## run the tests on a real control plane
+test-kube: $(CONTROL_PLANE)  ## run the tests on a real control plane
 	$(PYTEST) --durations 20 -m kube $(PYTEST_ARGS)
 
 test-releases:  ## install, upgrade and uninstall the releases of other projects (RELEASES=folder)

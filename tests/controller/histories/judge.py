@@ -1,0 +1,128 @@
+"""`Judge`: compares the cluster with what the guide on reconcilers promises once the faults have stopped."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from informers import Object
+from informers.objects.views import Json
+from tests.controller.histories.apps import Operator, is_working
+from tests.controller.histories.replicas import Deployment
+from tests.controller.histories.user import User
+from tests.controller.histories.witness import Witness
+from tests.controller.histories.world import CONTROLLER_LABEL, World, condition, describe, owner_uid
+
+
+@dataclass(frozen=True, slots=True)
+class Judge:
+    """Each finding starts with its sort, followed by a colon."""
+
+    world: World
+    operator: Operator
+    deployment: Deployment
+    user: User
+    witness: Witness
+
+    def findings(self) -> list[str]:
+        """Return what is wrong now."""
+        apps = {app.uid: app for app in self.world.apps.iterate(namespace=self.world.near)}
+        children = {child.name: child for child in self.world.list(*self.world.child_kinds)}
+        found = [f"bucket leaked: {role} of {uid[:8]}" for role, uid in self.operator.buckets.copy() if uid not in apps]
+        for app in apps.values():
+            if app.deletion_timestamp is None:
+                found += [*self._children(app, children), *self._status(app, children), *self._buckets(app)]
+            else:
+                found.append(f"deletion stuck: {describe(app)} has the finalizers {app.finalizers}")
+        for child in children.values():
+            if owner_uid(child) not in apps and not self._may_outlive_owner(child):
+                found.append(f"child leaked: {describe(child)} of {owner_uid(child)[:8]}")
+        return found
+
+    def _children(self, app: Object, children: Mapping[str, Object]) -> Iterator[str]:
+        # A broken database holds back the second stage, and with it the pruning.
+        is_held_back = _is_broken(children.get(f"{app.name}-database"))
+        desired = {
+            manifest["metadata"]["name"]: manifest
+            for role in self.operator.roles
+            for stage in self.operator.desired(role, app)[: 1 if is_held_back else None]
+            for manifest in stage
+        }
+        for name, manifest in desired.items():
+            if manifest["kind"] == "Job":
+                yield from self._job(manifest, children.get(name))
+            elif name in children:
+                yield from _compare(children[name], manifest, app)
+            else:
+                yield f"child missing: {name} of {describe(app)}"
+        for name, child in children.items():
+            is_prunable = owner_uid(child) == app.uid and CONTROLLER_LABEL in child.labels and child.kind != "Secret"
+            if is_prunable and name not in desired and not is_held_back:
+                yield f"child not pruned: {describe(child)}"
+
+    def _job(self, manifest: Json, job: Object | None) -> Iterator[str]:
+        name, image = manifest["metadata"]["name"], manifest["spec"]["template"]["spec"]["containers"][0]["image"]
+        if not self.witness.has_completed(name, image):
+            yield f"Job has not run: {name} with {image}"
+        elif job is not None:
+            yield f"Job outlives its TTL: {describe(job)}"
+
+    def _status(self, app: Object, children: Mapping[str, Object]) -> Iterator[str]:
+        status, ready = app.to_dict().get("status", {}), condition(app, "Ready")
+        is_broken = any(_is_broken(children.get(f"{app.name}-{part}")) for part in ("database", "sidecar"))
+        expected = ("False", "ChildNotReady") if is_broken else ("True", "ChildrenReady")
+        if (ready.get("status"), ready.get("reason")) != expected:
+            yield f"Ready wrong: {describe(app)} should have {expected}, but has {ready}"
+        elif {status.get("observedGeneration"), ready.get("observedGeneration")} != {app.generation}:
+            yield f"observedGeneration stale: {describe(app)} has the generation {app.generation} and {status}"
+        values = {status.get(f"{role}Value") for role in self.operator.roles}
+        if values != {app["spec"]["value"]} or status.get("echo", "") != status.get("note", ""):
+            yield f"status field stale: {describe(app)} has the value {app['spec']['value']} and {status}"
+        note = self.user.notes.get(app.uid, "")
+        if {status.get("note", ""), condition(app, "Audited").get("message", "")} != {note}:
+            yield f"status of the user lost: {describe(app)} should have the note {note!r}, but has {status}"
+
+    def _buckets(self, app: Object) -> Iterator[str]:
+        roles = self.operator.roles if self.world.scenario.finalizes else ()
+        if any((role, app.uid) not in self.operator.buckets for role in roles):
+            yield f"bucket missing: {describe(app)}"
+        if len(app.finalizers) < len(roles):
+            yield f"finalizer missing: {describe(app)} has {app.finalizers}"
+
+    def _may_outlive_owner(self, child: Object) -> bool:
+        user, owner = self.user, owner_uid(child)
+        if child.owner_references:
+            return False  # the garbage collector has yet to delete it
+        if owner not in user.cascaded or user.restored.get(child.uid) == owner:
+            return True
+        if CONTROLLER_LABEL not in child.labels or child.uid in user.unreferenced:
+            return True
+        # Only the process that sent a creation knows that it may still land after the owner is gone.
+        creator = self.deployment.network.created_late.get(child.uid)
+        if any(replica.name == creator for replica in self.deployment.ended):
+            return True
+        # A child without its owner reference looks as if it was orphaned, and doubt keeps the data.
+        return owner in user.tampered and self._has_event(owner, "ChildrenKept")
+
+    def _has_event(self, uid: str, reason: str) -> bool:
+        events = self.world.client.resource("v1", "Event")
+        return bool(
+            events.list(namespace=self.world.near, field_selector=f"involvedObject.uid={uid},reason={reason}").items
+        )
+
+
+def _compare(child: Object, manifest: Json, app: Object) -> Iterator[str]:
+    references = [app.uid] if child.namespace == app.namespace else []
+    if owner_uid(child) != app.uid or CONTROLLER_LABEL not in child.labels:
+        yield f"child not marked: {describe(child)} of {describe(app)}"
+    elif [reference.uid for reference in child.owner_references] != references:
+        yield f"owner reference wrong: {describe(child)} of {describe(app)}"
+    elif not references and not app.finalizers:
+        yield f"finalizer missing: {describe(app)} has {describe(child)} in another namespace"
+    for field in ("data", "spec"):
+        if field in manifest and (stored := child.to_dict().get(field)) != manifest[field]:
+            yield f"child wrong: {describe(child)} should have {manifest[field]}, but has {stored}"
+
+
+def _is_broken(part: Object | None) -> bool:
+    return part is not None and not is_working(part)

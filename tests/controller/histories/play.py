@@ -1,0 +1,205 @@
+"""Plays one history, or many side by side on one control plane.
+
+A slow machine must not make a history wrong. So nothing has to happen by a certain time: a history waits until the
+state is right and the operator is idle, and only a wrong one uses up its patience.
+"""
+
+from __future__ import annotations
+
+import logging
+import multiprocessing
+import os
+import random
+import time
+import traceback
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor, as_completed
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass
+from multiprocessing.queues import SimpleQueue
+
+from informers import Client, InformersError, ObjectKey
+from leaderelection import ElectionError
+from pysedna import crd
+from pysedna.controller import ControllerError
+from pysedna.testing import ControlPlane
+from tests.controller.histories.apps import Operator, custom_kinds
+from tests.controller.histories.faults import Network
+from tests.controller.histories.judge import Judge
+from tests.controller.histories.memory import holders
+from tests.controller.histories.replicas import DEPLOYMENTS
+from tests.controller.histories.scenario import Scenario, draw
+from tests.controller.histories.user import User
+from tests.controller.histories.witness import Witness
+from tests.controller.histories.world import World
+from tests.support.waiting import TIMEOUT
+
+CONTROLLERS = ("garbage-collector-controller", "ttl-after-finished-controller")
+"""What the control plane has to run. The user stands in for the Job controller."""
+
+_STEPS = 50
+_MEAN_PAUSE = 0.12  # seconds between two steps
+_GROUP = "HISTORIES_GROUP"  # the variable with the API group of a worker process
+
+
+@dataclass(frozen=True, slots=True)
+class Ending:
+    """How a history has ended. It is right if there are no `problems`."""
+
+    scenario: Scenario
+    problems: Sequence[str]
+    log: Sequence[str]
+    operations: int
+    faults: int
+    restarts: int
+
+    def report(self) -> str:
+        return "\n".join([str(self.scenario), "", *self.problems, "", *self.log, ""])
+
+
+class History:
+    """:param patience: seconds to wait for each of the states that must come about"""
+
+    def __init__(self, world: World, kubeconfig: str, patience: float) -> None:
+        self._world, self._scenario, self._patience = world, world.scenario, patience
+        self._operator, self._network = Operator(world), Network(world)
+        self._user = User(world, before_deletion=self._hold_watches)
+        self._deployment = DEPLOYMENTS[world.scenario.mode](world, self._operator, self._network, kubeconfig)
+        self._dice = random.Random(f"steps {world.scenario.seed}")
+
+    def play(self) -> Ending:
+        world, user, network = self._world, self._user, self._network
+        try:
+            with ExitStack() as stack:
+                stack.enter_context(_logging_to(world))
+                world.create_namespaces()
+                stack.callback(user.sweep)
+                witness = stack.enter_context(closing(Witness(world)))
+                stack.callback(self._deployment.close)
+                self._play(Judge(world, self._operator, self._deployment, user, witness))
+        except Exception:  # noqa: BLE001 - reported with the seed and the log
+            world.report(f"the test has failed: {traceback.format_exc()}")
+        restarts = len(self._deployment.ended)
+        return Ending(self._scenario, world.problems, world.lines, user.operations, network.faults, restarts)
+
+    def _play(self, judge: Judge) -> None:
+        user, network = self._user, self._network
+        if not self._settle():
+            return
+        self._act_under_faults()
+        is_right = self._settle(judge.findings)
+        # Now, while there are still Apps that no Secret may be deleted for, and again when they are gone.
+        losses = {*judge.witness.lost_data(user, network)}
+        if is_right:
+            network.is_faulty = self._dice.random() < 0.5
+            user.delete_all_apps()
+            time.sleep(1)
+            network.heal()
+            is_right = self._settle(judge.findings)
+        for problem in sorted(
+            {*losses, *judge.witness.lost_data(user, network), *judge.witness.repeated_jobs(network)}
+        ):
+            self._world.report(problem)
+        if is_right:
+            user.sweep()
+            self._settle(self._memories)
+
+    def _act_under_faults(self) -> None:
+        self._network.is_faulty = True
+        for _ in range(_STEPS):
+            self._network.release_due_watches()
+            if self._dice.random() < 0.06:
+                self._hold_watches()
+            if self._scenario.disturbs_replicas and self._dice.random() < 0.04:
+                self._deployment.disturb()
+            self._user.act()
+            self._deployment.maintain()
+            time.sleep(self._dice.expovariate(1 / _MEAN_PAUSE))
+        self._network.heal()
+
+    def _hold_watches(self) -> None:
+        for replica in self._deployment.replicas:
+            self._network.hold_watches(replica.proxy)
+
+    def _settle(self, findings: Callable[[], list[str]] = list) -> bool:
+        """Wait until there are no findings and the operator has come to rest. Report them if that does not happen."""
+        deadline, pause = time.monotonic() + self._patience, 0.3
+        while time.monotonic() < deadline:
+            self._deployment.maintain()
+            self._user.complete_all_jobs()
+            before = self._deployment.activity()
+            time.sleep(pause)
+            if before is not None and not findings() and self._deployment.activity() == before:
+                self._world.log("judge", "all is right")
+                return True
+            pause = min(pause * 1.2, 3.0)
+        for problem in findings() or ["never at rest: the state is right, but the operator is busy or has no leader"]:
+            self._world.report(problem)
+        for obj in (*self._world.apps.iterate(namespace=self._world.near), *self._world.list(*self._world.child_kinds)):
+            self._world.log("judge", f"sees {obj.to_dict()}")
+        return False
+
+    def _memories(self) -> list[str]:
+        """Return where the replicas hold the key or the uid of an App or the key of a child. All of them are gone."""
+        world, uids = self._world, self._user.cascaded | self._user.orphaned
+        prefixes = (f"{world.near}/", f"{world.far}/")
+
+        def is_trace(value: object) -> bool:
+            text = str(value) if isinstance(value, ObjectKey | str) else ""
+            return text in uids or (text.startswith(prefixes) and text != f"{world.near}/leader")
+
+        found = {holder for replica in self._deployment.replicas for holder in holders(replica.manager, is_trace)}
+        return [f"remembered: a deleted object in {holder}" for holder in sorted(found)]
+
+
+class _LogHandler(logging.Handler):
+    """Copies the library's log to that of a history. An exception that no fault explains makes the history wrong."""
+
+    def __init__(self, world: World) -> None:
+        super().__init__()
+        self._world = world
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self._world.log(record.levelname, record.getMessage())
+        error = record.exc_info[1] if record.exc_info else None
+        if error is not None and not isinstance(error, InformersError | ControllerError | ElectionError):
+            self._world.report(f"unexpected exception: {''.join(traceback.format_exception(error))}")
+
+
+@contextmanager
+def _logging_to(world: World) -> Iterator[None]:
+    logging.getLogger("pysedna").setLevel(logging.INFO)
+    logging.root.addHandler(handler := _LogHandler(world))
+    try:
+        yield
+    finally:
+        logging.root.removeHandler(handler)
+
+
+def play_seeds(
+    plane: ControlPlane, seeds: Sequence[int], *, side_by_side: int, patience: float = TIMEOUT
+) -> Iterator[Ending]:
+    """Yield the endings as they come. Each worker process plays one history at a time, so that logs do not mix."""
+    groups = [f"worker{number}.example.com" for number in range(min(side_by_side, len(seeds)))]
+    plane.install_crds([crd(kind) for group in groups for kind in custom_kinds(group)])
+    plane.restart_controllers()  # the garbage collector would take up to 30 s to notice the kinds
+    context = multiprocessing.get_context("spawn")
+    free_groups = context.SimpleQueue()
+    for group in groups:
+        free_groups.put(group)
+    pool = ProcessPoolExecutor(len(groups), context, initializer=_take_group, initargs=(free_groups,))
+    try:
+        for future in as_completed(pool.submit(_play_seed, seed, plane.kubeconfig, patience) for seed in seeds):
+            yield future.result()
+    finally:
+        pool.shutdown(cancel_futures=True)
+        free_groups.close()
+
+
+def _take_group(free_groups: SimpleQueue[str]) -> None:
+    os.environ[_GROUP] = free_groups.get()
+
+
+def _play_seed(seed: int, kubeconfig: str, patience: float) -> Ending:
+    with Client.from_kubeconfig(kubeconfig) as client:
+        return History(World(draw(seed), client, os.environ[_GROUP]), kubeconfig, patience).play()
