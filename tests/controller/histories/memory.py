@@ -10,8 +10,11 @@ from types import CodeType, FrameType, FunctionType, ModuleType
 
 # These lead out of the manager, to the whole process.
 _OUTSIDE = (type, ModuleType, CodeType, FrameType, logging.Logger)
-# So does the test's own code. The recorder keeps recent events in a bounded cache, in order to count repetitions.
-_SKIPPED_MODULES = ("tests.controller.histories.apps", "pysedna.controller.events")
+_SKIPPED_MODULES = (
+    "tests.controller.histories.apps",  # the test's own state
+    "pysedna.controller.events",  # a bounded cache of recent events, in order to count repetitions
+    "informers.objects.source",  # a bounded cache of the fields that the client has decoded last
+)
 # A finding names the last attribute on its path that belongs to a class of these modules.
 _NAMED_MODULES = ("pysedna.", "informers.cache.", "workqueue.")
 
