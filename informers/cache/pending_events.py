@@ -37,6 +37,8 @@ def merge(first: Event, then: Event) -> Event | None:
         case EventType.ADD, _:
             return Event(EventType.ADD, None, then.new, first.reason)
         case EventType.UPDATE, EventType.UPDATE:
+            if Reason.RESYNC not in (first.reason, then.reason):
+                reason = Reason.MERGED
             return Event(EventType.UPDATE, first.old, then.new, reason)
         case EventType.UPDATE, EventType.DELETE:
             return Event(EventType.DELETE, then.old, None, reason, then.final_state_unknown, first.old)
